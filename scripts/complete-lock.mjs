@@ -3,10 +3,9 @@
 /**
  * `npm run fix:lock`: adds the packages of other platforms that npm left out of package-lock.json.
  *
- * npm leaves them out when it made the lock file beside an installed tree, or when the registry it used does not carry them (npm/cli#4828),
- * and then `npm ci` refuses the lock file. What is added is what the parent package says: exact version, and the platform that the name
- * tells. Entries made here have no checksum, because nothing was downloaded; they are development tools of platforms that this lock file
- * was not made on. A lock file that was made with the whole registry at hand has nothing to complete.
+ * npm omits them when it writes the lock file beside an installed tree, or when the registry does not carry them (npm/cli#4828), and `npm
+ * ci` then refuses the lock file. Each added entry takes its exact version from the parent package and its platform from its name. It has
+ * no checksum, because nothing is downloaded; these packages are development tools for other platforms.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'

@@ -1,11 +1,11 @@
 // @ts-check
 /**
- * npm run demo [-- FLAGS]: the main job, end to end, on real processes, files and sockets. Three members; writers append all the time; the
- * leader is killed, then a follower, each comes back; the leader is paused; then the proof that nothing acknowledged was lost or doubled.
+ * npm run demo [-- FLAGS]: runs three members as real processes while writers append continuously. It kills and restarts the leader and a
+ * follower, pauses the leader, and then verifies that no acknowledged write was lost or duplicated.
  *
- *   --grow        the cluster changes instead: one member becomes three, five, loses one with its disk, and three again
+ *   --grow        change the membership instead: grow from one member to five, replace one that lost its disk, shrink to three
  *   --keep        leave the cluster running afterwards and print what to try next
- *   --writers N   concurrent writers, each with a session of its own (default 8)
+ *   --writers N   concurrent writers, each with its own session (default 8)
  */
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,7 @@ import { DemoView } from './demo/view.mjs'
 import { build } from './processes.mjs'
 import { readFlags, wholeNumber } from './usage.mjs'
 
-/** A port that is easy to remember; taken ones are replaced. */
+/** An easy port to remember. Ports that are in use are replaced by free ones. */
 const BASE_PORT = 12_379
 const WRITERS = '8'
 
@@ -24,7 +24,7 @@ async function main() {
   const view = new DemoView(process.stdout)
   view.say('Building what is needed …')
   await build([process.execPath, 'scripts/build.mjs'])
-  // Both need the build.
+  // These modules import built code.
   const { LocalCluster } = await import('./local-cluster.mjs')
   const { playDemo } = await import('./demo/play.mjs')
   const { playGrow } = await import('./demo/grow.mjs')
@@ -58,5 +58,5 @@ async function main() {
   }
 }
 
-// No process.exit: a successful demo that leaves something running must be seen to hang.
+// Do not call process.exit: it would hide a leaked handle after a successful demo.
 process.exitCode = await main()

@@ -1,8 +1,6 @@
 #!/usr/bin/env node
 // @ts-check
-/**
- * `npm run docs:errors`: writes docs/errors.md from the comments in packages/raft/src/errors.ts, the one place where codes are described.
- */
+/** `npm run docs:errors`: generates docs/errors.md from the comments in packages/raft/src/errors.ts. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'

@@ -2,7 +2,7 @@
 import { rolldown } from 'rolldown'
 import { root } from './processes.mjs'
 
-/** A name in the registry, other than of a package of ours: neither a path nor `node:fs`. */
+/** Matches imports of third-party packages: not `@balsa/*`, a path or a `node:` module. */
 export const FOREIGN = /^(?!@balsa\/)[@a-z][^:]*$/i
 
 /** @type {import('rolldown').OutputOptions} */
@@ -28,8 +28,8 @@ export const STATIC_IMPORTS = {
 }
 
 /**
- * Writes a built module, with all that it imports from this repository, as one file. Engines make better code of functions that call each
- * other within one module, and one file is opened and linked sooner than hundreds. Names stay, for readable stack traces.
+ * Bundles a built module and its imports from this repository into one file. V8 optimizes calls within a module better, and one file loads
+ * faster than hundreds. Names are kept for readable stack traces.
  * @param {string} entry path of a file that the compiler wrote @param {string} file
  */
 export async function joinModules(entry, file) {

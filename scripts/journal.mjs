@@ -1,19 +1,19 @@
 // @ts-check
 /**
- * Writers that append numbered pieces through sessions, and the proof over what they wrote: every acknowledged piece is there exactly once
- * and in order, an unknown one at most once, a refused one never.
+ * Writers that append numbered records through sessions, and a check of the result. Every acknowledged record must be present exactly once
+ * and in order, one with an unknown outcome at most once, and a refused one never.
  */
 import { connect } from '../packages/balsa/dist/index.js'
 
 /** @typedef {'acknowledged' | 'unknown' | 'refused'} Outcome */
 
-/** A piece names its writer and its number: `w3:17;`. @param {number} writer @param {number} number */
+/** A record holds its writer and its number: `w3:17;`. @param {number} writer @param {number} number */
 const piece = (writer, number) => `w${writer}:${number};`
 
 export class Journal {
   /** Times of all acknowledgements, in order (ms, monotonic). @type {number[]} */
   acknowledgedAt = []
-  /** Per writer and piece number: how it ended. @type {Outcome[][]} */
+  /** The outcome of each append, by writer and record number. @type {Outcome[][]} */
   outcomes = []
   /** @type {Map<string, number>} */
   errors = new Map()
@@ -85,8 +85,8 @@ export class Journal {
   }
 
   /**
-   * Reads everything back and compares.
-   * @param {readonly string[]} [endpoints] where to read, when it is not where it was written
+   * Reads all records back, and compares them with the recorded outcomes.
+   * @param {readonly string[]} [endpoints] defaults to the endpoints of the writers
    * @returns {Promise<{ acknowledged: number, unknown: number, refused: number, found: number, lost: number, duplicated: number,
    * disordered: number, foreign: number, problems: string[] }>}
    */

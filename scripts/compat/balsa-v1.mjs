@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * balsa.v1 from another language: Debian's protoc makes the messages, its python3-grpcio the calls; nothing of Balsa but the .proto files.
+ * Calls balsa.v1 from Python. Debian's protoc generates the messages and python3-grpcio makes the calls, using only Balsa's .proto files.
  */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

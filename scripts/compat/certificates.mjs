@@ -1,5 +1,5 @@
 // @ts-check
-/** Shows every certificate of the matrix to real etcd and to Balsa: as a client's, a server's and a peer's. */
+/** Presents every certificate of the matrix to real etcd and to Balsa, as a client, server and peer certificate. */
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'

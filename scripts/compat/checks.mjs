@@ -1,7 +1,7 @@
 // @ts-check
 import { spawn } from 'node:child_process'
 
-/** Counts what works, and says at once what does not. */
+/** Runs checks, prints each result at once, and counts passes and failures. */
 export class Checks {
   passes = 0
   failures = 0
@@ -73,7 +73,7 @@ export async function succeed([program = '', ...args], options = {}) {
   return out
 }
 
-/** Installs Debian packages unless their program is there. @param {string} program @param {readonly string[]} packages */
+/** Installs Debian packages unless `program` is already on the PATH. @param {string} program @param {readonly string[]} packages */
 export async function installed(program, packages) {
   if ((await execute('sh', ['-c', `command -v ${program}`])).code === 0) return
   const { code, err } = await execute('apt-get', ['install', '-y', '--no-install-recommends', ...packages], {
@@ -94,7 +94,7 @@ export function equal(actual, expected) {
   if (a !== b) throw new Error(`expected ${b}, got ${a}`)
 }
 
-/** A program that goes on until it is ended; its output can be waited for. */
+/** A long-running child process. `until` waits for text in its output. */
 export class Running {
   /** @type {Set<Running>} */
   static all = new Set()

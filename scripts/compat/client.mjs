@@ -1,8 +1,5 @@
 // @ts-check
-/**
- * Our own client over etcd's interface against etcd itself: the conformance suite of the store, locks, appends,
- * failover.
- */
+/** Runs Balsa's client with the etcd protocol against real etcd: the store conformance suite, locks, appends and failover. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dailyCallConformance, storeConformance } from '@balsa/kv/conformance'
@@ -96,7 +93,7 @@ const codeOf = (work) =>
     (error) => error.code,
   )
 
-/** Errors that nobody has to expect come with what they say. @param {Promise<unknown>} work */
+/** Returns the outcome of a call. Unexpected errors include their message. @param {Promise<unknown>} work */
 const answerOf = (work) =>
   work.then(
     () => 'no error',
@@ -142,7 +139,7 @@ async function refusals(store) {
   equal(await codeOf(store.put('big', new Uint8Array(1536 * 1024 - 3))), 'TOO_LARGE')
 }
 
-/** A server that wants to know its clients lets in who shows a certificate, and nobody else. @param {string} directory */
+/** Checks that a server with client certificate authentication admits only clients that have a certificate. @param {string} directory */
 async function certificates(directory) {
   await mkdir(directory, { recursive: true })
   const file = (/** @type {string} */ name) => join(directory, name)
@@ -201,7 +198,7 @@ async function failover({ endpoints, kill }) {
 }
 
 /**
- * What users of etcd's interface do about unknown outcomes: a condition makes the write repeatable.
+ * Writes the keys exactly once, as etcd users do: a compare makes it safe to retry after an unknown outcome.
  * @param {EtcdStore} store @param {readonly string[]} keys @returns {Promise<number>} the revision that wrote them
  */
 async function writtenOnce(store, keys) {
@@ -222,7 +219,10 @@ const WRITERS = 16
 const ROUNDS = 6
 const ROUND_MS = 1500
 
-/** Every write that was confirmed is there, and no write that was refused; about the others nothing is said. @param {Servers} servers */
+/**
+ * Checks, while members are killed, that every acknowledged write is present and no refused write is. Unknown outcomes may go either way.
+ * @param {Servers} servers
+ */
 async function truth({ endpoints, kill, start }) {
   await withStore(endpoints, async (store) => {
     /** @type {Map<string, string>} */

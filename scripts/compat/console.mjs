@@ -1,5 +1,5 @@
 // @ts-check
-/** The web console in a browser: every screen, changes and their conflicts, a member that fails, a cluster that asks for names. */
+/** Checks the web console in a browser: every screen, edits and conflicts, member failures, and login. */
 import { join } from 'node:path'
 import { Browser } from './browser.mjs'
 import { equal, execute, includes, installed } from './checks.mjs'
@@ -118,7 +118,7 @@ async function watches({ cluster, checks }, browser) {
         `Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }), document.dispatchEvent(new Event('visibilitychange'))`,
       )
     await hide(true)
-    // The browser counts a stream when it has ended.
+    // The browser records a resource entry only when the stream has ended.
     await browser.until(`performance.getEntriesByType('resource').some(({ name }) => name.endsWith('/v3/watch'))`)
     await call(first, 'kv/put', { key: b('shop/unseen'), value: b('while nobody looked') })
     await hide(false)
@@ -199,7 +199,7 @@ async function saveNew(browser, key, value) {
   await browser.click('Save')
 }
 
-/** Changes go where the name says. @param {Context} context @param {Browser} browser */
+/** Checks that the editor reads and writes the key that it names. @param {Context} context @param {Browser} browser */
 async function rightKeys({ cluster, checks }, browser) {
   const [first = ''] = cluster.endpoints
   await checks.check('a new key that exists already is written over where it stands', async () => {
@@ -419,7 +419,7 @@ async function deletions({ cluster, checks }, browser) {
   })
 }
 
-/** @param {string} line one of balsactl @returns {Promise<number | null>} */
+/** @param {string} line a balsactl command line @returns {Promise<number | null>} its exit code */
 async function shell(line) {
   const program = `balsactl() { '${process.execPath}' '${join(root, 'packages/balsa/bin/balsactl.js')}' "$@"; }`
   return (await execute('sh', ['-c', `${program}\n${line}`])).code

@@ -1,5 +1,5 @@
 // @ts-check
-/** Members of etcd, to compare with. */
+/** Starts real etcd members, to compare Balsa with. */
 import { join } from 'node:path'
 import { HOST } from '../ports.mjs'
 import { Running } from './checks.mjs'
@@ -10,10 +10,10 @@ import { currentEtcd } from './programs.mjs'
 export const prepare = (/** @type {string} */ _directory) => currentEtcd()
 
 /**
- * What a member is started with. Its data are in a folder of its name.
+ * Returns the flags that start a member. Its data directory is `directory`/NAME.
  * @param {string} directory @param {EtcdMember} member
  * @param {{ cluster?: readonly EtcdMember[], scheme?: 'http' | 'https', flags?: readonly string[] }} [options]
- *   `cluster`: all members; by default it is alone
+ *   `cluster` lists all members; the default is a single member
  */
 export function etcdFlags(directory, member, { cluster = [member], scheme = 'http', flags = [] } = {}) {
   const peerUrl = (/** @type {EtcdMember} */ { peer }) => `http://${HOST}:${peer}`

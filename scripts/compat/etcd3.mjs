@@ -1,5 +1,5 @@
 // @ts-check
-/** The etcd3 client of npm, with everything that it offers. */
+/** Exercises the whole API of the npm package etcd3. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { execute } from './checks.mjs'
@@ -16,7 +16,7 @@ export async function prepare(directory) {
   if (code !== 0) throw new Error(err.slice(-1000))
 }
 
-/** Runs where the package is; prints a line of JSON for every check. */
+/** Runs in the directory where etcd3 is installed, and prints one JSON line per check. */
 const PROGRAM = `
 import assert from 'node:assert/strict'
 import { Etcd3, EtcdLeaseInvalidError } from 'etcd3'

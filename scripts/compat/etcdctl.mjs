@@ -36,7 +36,7 @@ class Etcdctl {
 
   env = { ETCDCTL_API: '3' }
 
-  /** It refuses to be told twice. @param {readonly string[]} args */
+  /** Adds the default endpoints unless the caller gives its own. @param {readonly string[]} args */
   #with(args) {
     return args.includes('--endpoints') ? args : ['--endpoints', this.#cluster.endpoints.join(','), ...args]
   }
@@ -144,7 +144,7 @@ async function transactions({ checks }, ctl) {
 async function watches({ checks }, ctl) {
   await checks.check('watch a key, a prefix, with --prev-kv', async () => {
     const watch = ctl.start('watch', 'w/', '--prefix', '--prev-kv')
-    // It says nothing when it begins.
+    // etcdctl prints nothing when the watch starts, so write until it reports a change.
     await until(async () => {
       await ctl.run(['put', 'w/begin', '1'])
       return watch.out.includes('w/begin')
@@ -359,7 +359,7 @@ async function users({ checks }, ctl) {
   })
   await checks.check('auth enable: who may do what; lock, lease, watch as a user; auth disable', async () => {
     await ctl.run(['put', 'hidden', '1'])
-    // It gives root his role by itself.
+    // `auth enable` grants the root role to the root user itself.
     includes(await ctl.run(['auth', 'enable']), 'Authentication Enabled')
     await ctl.refused(['get', 'hidden'], 'etcdserver: user name is empty')
     await ctl.refused(['get', 'k/1', '--user=ann:wrong'], 'etcdserver: authentication failed, invalid user ID or password')

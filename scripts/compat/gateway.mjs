@@ -1,5 +1,5 @@
 // @ts-check
-/** The JSON gateway and the pages beside it, with curl. */
+/** Checks the JSON gateway and the HTTP status endpoints with curl. */
 import { equal, execute, includes, installed, Running } from './checks.mjs'
 import { until } from '../local-cluster.mjs'
 

@@ -72,7 +72,9 @@ function cacheShows(api, expected) {
   return until(() => matches().catch(() => false), { what: 'the watch cache', ...PATIENT })
 }
 
-/** On the hub, with its data in the folder `name`. @param {ControlPlane} plane @param {string} directory @param {string} name */
+/**
+ * Starts etcd on the hub, with its data in the folder `name`. @param {ControlPlane} plane @param {string} directory @param {string} name
+ */
 function startEtcd({ hub, pki }, directory, name) {
   const flags = [`--cert-file=${pki}/etcd/server.crt`, `--key-file=${pki}/etcd/server.key`, `--trusted-ca-file=${pki}/etcd/ca.crt`]
   return hub.start(['etcd', ...etcdFlags(directory, { name, client: 2379, peer: 2380 }, { scheme: 'https', flags })])

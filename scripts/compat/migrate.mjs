@@ -1,5 +1,5 @@
 // @ts-check
-/** `balsactl migrate` between Debian's etcd-server 3.4 and Balsa, both ways: values, order, leases, changes, what is checked at the end. */
+/** Runs `balsactl migrate` between real etcd and Balsa in both directions: values, order, leases, later changes and the final check. */
 import { join } from 'node:path'
 import { connect } from '../../packages/balsa/dist/index.js'
 import { HOST, pickPorts } from '../ports.mjs'
@@ -38,7 +38,7 @@ async function empty(store) {
   for (const lease of await store.leases()) await store.revokeLease(lease)
 }
 
-/** @param {EtcdStore} store @returns {Promise<readonly string[]>} in the order of changes */
+/** @param {EtcdStore} store @returns {Promise<readonly string[]>} sorted by mod revision */
 async function contents(store) {
   const { entries } = await store.range({ prefix: '' })
   const living = entries.filter(({ key }) => !Buffer.from(key).toString().startsWith('__balsa'))

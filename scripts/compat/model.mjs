@@ -1,8 +1,7 @@
 // @ts-check
 /**
- * The data model against etcd itself: both are asked the same at random, one question after the other, over the
- * JSON gateway, and have to answer the same, errors and revisions included. BALSA_MODEL_SEED repeats a run, BALSA_MODEL_STEPS makes it
- * longer.
+ * Differential test of the data model. It sends the same random requests to etcd and to Balsa over the JSON gateway, and compares the
+ * responses, including errors and revisions. BALSA_MODEL_SEED replays a run, and BALSA_MODEL_STEPS sets its length.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { connect } from '../../packages/balsa/dist/index.js'
@@ -11,7 +10,7 @@ import { startEtcd } from './etcd-server.mjs'
 import { WatchPair } from './watch-pairs.mjs'
 
 const STEPS = Number(process.env.BALSA_MODEL_STEPS ?? 4000)
-/** Each takes some tenths of a second: so long etcd waits before it looks for watches that lag. */
+/** Each watch takes a few tenths of a second, because etcd syncs lagging watchers only periodically. */
 const WATCHES = Math.ceil(STEPS / 40)
 const SEED = Number(process.env.BALSA_MODEL_SEED ?? Date.now() % 1_000_000)
 
@@ -23,23 +22,23 @@ export { prepare } from './etcd-server.mjs'
 const base64 = (/** @type {string} */ text) => Buffer.from(text, 'latin1').toString('base64')
 const KEYS = ['a', 'a\0', 'ab', 'b', 'b\xff', '\xff', 'c'].map(base64)
 const ENDS = ['', '', '', '\0', 'b', 'c'].map(base64)
-/** None is an empty range with any of the keys: its watch would have no id. */
+/** No key forms an empty range with these ends. A watch on an empty range would get no ID. */
 const WATCHED_ENDS = ['', '\0'].map(base64)
-/** Put when all watches are to be told of everything before. */
+/** A marker key. Once both servers have delivered it, their watches have received all earlier events. */
 const SETTLED = 'settled'
 const CLOSED_ENDS = ENDS.filter((end) => end !== base64('\0'))
 const DELETED_INSIDE = ['b', 'b\xff'].map(base64)
 const PUT_INSIDE = KEYS.filter((key) => !DELETED_INSIDE.includes(key))
-/** Transactions in transactions. */
+/** The maximum nesting depth of transactions. */
 const DEEPEST = 2
 const LEASES = ['0', '0', '0', '7', '8', '9']
 const TARGETS = ['KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE']
 const FIELDS = { VERSION: 'version', CREATE: 'create_revision', MOD: 'mod_revision', VALUE: 'value' }
 
-/** What a transaction is refused for because of the state that it meets. Which of several such reasons is said, is left open. */
+/** Transaction errors that depend on the store's state. If several apply, either server may report any of them. */
 const STATE = /key not found|lease not found|has been compacted|is a future revision/
 
-/** What is asked: everything follows from the seed, and from the revision that the store is at. */
+/** Generates requests, as a function of the seed and the store's current revision. */
 class Asking {
   #state
 
@@ -47,7 +46,7 @@ class Asking {
     this.#state = seed
   }
 
-  /** Below `limit`. */
+  /** Returns a random integer below `limit`. */
   number(/** @type {number} */ limit) {
     this.#state = (Math.imul(this.#state, 1_664_525) + 1_013_904_223) >>> 0
     return Math.floor((this.#state / 2 ** 32) * limit)
@@ -58,7 +57,7 @@ class Asking {
     return /** @type {T} */ (some[this.number(some.length)])
   }
 
-  /** True in one of `times`. */
+  /** Returns true with a probability of 1 in `times`. */
   rarely(/** @type {number} */ times) {
     return this.number(times) === 0
   }
@@ -73,7 +72,7 @@ class Asking {
   }
 
   put(keys = KEYS) {
-    // Not what can be refused for two reasons at once: etcd says the one of a put, and the other of the same put in a transaction.
+    // Avoid puts that can fail for two reasons at once: etcd reports one for a plain put, and the other inside a transaction.
     const lease = this.one(LEASES)
     const kept = this.one([{ ignore_value: true }, { ignore_lease: true, value: this.value() }, { ignore_value: true, ignore_lease: true }])
     return { key: this.one(keys), ...(this.rarely(5) ? kept : { value: this.value(), lease }), prev_kv: this.rarely(2) }
@@ -85,7 +84,7 @@ class Asking {
     return {
       key: this.one(KEYS),
       range_end: this.one(ENDS),
-      // Whoever has what others have too may come before or behind them.
+      // Entries with equal sort values come in any order, so use a limit only when sorting by key.
       ...(sort === 'KEY' ? { limit: String(this.rarely(3) ? this.number(4) : 0) } : {}),
       revision: String(this.rarely(3) ? Math.max(0, revision + 1 - this.number(30)) : 0),
       sort_order: this.one(['NONE', 'ASCEND', 'DESCEND']),
@@ -122,8 +121,8 @@ class Asking {
   operation(/** @type {number} */ revision, /** @type {number} */ depth) {
     const isNested = depth < DEEPEST
     const what = this.number(depth > 0 ? 10 : 9)
-    // Each key is written once. etcd does not notice all that is written twice: not by a put and by the deletion of a range without an end,
-    // or by one in a later nested transaction.
+    // Avoid duplicate writes that etcd fails to detect: a put that overlaps an open-ended range delete, or a delete in a later nested
+    // transaction.
     if (what < 4) return { request_put: this.put(isNested ? PUT_INSIDE : KEYS) }
     if (what < 6) return { request_delete_range: isNested ? { key: this.one(DELETED_INSIDE), prev_kv: true } : this.remove(CLOSED_ENDS) }
     if (what < 9) return { request_range: this.range(revision) }
@@ -145,7 +144,7 @@ class Asking {
 
   watch(/** @type {number} */ revision, /** @type {number} */ compacted) {
     const [key, rangeEnd] = [KEYS, WATCHED_ENDS].map((some) => Buffer.from(this.one(some), 'base64'))
-    // From the compacted revision itself on there is more to see here than at etcd.
+    // Start after the compacted revision, at which Balsa delivers more events than etcd.
     const startRevision = this.rarely(3) ? 0 : Math.max(compacted + 1, revision + 4 - this.number(40))
     return { key, rangeEnd, startRevision, filters: this.some(1, () => this.number(2)), prevKv: this.rarely(2), fragment: this.rarely(2) }
   }
@@ -161,7 +160,7 @@ class Asking {
     if (what < 95) return { path: 'lease/revoke', body: { ID: this.one(LEASES.slice(3)) } }
     if (what < 97) return { path: 'lease/timetolive', body: { ID: this.one(LEASES.slice(3)), keys: true } }
     if (what < 98) return { path: 'lease/leases', body: {} }
-    // Not revision 0: etcd takes it once, before anything was compacted, and does nothing.
+    // Avoid revision 0: etcd accepts it as a no-op once, before the first compaction.
     return { path: 'kv/compaction', body: { revision: String(revision - this.number(40) || 1) } }
   }
 }
@@ -173,8 +172,7 @@ async function ask(endpoint, { path, body }) {
 }
 
 /**
- * What both have to say in the same words: fields that have no value may be missing, and only one of the two can be right about ids and
- * time.
+ * Normalizes a response for comparison: drops default values and IDs, and reduces each TTL to whether it is positive.
  * @param {any} value @returns {any}
  */
 function comparable(value) {
@@ -187,9 +185,9 @@ function comparable(value) {
   return Object.fromEntries(kept.sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** An answer, and what was asked for in each range of it. @param {Question} question @param {Answer} answer @returns {any} */
+/** Returns the comparable form of a response to this request. @param {Question} question @param {Answer} answer @returns {any} */
 function shown({ path, body }, answer) {
-  // The gateways of etcd 3.4 and 3.6 have different statuses of HTTP for the same code.
+  // The gateways of etcd 3.4 and 3.6 map the same code to different HTTP statuses.
   if (answer.status !== 200)
     return path === 'kv/txn' && STATE.test(answer.body.message) ? 'refused' : { code: answer.body.code, message: answer.body.message }
   const given = comparable(answer.body)
@@ -214,11 +212,11 @@ function results(txn, answer) {
   })
 }
 
-/** Who is equal in what is sorted by comes in any order. @param {any} asked @param {any} answer */
+/** Normalizes the order of entries with equal sort values, which is unspecified. @param {any} asked @param {any} answer */
 function sortless(asked, answer) {
   if (asked.sort_target === 'KEY' || answer.kvs === undefined) return answer
   const field = FIELDS[/** @type {keyof typeof FIELDS} */ (asked.sort_target)]
-  // Keys alone are sorted by values that are not there.
+  // A keys-only response has no values, so an order by value cannot be compared.
   const order = asked.keys_only && field === 'value' ? null : answer.kvs.map((/** @type {any} */ kv) => kv[field] ?? null)
   return { ...answer, kvs: sorted(answer.kvs), order }
 }
@@ -227,7 +225,7 @@ function sortless(asked, answer) {
 export async function run({ cluster, checks, directory }) {
   const member = { name: 'etcd', ...(await pickPorts()) }
   const etcd = `${HOST}:${member.client}`
-  // What it writes only for itself may be lost here.
+  // This server is only a reference, so it needs no durability.
   const server = startEtcd(directory, member, { flags: ['--unsafe-no-fsync'] })
   const open = (/** @type {readonly string[]} */ endpoints) => connect({ endpoints, protocol: 'etcd', deadlineMs: 30_000 })
   const stores = /** @type {const} */ ([open([etcd]), open(cluster.endpoints)])
@@ -254,7 +252,10 @@ async function compareAnswers(etcd, members) {
   for (let step = 0; step < STEPS; step++) revision = await compareAnswer(etcd, asking.one(members), asking.question(revision), revision)
 }
 
-/** Answers the revision after it. @param {string} etcd @param {string} member @param {Question} question @param {number} revision */
+/**
+ * Compares both responses to one request, and returns the revision afterwards.
+ * @param {string} etcd @param {string} member @param {Question} question @param {number} revision
+ */
 async function compareAnswer(etcd, member, question, revision) {
   const theirs = await ask(etcd, question)
   const own = await ask(member, question)
@@ -264,7 +265,7 @@ async function compareAnswer(etcd, member, question, revision) {
   return Math.max(revision, Number(theirs.body.header?.revision ?? 0))
 }
 
-/** Watches come and go among random questions. @param {string} etcd @param {readonly string[]} members */
+/** Creates and cancels watches between random requests. @param {string} etcd @param {readonly string[]} members */
 async function compareWatches(etcd, members) {
   const asking = new Asking(SEED + 1)
   const pair = new WatchPair(etcd, asking.one(members))
@@ -285,7 +286,7 @@ async function compareWatches(etcd, members) {
       await settle()
       const id = await pair.create(asking.watch(revision, compacted))
       for (const question of asking.some(20, () => asking.question(revision))) {
-        // Whether a watch that lags is ended by it is a matter of time.
+        // Whether a compaction cancels a lagging watch depends on timing, so let all watches catch up first.
         if (question.path === 'kv/compaction') await settle()
         await compare(question)
       }
@@ -301,7 +302,7 @@ const differing = (/** @type {unknown} */ theirs, /** @type {unknown} */ own) =>
   `etcd: ${JSON.stringify(theirs)}\nours: ${JSON.stringify(own)}`
 
 /**
- * What a watch of everything sees, from the oldest revision that is left up to now.
+ * Returns the events of a watch on all keys, from the oldest retained revision to now.
  * @param {import('../../packages/balsa/dist/index.js').EtcdStore} store
  */
 async function history(store) {
@@ -320,7 +321,7 @@ async function history(store) {
     } catch (error) {
       const compacted = /before revision (\d+)/.exec(String(error))
       if (compacted === null) throw error
-      // At that revision itself there is more here than at etcd.
+      // Skip the compacted revision, at which Balsa delivers more events than etcd.
       fromRevision = Number(compacted[1]) + 1
     }
   }

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Patroni (Debian, with PostgreSQL 15) with its etcd3 module, which speaks to the JSON gateway: elects a leader of two databases, keeps it
- * while a member of Balsa dies, fails over when the leader dies, and switches back on request.
+ * Runs Patroni (Debian, with PostgreSQL 15), whose etcd3 module uses the JSON gateway. Patroni must elect one of two databases, keep it
+ * while a Balsa member dies, fail over when the primary dies, and switch back on request.
  */
 import { spawn } from 'node:child_process'
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
@@ -86,14 +86,14 @@ postgresql:
     return this.#log.slice(-3000)
   }
 
-  /** The database with it: nobody is left to say good-bye. */
+  /** Stops Patroni and its database abruptly, as a machine failure would. */
   async kill() {
     const pid = this.#child?.pid
     if (pid === undefined) return
     const { out } = await execute('sh', ['-c', `head -1 ${join(this.directory, 'data', 'postmaster.pid')} 2>/dev/null`])
     this.#child = null
     process.kill(pid, 'SIGKILL')
-    // Its group is its own: PostgreSQL starts one, and takes its processes along when it sees its end.
+    // PostgreSQL runs in its own process group. SIGQUIT makes the postmaster stop its children too.
     if (/^\d+$/.test(out.trim())) await execute('kill', ['-QUIT', out.trim()])
     await this.#ended
   }
@@ -106,7 +106,7 @@ postgresql:
     return out.trim()
   }
 
-  /** What it says of the whole cluster. @returns {Promise<any[]>} */
+  /** Returns the cluster members that this Patroni reports. @returns {Promise<any[]>} */
   async members() {
     const answer = await fetch(`http://${HOST}:${this.rest}/cluster`, { signal: AbortSignal.timeout(3000) }).then((response) => response.json(), () => ({})) // biome-ignore format: one line
     return /** @type {any} */ (answer).members ?? []

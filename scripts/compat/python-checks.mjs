@@ -1,13 +1,13 @@
 // @ts-check
-/** Suites that are written in Python: each check prints a line of JSON. */
+/** Runs suites that are written in Python. Each check prints one JSON line. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { execute } from './checks.mjs'
 
-/** Debian's own: its packages are installed for no other. */
+/** Debian's python3-* packages are installed only for this interpreter. */
 export const PYTHON = '/usr/bin/python3'
 
-/** @param {string} modules that are there when the packages are @param {readonly string[]} packages of Debian */
+/** Installs Debian packages unless Python can import `modules`. @param {string} modules @param {readonly string[]} packages */
 export async function installedForPython(modules, packages) {
   if ((await execute(PYTHON, ['-c', `import ${modules}`])).code === 0) return
   const { code, err } = await execute('apt-get', ['install', '-y', '--no-install-recommends', ...packages], {
@@ -31,7 +31,7 @@ def check(what):
 `
 
 /**
- * Runs a program in which `@check(what)` stands before each check; the last one is called "the end".
+ * Runs a Python program whose checks are decorated with `@check(what)`. The last check must be named "the end".
  * @param {string} program
  * @param {readonly string[]} args
  * @param {{ checks: import('./checks.mjs').Checks, directory: string, env?: Record<string, string> }} context

@@ -1,5 +1,5 @@
 // @ts-check
-/** Python's etcd3 client (Debian's python3-etcd3), with everything that it offers but users and roles. */
+/** Exercises the whole API of Python's etcd3 client (Debian's python3-etcd3), except users and roles. */
 import { join } from 'node:path'
 import { installedForPython, runPython } from './python-checks.mjs'
 

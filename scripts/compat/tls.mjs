@@ -1,5 +1,5 @@
 // @ts-check
-/** Tools of the field behind TLS, with certificates as docs/access.md has them made. What they can do otherwise is in their own suites. */
+/** Connects etcd's tools and clients over TLS, with certificates made as in docs/access.md. Their other features have their own suites. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { equal, execute, includes, installed } from './checks.mjs'

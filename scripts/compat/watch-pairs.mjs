@@ -1,5 +1,5 @@
 // @ts-check
-/** A stream of watches at etcd and one at a member of ours, that are asked for the same: each watch has to see the same. */
+/** Sends the same watch requests to etcd and to a Balsa member, and checks that each watch receives the same events. */
 import { connect } from 'node:http2'
 import { isDeepStrictEqual } from 'node:util'
 import { etcdserverpb } from '../../packages/proto/dist/index.js'
@@ -9,7 +9,7 @@ const PATIENCE_MS = 20_000
 
 /** One stream of etcdserverpb.Watch, over gRPC. */
 class WatchStream {
-  /** What each watch was told, by its id. @type {Map<bigint, unknown[]>} */
+  /** What each watch has received, by watch ID. @type {Map<bigint, unknown[]>} */
   seen = new Map()
   #session
   #stream
@@ -68,21 +68,21 @@ class WatchStream {
     for (const look of this.#looks) look()
   }
 
-  /** Which events come in one message is left open. @param {etcdserverpb.WatchResponse} response */
+  /** Records a response. How events are grouped into messages is not compared. @param {etcdserverpb.WatchResponse} response */
   #told({ header, watchId, events, created, canceled, cancelReason, compactRevision }) {
     const seen = this.seen.get(watchId) ?? []
     this.seen.set(watchId, seen)
     if (created || canceled) seen.push({ created, canceled, cancelReason, compactRevision })
     const newest = events.at(-1)?.kv?.modRevision ?? 0
     if ((header?.revision ?? 0) < newest) seen.push(`a header below revision ${newest}`)
-    // Of what was received, which is reused.
+    // Copy the events, because they point into the receive buffer.
     seen.push(...events.map((event) => structuredClone(event)))
   }
 }
 
 export class WatchPair {
   #streams
-  /** Of the next watch whose id the server draws. */
+  /** The ID that the servers will assign to the next watch. */
   #nextId = 0n
 
   /** @param {string} etcd @param {string} member */
@@ -98,7 +98,7 @@ export class WatchPair {
     return id
   }
 
-  /** Unless it has ended. @param {bigint} id */
+  /** Cancels a watch unless it has already ended. @param {bigint} id */
   async cancel(id) {
     const hasEnded = (/** @type {WatchStream} */ { seen }) => /"canceled":true/.test(JSON.stringify(seen.get(id), textOfIds))
     if (this.#streams.some(hasEnded)) return
@@ -107,8 +107,8 @@ export class WatchPair {
   }
 
   /**
-   * Both have told all that there was up to a revision at which the key was put: etcd takes all watches that lag through the history
-   * together. Throws when they have told different things.
+   * Waits until both servers have delivered all events up to `revision`, at which `key` was put, and throws if they differ. One marker
+   * watch is enough, because etcd syncs all lagging watchers together.
    * @param {Uint8Array} key @param {number} revision
    */
   async settle(key, revision) {
@@ -118,7 +118,7 @@ export class WatchPair {
     const [theirs, ours] = this.#streams
     for (const [watch, wanted] of theirs?.seen ?? []) {
       const found = ours?.seen.get(watch) ?? []
-      // Watches of ours take turns, so one may still be on its way. What never comes is told below, with what it is.
+      // Balsa serves watches in turn, so this one may still lag. After a timeout, the comparison below reports what is missing.
       await ours?.until(() => found.length >= wanted.length, `watch ${watch}`).catch(() => undefined)
       if (isDeepStrictEqual(found, wanted)) continue
       const at = wanted.findIndex((one, index) => !isDeepStrictEqual(one, found[index]))

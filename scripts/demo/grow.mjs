@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * A cluster that changes while it serves: one member becomes three, then five; the leader dies with its disk and is replaced; two go, the
- * leader among them, and three are left. All by the commands that an operator would type.
+ * The membership demo. Under writes, one member grows to three and then five, the leader loses its disk and is replaced, and two members
+ * are removed, including the leader. Every change uses the balsactl command that an operator would type.
  */
 import { Journal } from '../journal.mjs'
 import { sleep, until } from '../local-cluster.mjs'
@@ -15,13 +15,13 @@ import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage
 const LARGEST = 5
 
 /**
- * @param {{ cluster: LocalCluster, view: import('./view.mjs').DemoView, writers: number, directory: string }} options cluster: of one
- * member
+ * @param {{ cluster: LocalCluster, view: import('./view.mjs').DemoView, writers: number, directory: string }} options
+ *   `cluster` has one member
  * @returns {Promise<boolean>} whether the proof holds
  */
 export async function playGrow({ cluster, view, writers, directory }) {
   view.introduce(cluster, directory, writers)
-  // Clients are told from the beginning where members will be.
+  // Reserve the future members' addresses, so that clients know them from the start.
   const all = [...cluster.members]
   while (all.length < LARGEST) all.push(await cluster.reserve(all.length + 1))
   const journal = new Journal({ endpoints: all.map(({ endpoint }) => endpoint), writers })
@@ -35,9 +35,9 @@ export async function playGrow({ cluster, view, writers, directory }) {
 }
 
 /**
- * The whole play. Afterwards the journal has stopped and three members agree.
+ * Runs all steps. Afterwards the journal has stopped, and three members have applied the same log.
  * @param {Stage} stage
- * @param {readonly LocalMember[]} all the one that runs and four that will join; the cluster lists only those that have joined
+ * @param {readonly LocalMember[]} all the running member and four that will join; the cluster lists only those that have joined
  */
 export async function growAndShrink(stage, all) {
   const { cluster, journal } = stage
@@ -105,13 +105,13 @@ async function replaced(stage, member) {
 async function removed(stage, member) {
   const { exited } = member
   await change(stage, ['member', 'remove', member.name], null)
-  // Nobody kills it: it stops when it hears that it was removed.
+  // A member exits by itself when it learns that it was removed.
   await exited
   stage.cluster.forget(member)
 }
 
 /**
- * Runs the command to its end; the process that it waits for is started as soon as the cluster knows of it.
+ * Runs a membership command to completion. Starts the new member `starts` as soon as the cluster lists it.
  * @param {Stage} stage
  * @param {readonly string[]} command
  * @param {LocalMember | null} starts
@@ -120,7 +120,7 @@ async function change({ cluster, say }, command, starts) {
   say(`$ balsactl ${command.join(' ')}`)
   const done = cluster.balsactl([...command, '--timeout', '40s', '--wait', '120s'])
   if (starts !== null) {
-    // With an empty data directory it must not be taken for the one that it replaces.
+    // Started earlier, the empty member could be mistaken for the one that it replaces.
     await until(() => awaited(cluster, starts), { what: `all members to know of the new ${starts.name}` })
     await cluster.start(starts)
   }
@@ -131,7 +131,7 @@ async function change({ cluster, say }, command, starts) {
 }
 
 /**
- * Whether every member that is up knows of one with this name that does not vote yet.
+ * Whether every running member lists a learner with this name.
  * @param {LocalCluster} cluster @param {LocalMember} member
  */
 async function awaited(cluster, member) {

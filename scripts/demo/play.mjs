@@ -1,5 +1,5 @@
 // @ts-check
-/** What happens in the demo, and the proof. */
+/** The fault demo: its steps and the final verification. */
 import { Journal } from '../journal.mjs'
 import { sleep, until } from '../local-cluster.mjs'
 import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage.mjs'
@@ -9,7 +9,7 @@ import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage
 /** @typedef {import('./view.mjs').DemoView} DemoView */
 /** @typedef {{ what: string, gapMs: number }} Fault */
 
-/** How long the writers go on undisturbed between two faults. */
+/** How long the writers run undisturbed between two faults. */
 const CALM_MS = 2_500
 const PAUSE_MS = 3_000
 const CAN_PAUSE = process.platform !== 'win32'
@@ -56,7 +56,7 @@ export async function playDemo({ cluster, view, writers, directory }) {
 }
 
 /**
- * Lets one fault happen under load and measures the longest time without an acknowledgement around it.
+ * Injects one fault under load, and measures the longest gap between acknowledgements.
  * @param {{ cluster: LocalCluster, view: DemoView, journal: Journal }} stage
  * @param {string} what
  * @param {() => Promise<void>} happen

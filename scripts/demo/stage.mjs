@@ -1,5 +1,5 @@
 // @ts-check
-/** What the plays of the demo have in common: who leads, who has caught up, and what makes a proof. */
+/** Helpers that both demos use: finding the leader, waiting for members, and judging the result. */
 import { until } from '../local-cluster.mjs'
 
 /** @typedef {import('../local-cluster.mjs').LocalCluster} LocalCluster */
@@ -8,14 +8,14 @@ import { until } from '../local-cluster.mjs'
 /** @param {LocalCluster} cluster */
 export const currentLeader = (cluster) => until(() => cluster.leader(), { what: 'a leader' })
 
-/** The member has applied what the leader had committed when it was asked. @param {LocalCluster} cluster @param {LocalMember} member */
+/** Waits until the member has applied the leader's current commit index. @param {LocalCluster} cluster @param {LocalMember} member */
 export async function caughtUp(cluster, member) {
   const leader = await currentLeader(cluster)
   const target = (await cluster.status(leader))?.commitIndex ?? 0
   await until(async () => ((await cluster.status(member))?.appliedIndex ?? -1) >= target, { what: `${member.name} to catch up` })
 }
 
-/** All members have applied the same log. @param {LocalCluster} cluster */
+/** Waits until all members have the same applied index. @param {LocalCluster} cluster */
 export async function agreement(cluster) {
   await until(
     async () => {
@@ -26,14 +26,15 @@ export async function agreement(cluster) {
   )
 }
 
-/** Equal logs must have led to equal states. @param {LocalCluster} cluster */
+/** Whether all members report the same state hash. @param {LocalCluster} cluster */
 export async function sameState(cluster) {
   const hashes = await Promise.all(cluster.members.map(async (member) => (await cluster.status(member))?.stateHash))
   return hashes.every((hash) => typeof hash === 'string' && hash === hashes[0])
 }
 
 /**
- * Nothing lost, nothing done twice, and something was done. @param {Awaited<ReturnType<import('../journal.mjs').Journal['verify']>>} proof
+ * Whether some writes were acknowledged, and none was lost, duplicated, reordered or invented.
+ * @param {Awaited<ReturnType<import('../journal.mjs').Journal['verify']>>} proof
  */
 export const isProven = ({ lost, duplicated, disordered, foreign, acknowledged }) =>
   lost === 0 && duplicated === 0 && disordered === 0 && foreign === 0 && acknowledged > 0

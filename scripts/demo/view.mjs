@@ -1,5 +1,5 @@
 // @ts-check
-/** How the demo looks: a live table on a terminal, plain lines elsewhere. */
+/** The demo's output: a live table on a terminal, and plain lines otherwise. */
 
 /** @typedef {import('../local-cluster.mjs').LocalCluster} LocalCluster */
 /** @typedef {import('../journal.mjs').Journal} Journal */
@@ -22,7 +22,7 @@ function align(rows) {
 export class DemoView {
   #out
   #live
-  /** Lines of the table that stand below the last message and are drawn over. */
+  /** The number of table lines on screen, which the next draw erases. */
   #drawn = 0
   /** @type {NodeJS.Timeout | undefined} */
   #timer
@@ -63,7 +63,7 @@ export class DemoView {
 
   /** @param {LocalCluster} cluster @param {Journal} journal */
   watch(cluster, journal) {
-    // A table has titles of its own.
+    // Plain lines have no column headers, so name the columns once.
     if (!this.#live) this.say(`Then, of every member: ${TITLES.slice(0, 5).join(', ')}.`)
     let busy = false
     const show = async () => {
@@ -105,7 +105,7 @@ export class DemoView {
     this.#drawn = lines.length
   }
 
-  /** No more live table. */
+  /** Stops and erases the live table. */
   end() {
     clearInterval(this.#timer)
     this.#timer = undefined

@@ -1,4 +1,4 @@
-/** The generator of codecs: what it refuses, and what it makes of names, comments and directives. */
+/** The codec generator: the input that it rejects, and how it translates names, comments and directives. */
 import { describe, expect, it } from 'vitest'
 import { generate } from '../../scripts/codegen/generate.mjs'
 import { jsonName } from '../../scripts/codegen/model.mjs'
@@ -8,7 +8,7 @@ const files = (body: string, others: Readonly<Record<string, string>> = {}): Rea
   generate(new Map([['in/test.proto', HEAD + body], ...Object.entries(others)]), 'proto')
 const written = (body: string): string => files(body).get('in/test.ts') ?? ''
 
-describe('refuses, with file and line', () => {
+describe('the generator reports the file and line when it rejects', () => {
   it.each([
     ['proto2', 'syntax = "proto2";\npackage test;', 'test.proto:1: only proto3'],
     ['a file without a package', 'syntax = "proto3";\nmessage A {}', 'test.proto:1: the file needs a package'],
@@ -38,12 +38,12 @@ describe('refuses, with file and line', () => {
   })
 })
 
-describe('writes', () => {
-  it('names as the JSON mapping of protobuf has them', () => {
+describe('the generator', () => {
+  it('derives the names of the protobuf JSON mapping', () => {
     expect(['a_b', 'ID', 'peerURLs', 'a__b', '_a', 'a_', 'a_1'].map(jsonName)).toEqual(['aB', 'ID', 'peerURLs', 'aB', 'A', 'a', 'a1'])
   })
 
-  it('64-bit fields as their directives say', () => {
+  it('types 64-bit fields according to their directives', () => {
     const text = written('message A {\n int64 a = 1;\n uint64 b = 2; // @bigint\n // More.\n // @clamp\n int64 c = 3;\n}')
     expect(text).toContain('readonly a: number\n  readonly b: bigint\n  /** More. */\n  readonly c: number\n')
     expect(text).toContain('m.a = reader.int64()')
@@ -51,7 +51,7 @@ describe('writes', () => {
     expect(text).toContain('m.c = reader.int64Clamped()')
   })
 
-  it('inner types from the innermost scope outwards', () => {
+  it('resolves type names from the innermost scope outwards', () => {
     const text = written(
       'message B {}\nmessage A { message B { int32 x = 1; } B b = 1; message C { B b = 1; } C c = 2; test.B outer = 3; }',
     )
@@ -59,16 +59,16 @@ describe('writes', () => {
     expect(text).toMatch(/interface A_C \{\n {2}readonly b: A_B \| null/)
   })
 
-  it('fields whose names are used by the code around them', () => {
+  it('supports fields that have the names of generated variables', () => {
     const text = written('message A { A message = 1; int32 writer = 2; bytes reader = 3; oneof open { int32 m = 4; } }')
     expect(text).toContain('const v1 = message.message\n  if (v1 !== undefined && v1 !== null) {')
   })
 
-  it('comments that cannot end too early', () => {
+  it('escapes a comment terminator inside a comment', () => {
     expect(written('// Ends */ here.\nmessage A {}')).toContain('/** Ends * / here. */\nexport interface A {')
   })
 
-  it('the same for the same input, whatever else there is', () => {
+  it('produces deterministic output, and rejects two outputs with one file name', () => {
     expect(written('message A { int32 a = 1; }')).toBe(written('message A { int32 a = 1; }'))
     expect([...files('message A {}').keys()]).toEqual(['descriptors.ts', 'in/test.ts', 'test.ts'])
     expect(() => generate(new Map([['test.proto', HEAD]]), 'proto')).toThrow('two things want to be written into test.ts')

@@ -21,7 +21,10 @@ const directory = mkdtempSync(join(tmpdir(), 'balsa-api-'))
 const newDirectory = () => mkdtempSync(join(directory, 'data-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
 
-/** Balsa's exports on free ports. What they open is closed when the test ends. @param {import('node:test').TestContext} t */
+/**
+ * Returns Balsa's exports, set up to use free ports. Whatever they open is closed when the test ends.
+ * @param {import('node:test').TestContext} t
+ */
 async function library(t) {
   const local = await localAddresses()
   /** @type {any[]} */
@@ -61,7 +64,7 @@ async function library(t) {
 }
 
 for (const kind of ['embedded', 'balsa', 'etcd']) {
-  test(`store.md and keyv.md: ${kind}`, async (t) => {
+  test(`runs the examples of store.md and keyv.md: ${kind}`, async (t) => {
     const { api, remote } = await library(t)
     const store = await (kind === 'embedded' ? api.openStore({ dataDir: newDirectory() }) : remote(kind))
     await evaluate(codeOf('docs/store.md', 'js'), { store, equal: assert.deepEqual })
@@ -69,13 +72,13 @@ for (const kind of ['embedded', 'balsa', 'etcd']) {
   })
 }
 
-test('etcd-client.md', async (t) => {
+test('runs the example of etcd-client.md', async (t) => {
   const { local, remote } = await library(t)
   await remote()
   assert.match((await evaluate(local(codeOf('docs/etcd-client.md', 'js')))).logged.join(' '), /^3\.\S+ \d+$/)
 })
 
-test('replicate.md and the README', async (t) => {
+test('runs the replicate examples of replicate.md and the README', async (t) => {
   const { place } = await library(t)
   for (const code of [codeOf('README.md', 'ts'), codeOf('docs/replicate.md', 'ts')]) {
     const { n } = await evaluate(`${code}export const { n } = await counter.read((state) => state)\nawait counter.close()`, place())
@@ -114,7 +117,7 @@ const examples = files
   .flatMap((file) => apiExamplesOf(readFileSync(join(root, file), 'utf8')).map((code) => ({ file, code })))
 
 // Most of the time goes to waiting for elections.
-test('API comments', { concurrency: 6 }, async (parent) => {
+test('runs every example in an API comment', { concurrency: 6 }, async (parent) => {
   assert.notDeepEqual(examples, [])
   await Promise.all(
     examples.map(({ file, code }) => parent.test(`${file}: ${code.split('\n')[0]}`, { timeout: 60_000 }, (t) => runExample(t, code))),

@@ -23,7 +23,7 @@ async function runForADay(code) {
   return credits === undefined ? calls : [credits]
 }
 
-test('jobs.md and the README', async () => {
+test('runs the job examples of jobs.md and the README', async () => {
   const [ann, bob, tick] = [{ to: 'ann@example.com' }, { to: 'bob@example.com' }, new Date('1970-01-01T01:30:00Z')]
   assert.deepEqual(await runForADay(codeOf('README.md#schedules-and-background-jobs', 'js')), [bob, ann, tick])
   assert.deepEqual(await runForADay(codeOf('docs/jobs.md', 'js', 0)), [ann, tick])

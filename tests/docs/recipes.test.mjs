@@ -38,13 +38,13 @@ async function application(t) {
   return { store, stop, app, run }
 }
 
-test('leader', async (t) => {
+test('the leader recipe leads, and stops when it is aborted', async (t) => {
   const { stop, run } = await application(t)
   const { logged } = await run(codeOf('docs/recipes/leader.md#plain-nodejs', 'js'), { name: 'a', sendOneMail: () => stop.abort() })
   assert.match(logged.join(), /^I lead, with token \d+,I stop$/)
 })
 
-test('config and presence', async (t) => {
+test('the config and presence recipes follow changes', async (t) => {
   const { store, run } = await application(t)
   const [used, lists] = [new Set(), new Set()]
   await store.put('config/limits', '1')
@@ -61,7 +61,7 @@ test('config and presence', async (t) => {
   )
 })
 
-test('Express routes', async (t) => {
+test('the Express routes serve config, leader-only requests and presence', async (t) => {
   const { store, app, run } = await application(t)
   const [lead, lease] = [await store.election('mailer').campaign('a'), await store.lease(60_000)]
   const config = await store.namespace('config/').json().mirror()
@@ -132,7 +132,7 @@ print([db.execute(sys.argv[1], {'1': token}).rowcount for token in (5, 5, 4, 6)]
   assert.equal(await succeed(['python3', '-c', program, codeOf('docs/recipes/leader.md', 'sql')]), '[1, 1, 0, 1]\n')
 })
 
-test('the README of the Fastify example', async (t) => {
+test('runs the commands in the README of the Fastify example', async (t) => {
   const { cwd, write, run, shows } = await openTerminal(t, project)
   mkdirSync(join(cwd, 'examples/fastify'), { recursive: true })
   write('package.json', '{"type":"module"}')

@@ -58,7 +58,7 @@ export async function openTerminal(t, project) {
   })
   let screen = ''
   bash.stdout.on('data', (data) => (screen += data))
-  // If the test is killed, the end of the input ends the jobs.
+  // If the test is killed, bash reads end-of-file and this trap kills its jobs.
   bash.stdin.write(`exec 2>&1; trap 'kill -- -$$' EXIT\n`)
 
   const write = (/** @type {string} */ name, /** @type {string} */ text) => writeFileSync(join(cwd, name), local(text))

@@ -7,7 +7,7 @@ import { ENTRY_POINTS, type EntryPoint, type Node, nodeSite, type Site } from '.
 const REAL = Object.keys(ENTRY_POINTS) as EntryPoint[]
 const PATIENT = { timeout: 60_000 }
 
-/** Each has added one, so all have run in the same cluster. */
+/** Starts three members and increments the counter on each, which ensures that all have joined the same cluster. */
 async function startAll(site: Site) {
   const nodes = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
   for (const node of nodes) await node.add()
@@ -26,7 +26,7 @@ async function starve(site: Site, node: Node, code: 'ENOSPC' | 'EMFILE', logged:
   return { highest: Promise.all(sums).then((all) => Math.max(...all)) }
 }
 
-/** Returns the log, once every member has served again. */
+/** Causes a shortage, ends it, and checks that every member serves again. Returns the log. */
 async function survives(site: Site, nodes: readonly [Node, ...Node[]], code: 'ENOSPC' | 'EMFILE', logged: string) {
   const { highest } = await starve(site, nodes[0], code, logged)
   site.starve(null)
@@ -78,7 +78,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     expect(await m3.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
   })
 
-  it('lets a mistyped first member list be corrected', async () => {
+  it('allows a mistyped initial member list to be corrected', async () => {
     const site = await openSite()
     const mistyped = await site.start('m1', { members: { m2: site.spare }, givesUp: true }).catch(() => null)
     await mistyped?.close()
@@ -94,7 +94,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     await expect.poll(async () => (await m1.view()).addresses, PATIENT).toContain(site.spare)
   })
 
-  it('asks its peers before it bootstraps, and writes nothing when they know it with another disk', async () => {
+  it('probes its peers before it bootstraps, and writes nothing if they know it with another disk', async () => {
     const site = await openSite()
     const [, , m3] = await startAll(site)
     await m3.close()

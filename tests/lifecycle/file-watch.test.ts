@@ -1,4 +1,4 @@
-/** The watch on real files, without a member. `settle` stands for the inspection that runs once a second. */
+/** Sets up a FileWatch on real files, without a member. `settle` replaces the inspection that runs once a second. */
 import { type BigIntStats, lstatSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -41,7 +41,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(events).toEqual(['gone'])
   })
 
-  it('changes nothing in a directory that has taken the place of its own, before or after it has noticed', async () => {
+  it('changes nothing in a directory that has replaced its own, even before it detects the replacement', async () => {
     const { root, directory, watch, events, write, contents } = await watching()
     await cp(directory, `${root}/other`, { recursive: true })
     for (const name of ['identity', 'peers']) await writeFile(`${root}/other/${name}`, 'other')
@@ -61,7 +61,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(events).toEqual(['gone'])
   })
 
-  it('reports a cut temporary file again under its final name', async () => {
+  it('reports a truncated temporary file again under its final name', async () => {
     const { directory, watch, events } = await watching()
     const handle = await watch.open(`${directory}/snapshot.tmp`, 'create')
     handle.write(0, Buffer.alloc(1000, 'a'))

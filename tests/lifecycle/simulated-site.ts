@@ -6,7 +6,7 @@ import type { SimMember } from '../../packages/sim/src/world/sim-member.js'
 import { World } from '../../packages/sim/src/world/world.js'
 import { Counter, learnerAt, type Node, type Site, starvable, viewOf } from './sites.js'
 
-/** Virtual time runs in the background, so that the tests of the other entry points fit. */
+/** Returns a site in the simulator. Virtual time advances in the background, so that the same tests run on every entry point. */
 export async function simulatedSite(): Promise<Site> {
   const lines: string[] = []
   const world = new World({

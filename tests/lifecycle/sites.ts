@@ -1,4 +1,4 @@
-/** Every entry point behind one interface: three members, m1 to m3, that count. */
+/** One interface over every entry point: three members, m1 to m3, that replicate a counter. */
 import { cp, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ export interface Node {
 export interface Start {
   /** Addresses that differ from the usual member list. */
   readonly members?: Readonly<Record<string, string>>
-  /** For the entry point that would wait for a majority. */
+  /** Shortens the open timeout, for entry points that would otherwise wait for a majority. */
   readonly givesUp?: boolean
   readonly single?: boolean
   readonly join?: boolean
@@ -34,11 +34,11 @@ export interface Start {
 }
 
 export interface Site {
-  /** Nothing listens there. */
+  /** An address at which nothing listens. */
   readonly spare: string
   start(name: string, start?: Start): Promise<Node>
   log(): string
-  /** Writing or opening files fails with this system code, until it is null. */
+  /** Makes writes (ENOSPC) or opens (EMFILE) fail with this code. Null ends the fault. */
   starve(code: 'ENOSPC' | 'EMFILE' | null): void
   files(name: string): Promise<readonly string[]>
   erase(name: string): Promise<void>
@@ -110,7 +110,7 @@ const clusterOf = ({ id, members, join = false, waitForDataDirMs = 0, waitForAll
 })
 
 export const ENTRY_POINTS = {
-  /** What the program runs, without its signals and output. */
+  /** Starts a member as balsad does, without its signal handlers and output. */
   async balsad({ id, dataDir, members, clientAddress, logger, join, waitForAllMembersMs: waitMs }: Options): Promise<Node> {
     const flags = {
       name: id,
@@ -221,7 +221,7 @@ export const ENTRY_POINTS = {
 
 export type EntryPoint = keyof typeof ENTRY_POINTS
 
-/** Real files and sockets. */
+/** Returns a site that uses real files and sockets. */
 export async function nodeSite(usual: EntryPoint) {
   const root = await mkdtemp(join(tmpdir(), 'balsa-lifecycle-'))
   const [m1 = '', m2 = '', m3 = '', spare = '', ...clients] = (await freePorts(7)).map((port) => `127.0.0.1:${port}`)
@@ -249,7 +249,7 @@ export async function nodeSite(usual: EntryPoint) {
     },
     log: () => lines.join('\n'),
     starve: starvable(NodeFileSystem.prototype),
-    /** Each name with a checksum of its contents. */
+    /** Returns each file name with a checksum of its contents. */
     async files(name: string) {
       const names = await readdir(path(name), { recursive: true }).catch((): string[] => [])
       const sumOf = (file: string) => readFile(path(name, file)).then(crc32, () => 'directory')

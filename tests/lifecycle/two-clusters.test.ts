@@ -1,4 +1,4 @@
-/** No start order leaves two clusters that serve one member list. The simulator's `growth` profile draws the timing. */
+/** No start order results in two clusters that serve one member list. The simulator's `growth` profile randomizes the timing. */
 import { Socket } from 'node:net'
 import { PeerPort } from '@balsa/host'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -56,7 +56,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     const site = await nodeSite(entryPoint)
     const old = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
     for (const node of old) await node.add()
-    // A member meets another when they connect, which a write does not need.
+    // Peers count as met only once they have connected, and a write does not need every connection.
     const views = () => Promise.all(Object.values(site.members).map(async (address) => (await fetch(`http://${address}/members`)).text()))
     await expect.poll(async () => (await views()).join().match(/"met":true/g)?.length, PATIENT).toBe(6)
     await Promise.all(old.map((node) => node.close()))
@@ -95,7 +95,7 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
     expect(await (await others)[1].add()).toBe(2)
   })
 
-  it('stops for a cluster that calls it but answers no probes, as release 0.1.0 does', async () => {
+  it('stops when a cluster connects to it that answers no probes, as release 0.1.0 does', async () => {
     const site = await siteWithData(entryPoint)
     const others = await bootstrapOthers(site)
     await others[0].add()

@@ -41,7 +41,7 @@ describe('every check of the simulator', () => {
   })
 })
 
-describe('the planted bugs', () => {
+describe('the mutants', () => {
   it('all fit the built code: each text to be replaced is there exactly once', () => {
     const misfits = catalogue.flatMap((mutant) => {
       try {
@@ -54,13 +54,13 @@ describe('the planted bugs', () => {
     expect(misfits).toEqual([])
   })
 
-  it('cover every entry of the list, at least a hundred of them planted', () => {
+  it('cover every entry of the bug list, at least a hundred of them with a patch', () => {
     expect(new Set(catalogue.map(entryOf).filter((entry) => /^[A-H]/.test(entry))).size).toBe(ENTRIES)
     expect(new Set(catalogue.filter(({ patches }) => patches.length > 0).map(entryOf)).size).toBeGreaterThanOrEqual(100)
     expect(new Set(catalogue.map(({ key }) => key)).size).toBe(catalogue.length)
   })
 
-  it('say why, where nothing is planted', () => {
+  it('give a reason if they have no patch', () => {
     expect(catalogue.filter(({ patches, reason }) => patches.length === 0 && reason === undefined)).toEqual([])
     expect(FIRST.filter((entry) => !catalogue.some((mutant) => entryOf(mutant) === entry && mutant.patches.length > 0))).toEqual([])
   })

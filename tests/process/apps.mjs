@@ -1,5 +1,5 @@
 // @ts-check
-/** Applications that import `balsa`, as processes in a scratch directory that ends with the test. */
+/** Runs applications that import `balsa` as processes, in a temporary directory that is removed when the test ends. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -82,7 +82,7 @@ test('restore and recover bump the revision and mark it compacted', async () => 
   await expectBumped(2_000_000_004)
 })
 
-test('asking for the TTL of a lease adds nothing to the log', async () => {
+test('a TTL request for a lease adds nothing to the log', async () => {
   const { ID } = await call('lease/grant', { TTL: 600 })
   const ttl = async () => Number((await call('lease/timetolive', { ID })).TTL)
   await cluster.settledLeader()

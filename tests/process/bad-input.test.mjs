@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * A `balsad` process and clients that do what none should: every one gets a clear answer or loses its connection, the process lives, its
- * memory stays bounded, and another client is served all the time.
+ * Misbehaving clients against a `balsad` process. Each gets a clear error or loses its connection. The process survives, its memory stays
+ * bounded, and another client is served throughout.
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -23,7 +23,7 @@ const MIB = 1024 * 1024
 const directory = mkdtempSync(join(tmpdir(), 'balsa-bad-input-'))
 /** @type {LocalCluster} */
 let cluster
-/** The client that must not notice anything. @type {Client} */
+/** A well-behaved client, which must be unaffected. @type {Client} */
 let other
 let pid = 0
 let port = 0
@@ -70,7 +70,7 @@ async function served() {
   assert.equal(code, 0, details)
 }
 
-/** Memory that the process has for itself, bytes: files that it maps are not counted. */
+/** Returns the process's anonymous resident memory in bytes. Mapped files are not counted. */
 function ownMemory() {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/^RssAnon:\s+(\d+) kB/m.exec(text)?.[1]) * 1024
@@ -90,9 +90,9 @@ function session() {
 }
 
 /**
- * One call by hand.
- * @param {Record<string, string>} headers @param {Buffer | null} body null: the request is not ended
- * @returns {Promise<Record<string, unknown>>} header fields and trailers together
+ * Sends one raw HTTP/2 request.
+ * @param {Record<string, string>} headers @param {Buffer | null} body null leaves the request open
+ * @returns {Promise<Record<string, unknown>>} headers and trailers, merged
  */
 const request = (headers, body) =>
   new Promise((resolve) => {
@@ -127,10 +127,10 @@ const raw = (bytes, { end = false } = {}) =>
 const post = (/** @type {string} */ path, /** @type {string} */ body, headers = {}) =>
   fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', body, headers, signal: AbortSignal.timeout(30_000) })
 
-test('malformed protobuf: INTERNAL; malformed JSON: 400', async () => {
+test('rejects malformed protobuf with a gRPC error, and malformed JSON with 400', async () => {
   for (const bytes of [[0xff, 0xff, 0xff], [10, 100, 1], [0x0b], [8, 1], Array.from({ length: 1000 }, () => 0x80)]) {
     const { code, details } = await unary(Uint8Array.from(bytes))
-    // A known field of another type may count as unknown: then the key is missing.
+    // A known field with the wrong wire type may be skipped as unknown. The error is then the missing key.
     assert.ok(code === 13 || code === 3, `${bytes.slice(0, 4)}: ${code} ${details}`)
   }
   const deep = await unary(nested(200), KVService.methods.Txn.path)
@@ -139,7 +139,7 @@ test('malformed protobuf: INTERNAL; malformed JSON: 400', async () => {
     assert.equal((await post('/v3/kv/put', body)).status, 400, body.slice(0, 20))
 })
 
-/** A transaction inside a transaction, and so on. @param {number} depth */
+/** Encodes transactions nested `depth` levels deep. @param {number} depth */
 function nested(depth) {
   /** @type {import('@balsa/proto').etcdserverpb.TxnRequestInit} */
   let request = {}
@@ -147,7 +147,7 @@ function nested(depth) {
   return KVService.methods.Txn.request.encode(request)
 }
 
-test('wrong content types, methods, paths, encodings, time-outs: a status of HTTP or gRPC for each', async () => {
+test('returns an HTTP or gRPC error for a wrong content type, method, path, encoding or timeout', async () => {
   const body = framed(KVService.methods.Put.request.encode({ key: b('k') }))
   for (const type of ['application/json', 'text/html', '', 'application/grpc-web', 'application/grpcx'])
     assert.equal((await request({ 'content-type': type }, body))[':status'], 415, type)
@@ -159,20 +159,20 @@ test('wrong content types, methods, paths, encodings, time-outs: a status of HTT
   assert.equal((await fetch(`http://127.0.0.1:${port}/v3/kv/put`)).status, 405)
 })
 
-test('half-closed: a request without its end, an end in the middle of a message, a connection that is half shut', async () => {
+test('handles unfinished requests, truncated messages and half-closed connections', async () => {
   const message = framed(KVService.methods.Put.request.encode({ key: b('half'), value: b('v') }))
   assert.equal((await request({}, message.subarray(0, 7)))['grpc-status'], '13')
   assert.equal((await request({}, Buffer.alloc(0)))['grpc-status'], '13')
   assert.equal((await request({}, Buffer.concat([message, message])))['grpc-status'], '13')
-  // Never ended: its own deadline ends it.
+  // A request that the client never finishes fails at its deadline.
   assert.equal((await request({ 'grpc-timeout': '300m' }, null))['grpc-status'], '4')
-  // HTTP/1.1 with the sending side shut is still answered; HTTP/2 knows no half connections.
+  // A half-closed HTTP/1.1 connection still gets its response. HTTP/2 has no half-closed connections.
   assert.match(await raw('GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n', { end: true }), /^HTTP\/1.1 200/)
   assert.ok((await raw(Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), { end: true })).length < 200)
   assert.equal(await raw('PRI * HT', { end: true }), '')
 })
 
-test('half-closed: a watch whose client has ended its side goes on', async () => {
+test('keeps a watch running after the client half-closes its stream', async () => {
   const stream = session().request({ ':method': 'POST', ':path': WatchService.methods.Watch.path, 'content-type': 'application/grpc' })
   const create = { requestUnion: { case: /** @type {const} */ ('createRequest'), value: { key: b('seen') } } }
   stream.end(framed(WatchService.methods.Watch.request.encode(create)))
@@ -184,12 +184,12 @@ test('half-closed: a watch whose client has ended its side goes on', async () =>
   await until(() => bytes > before, { what: 'the event' })
 })
 
-test('messages of 2 MiB and more: too large for the store, too large for the line', async () => {
+test('rejects messages above the request limit and above the transport limit', async () => {
   assert.equal((await put('large', new Uint8Array(1.4 * MIB))).code, 0)
   const forStore = await put('large', new Uint8Array(1.5 * MIB))
   assert.deepEqual([forStore.code, forStore.details], [3, 'etcdserver: request is too large'])
   assert.equal((await put('large', new Uint8Array(2 * MIB))).code, 8)
-  // Announced, and never sent.
+  // A length prefix of 4 GiB without a message.
   const announced = Buffer.alloc(5)
   announced.writeUInt32BE(0xffff_ffff, 1)
   assert.equal((await request({}, announced))['grpc-status'], '8')
@@ -197,7 +197,7 @@ test('messages of 2 MiB and more: too large for the store, too large for the lin
   assert.equal((await post('/v3/kv/put', json)).status, 429)
 })
 
-test('header bombs: 431 on HTTP/2 and HTTP/1.1; endless header frames end their connection', async () => {
+test('rejects oversized headers on HTTP/2 and HTTP/1.1, and closes a connection that sends endless header frames', async () => {
   const bomb = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`x-${at}`, 'y'.repeat(200)]))
   const answer = await request(bomb, Buffer.alloc(0))
   assert.ok(answer[':status'] === 431 || answer.error !== undefined)
@@ -211,14 +211,14 @@ test('header bombs: 431 on HTTP/2 and HTTP/1.1; endless header frames end their 
   assert.ok(ownMemory() - before < 50 * MIB)
 })
 
-test('garbage, as each of the three protocols', async () => {
+test('closes a connection that sends garbage in any of the three protocols', async () => {
   for (const start of ['', 'BALSAC\0\x01', 'BALSAC\xff\xff', 'GET ', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n']) {
     const noise = Buffer.from(Array.from({ length: 4096 }, (_, at) => (at * 7919 + start.length) % 251))
     assert.ok((await raw(Buffer.concat([Buffer.from(start, 'latin1'), noise]))).length < 1000)
   }
 })
 
-test('readers of watches that do not read: memory stays bounded, others are served, and who reads again has missed nothing', async () => {
+test('bounds memory for watchers that do not read, and delivers every event when they resume', async () => {
   const readers = 40
   const writes = 60
   const value = new Uint8Array(0.5 * MIB)
@@ -237,7 +237,7 @@ test('readers of watches that do not read: memory stays bounded, others are serv
     assert.equal((await put('big', value)).code, 0)
     peak = Math.max(peak, ownMemory())
   }
-  // All of it for all of them would be 1.2 GiB.
+  // Buffering every event for every reader would take 1.2 GiB.
   assert.ok(peak - before < 300 * MIB, `${Math.round((peak - before) / MIB)} MiB more`)
   /** @type {number[]} */
   const seen = []
@@ -257,10 +257,10 @@ test('readers of watches that do not read: memory stays bounded, others are serv
   )
 })
 
-test('10,000 idle connections from one host: all stay, others are served, a connection costs little', async () => {
+test('keeps 10,000 idle connections from one host at under 30 KiB each, and serves other clients', async () => {
   const wanted = 10_000
   const files = Number(/^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1] ?? 0)
-  // Where nobody may have as many, what there is is tried.
+  // Use fewer connections if the limit on open files is lower.
   const connections = Math.min(wanted, files - 512)
   const hello = Buffer.concat([
     Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
@@ -277,7 +277,7 @@ test('10,000 idle connections from one host: all stay, others are served, a conn
     socket.on('close', () => (closed += 1))
     socket.once('data', () => (greeted += 1))
     socket.write(hello)
-    // The queue of a listener is finite.
+    // Do not overflow the listen backlog.
     if (at % 200 === 199) await until(() => greeted + closed > at - 200, { what: 'connections' })
     if (at % 2000 === 1999) await served()
   }
@@ -291,7 +291,7 @@ test('10,000 idle connections from one host: all stay, others are served, a conn
   assert.equal(code, 0)
 })
 
-test('a process that may open few files says so at its start, and keeps what it needs for its log', async () => {
+test('warns at start about a low limit on open files, and reserves descriptors for its log', async () => {
   const [clientPort, peerPort] = [await pickPort(), await pickPort()]
   const flags = [
     `--data-dir=${join(directory, 'few')}`,
@@ -316,7 +316,7 @@ test('a process that may open few files says so at its start, and keeps what it 
       })
     assert.equal(await write(), 0)
     let refused = 0
-    // Also at the port for members, where nobody has proved anything yet.
+    // Unauthenticated connections to the peer port are limited too.
     for (const port of [clientPort, peerPort])
       for (let at = 0; at < 400; at++) {
         const socket = connect(port, '127.0.0.1')
@@ -325,7 +325,7 @@ test('a process that may open few files says so at its start, and keeps what it 
         socket.on('close', () => (refused += 1))
       }
     await until(() => refused >= 800 - 2 * 102, { what: 'the refusals' })
-    // More than two segments of the log: new files are opened all the time.
+    // These writes fill more than two log segments, so the member must open new files.
     for (let at = 0; at < 40; at++) assert.equal(await write(), 0)
   } finally {
     child.kill()

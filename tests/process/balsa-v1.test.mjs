@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * balsa.v1 on real processes with a foreign client: stamped writes take effect once although their leader is killed, and the others tell of
- * it.
+ * balsa.v1 on real processes with a third-party gRPC client. Writes with a request ID take effect once although the leader is killed, and a
+ * surviving member reports the new leader.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -49,7 +49,7 @@ const call = (at, method, request) =>
     )
   })
 
-test('a write with a stamp is repeated at any member until it is answered, and takes effect once', async () => {
+test('applies a write with a request ID once, although it is retried on other members', async () => {
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
   const watcher = cluster.members.findIndex((member) => member !== leader)
   /** @type {bigint | null} */

@@ -1,7 +1,5 @@
 // @ts-check
-/**
- * The data commands of balsactl as their users run them: processes against three members, with their exit codes, output, signals and pipes.
- */
+/** Runs the data commands of balsactl as processes against three members, and checks exit codes, output, signals and pipes. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -15,7 +13,7 @@ import { root } from '../../scripts/processes.mjs'
 
 const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')
 const directory = mkdtempSync(join(tmpdir(), 'balsa-balsactl-'))
-/** Without the settings of whoever runs the tests. */
+/** The environment without the developer's BALSA_ variables. */
 const clean = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('BALSA_')))
 /** @type {Set<import('node:child_process').ChildProcess>} */
 const running = new Set()
@@ -34,8 +32,8 @@ after(async () => {
 })
 
 /**
- * @typedef {{ stdin?: string | Buffer, endpoints?: string, shell?: string, environment?: Record<string, string> }} StartOptions shell: put
- * behind the command, for a pipe
+ * `shell` is appended to the command line, for a pipe or a redirection.
+ * @typedef {{ stdin?: string | Buffer, endpoints?: string, shell?: string, environment?: Record<string, string> }} StartOptions
  */
 
 /** @param {readonly string[]} args @param {StartOptions} [options] */
@@ -47,7 +45,7 @@ function start(args, { stdin = '', endpoints: asked = endpoints, shell, environm
   const run = { child, out: '', err: '', exited: /** @type {Promise<number | null>} */ (Promise.resolve(null)) }
   child.stdout.on('data', (data) => (run.out += data))
   child.stderr.on('data', (data) => (run.err += data))
-  // A program that does not read its input is no failure.
+  // Ignore EPIPE from a program that does not read its input.
   child.stdin.on('error', () => undefined)
   child.stdin.end(stdin)
   run.exited = new Promise((resolve) => {
@@ -59,7 +57,7 @@ function start(args, { stdin = '', endpoints: asked = endpoints, shell, environm
   return run
 }
 
-/** To its end. @param {readonly string[]} args @param {StartOptions} [options] */
+/** Runs balsactl until it exits. @param {readonly string[]} args @param {StartOptions} [options] */
 async function finish(args, options) {
   const run = start(args, options)
   return { code: await run.exited, out: run.out, err: run.err }
@@ -68,7 +66,7 @@ async function finish(args, options) {
 /** @param {string[]} args */
 const balsactl = (...args) => finish(args)
 
-/** One that works. @param {string[]} args */
+/** Runs a command that must succeed, and returns its output. @param {string[]} args */
 async function output(...args) {
   const { code, out, err } = await finish(args)
   assert.deepEqual({ code, err }, { code: 0, err: '' }, `${args.join(' ')}: ${out}`)
@@ -81,7 +79,7 @@ const parsed = async (...args) => JSON.parse(await output(...args, '-o', 'json')
 /** @param {ReturnType<typeof start>} run @param {RegExp} pattern */
 const says = (run, pattern) => until(() => pattern.test(run.out), { what: `${pattern} in ${run.out}${run.err}` })
 
-test('put, append, get and del: one key, a prefix, an old revision, and exit codes for scripts', async () => {
+test('put, append, get and del handle keys, prefixes and old revisions, and return exit codes for scripts', async () => {
   assert.equal(await output('put', 'app/name', 'shop'), 'OK\n')
   const { revision } = await parsed('get', 'app/name')
   assert.equal(await output('append', 'app/name', ' one'), 'OK\n')
@@ -116,7 +114,7 @@ test('bytes go through standard input and output unchanged', async () => {
   assert.ok(readFileSync(file).equals(Buffer.concat([bytes, Buffer.from('\n')])))
 })
 
-test('txn: from a file and from standard input; the exit code tells the branch', async () => {
+test('txn reads a file or standard input, and reports the branch in its exit code', async () => {
   const text = 'if\ncreated txn/a = 0\nthen\nput txn/a "one two"\nget txn/a\nelse\nget --prefix txn/\ndel txn/a\n'
   const file = join(directory, 'txn')
   writeFileSync(file, text)
@@ -130,9 +128,9 @@ test('txn: from a file and from standard input; the exit code tells the branch',
   assert.match(wrong.err, /line 2/)
 })
 
-test('watch prints each change once until it is interrupted, and until then through the end of a member', async () => {
+test("watch prints each change once, survives the leader's shutdown, and exits at SIGINT", async () => {
   const watching = start(['watch', '--prefix', 'w/'])
-  // It begins at some moment after its start: this one is seen at last.
+  // The watch starts at an unknown moment, so write until it reports a change.
   await until(async () => (await output('put', 'w/begin', 'x'), watching.out !== ''), { what: 'a first event', intervalMs: 50 })
   await output('put', 'w/a', '1')
   await says(watching, /\tput\tw\/a\t1\n/)
@@ -169,7 +167,7 @@ test('watch KEY -- COMMAND runs it for each change, with the change in its envir
   assert.match(none.err, /\/no\/such\/program: no such program/)
 })
 
-test('compact: older revisions are refused afterwards, in words and with a next step', async () => {
+test('reads, watches and compactions of a compacted revision fail with an explanation and a next step', async () => {
   const { revision } = await parsed('put', 'old', '1')
   await output('put', 'old', '2')
   assert.equal(await output('compact', String(revision + 1)), `compacted to revision ${revision + 1}\n`)
@@ -236,7 +234,7 @@ for (const command of ['lock', 'elect']) {
     assert.deepEqual(notOne, { code: 126, out: '', err: `balsactl ${command}: ${file}: cannot be run (EACCES)\n` })
   })
 
-  test(`${command}: Ctrl-C lets the next one in at once, and --wait gives up in time and says who has it`, async () => {
+  test(`${command}: Ctrl-C releases at once, and --wait times out and names the holder`, async () => {
     const holder = start([command, 'busy', '--ttl', '60m'])
     await says(holder, /^busy\/[0-9a-f]+\n/)
     for (const wait of ['0', '100ms']) {
@@ -249,7 +247,7 @@ for (const command of ['lock', 'elect']) {
     }
     const next = start([command, 'busy', '--', 'echo', 'mine'])
     await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '2\n', { what: 'the next one in the queue' })
-    // One who gives up waiting leaves the queue.
+    // An interrupted waiter leaves the queue.
     const impatient = start([command, 'busy', '--', 'echo', 'never'])
     await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '3\n', { what: 'another one in the queue' })
     impatient.child.kill('SIGINT')
@@ -257,14 +255,14 @@ for (const command of ['lock', 'elect']) {
     assert.equal(impatient.out, '')
     holder.child.kill('SIGINT')
     assert.equal(await holder.exited, 0)
-    // Within the test's time: its lease would have gone on for an hour.
+    // The holder's lease lasts an hour, so only an explicit release lets the next one finish.
     assert.equal(await next.exited, 0)
     assert.equal(next.out, 'mine\n')
     assert.equal(await output('get', '--prefix', '--count', 'busy/'), '0\n')
     assert.deepEqual(await balsactl(command, '--wait', '0', 'busy', '--', 'echo', 'free'), { code: 0, out: 'free\n', err: '' })
   })
 
-  test(`${command}: a command whose lease was revoked is stopped, with what it has started`, async () => {
+  test(`${command}: stops the command and its children when the lease is revoked`, async () => {
     const file = join(directory, `${command}-alive`)
     const holder = start([
       command,
@@ -288,7 +286,7 @@ for (const command of ['lock', 'elect']) {
   })
 }
 
-test('a reader that leaves ends every command quietly', async () => {
+test('every command exits quietly when the reader of its pipe closes', async () => {
   const big = await finish(['put', 'pipe/0', '-', '-o', 'json'], { stdin: 'x'.repeat(1_000_000) })
   const { revision } = JSON.parse(big.out)
   for (let at = 1; at < 4; at++) await output('put', `pipe/${at}`, 'y')
@@ -302,7 +300,7 @@ test('a reader that leaves ends every command quietly', async () => {
     ['lease', 'list', '-o', 'table'],
   ]
   for (const args of some) assert.deepEqual(await finish(args, line), { code: 0, out: '1\n', err: '' }, args.join(' '))
-  // A watch notices with the next change.
+  // A watch detects the closed pipe when it prints the next change.
   const watching = start(['watch', '--prefix', 'pipe/', '--rev', String(revision)], line)
   let ended = false
   void watching.exited.then(() => (ended = true))
@@ -310,7 +308,7 @@ test('a reader that leaves ends every command quietly', async () => {
   assert.deepEqual({ code: await watching.exited, err: watching.err }, { code: 0, err: '' })
 })
 
-test('a reader that has left makes no success of what has failed', async () => {
+test('keeps a failure exit code when the reader of its pipe has closed', async () => {
   const { code } = await finish(['txn'], { stdin: 'if\nversion nothing = 1\nthen\nget nothing', shell: '| true' })
   assert.equal(code, 3)
 })
@@ -324,7 +322,7 @@ test('SIGTERM ends a watch, and the command that it runs', async () => {
   assert.equal(await watching.exited, 0)
 })
 
-test('lease keep-alive renews a lease of months seldom', async () => {
+test('lease keep-alive does not renew a months-long lease in a busy loop', async () => {
   const keeping = start(['lease', 'keep-alive', (await output('lease', 'grant', '2000h')).trim()])
   await says(keeping, /^kept alive/)
   await output('put', 'after', 'a while')
@@ -332,17 +330,17 @@ test('lease keep-alive renews a lease of months seldom', async () => {
   assert.deepEqual([await keeping.exited, keeping.out.split('\n').length, keeping.err], [0, 2, ''])
 })
 
-test('Ctrl-Z does not part a command from its lock', async () => {
+test('ignores Ctrl-Z while a command holds a lock', async () => {
   const holder = start(['lock', 'unstopped', '--', 'sh', '-c', 'echo ready; exec sleep 1000'])
   await says(holder, /^ready\n/)
   holder.child.kill('SIGTSTP')
-  // A process that has stopped would not hear it.
+  // A stopped process would not handle this signal.
   holder.child.kill('SIGTERM')
   await until(() => !running.has(holder.child), { what: 'the end of the command' })
   assert.equal(await holder.exited, 128 + 15)
 })
 
-test('lease keep-alive goes on when the cluster does', async () => {
+test('lease keep-alive resumes when the cluster recovers', async () => {
   const lease = (await output('lease', 'grant', '15s')).trim()
   const keeping = start(['lease', 'keep-alive', lease, '--timeout', '1s'])
   await says(keeping, /kept alive/)
@@ -357,15 +355,15 @@ test('lease keep-alive goes on when the cluster does', async () => {
   assert.match(keeping.err, /; trying again\n$/)
 })
 
-test('output that cannot be written is said', async () => {
+test('reports an error if it cannot write its output', async () => {
   await output('put', 'unwritten', 'x')
-  // Opened for reading alone.
+  // Standard output is opened read-only.
   const { code, err } = await finish(['get', 'unwritten'], { shell: `1< ${BALSACTL}` })
   assert.equal(code, 1)
   assert.match(err, /^balsactl: the output cannot be written: EBADF/)
 })
 
-test('members that are down, or do not answer, are said within the time-out', async (context) => {
+test('reports members that are down or unresponsive within the timeout', async (context) => {
   const silent = createServer((socket) => socket.on('error', () => undefined).resume())
   const port = await pickPort()
   await new Promise((resolve) => silent.listen(port, '127.0.0.1', () => resolve(null)))
@@ -389,7 +387,7 @@ test('members that are down, or do not answer, are said within the time-out', as
   for (const command of commands) {
     const ran = [down, `127.0.0.1:${port}`].map(async (asked) => {
       const { code, out, err } = await finish(['--timeout', '300ms', ...command.split(' ')], { endpoints: asked })
-      // What was sent to a member that says nothing may have been done.
+      // A write sent to an unresponsive member may have been applied.
       const mayBeDone = asked !== down && /^(put|append|del|compact|lease grant)/.test(command)
       assert.ok(code === 4 || (mayBeDone && code === 6), `${command}: ${code} ${err}`)
       assert.equal(out, '')
@@ -400,7 +398,7 @@ test('members that are down, or do not answer, are said within the time-out', as
   }
 })
 
-test('mistakes on the command line are 2 with one line and where to look; help shows examples and exit codes', async () => {
+test('usage errors exit with 2 and point to the help, which shows examples and exit codes', async () => {
   /** @type {readonly (readonly [string[], RegExp])[]} */
   const wrong = [
     [['get'], /missing required argument 'key'\nSee: balsactl get --help\n$/],

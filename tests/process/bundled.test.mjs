@@ -1,8 +1,8 @@
 // @ts-check
 /**
- * What applications make of the packages: CommonJS, in one file or on the way into the process, as tsx does where a package is no `module`.
- * There `import.meta` is empty, and whatever function is given a name goes through a helper that keeps the name. Threads know no such
- * helper: they start from the text of functions.
+ * Applications often convert the packages to CommonJS, with a bundler or at load time as tsx does. `import.meta` is then empty, and named
+ * functions are wrapped in a helper that preserves their names. Worker threads that start from a function's source text do not have that
+ * helper.
  */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -12,7 +12,7 @@ import { rolldown } from 'rolldown'
 import ts from 'typescript'
 import { root, run } from '../../scripts/processes.mjs'
 
-/** The storage engine, and the thread that hashes passwords. */
+/** Exercises the storage engine and the password hashing thread. */
 const PROGRAM = `
 import { LmdbBackend, NodeFileSystem } from '${root}/packages/host/dist/index.js'
 import { Passwords } from '${root}/packages/server/dist/auth/passwords.js'
@@ -52,7 +52,7 @@ const keepNames = (context) => {
 
 const asBundlersDo = {
   name: 'keep-names',
-  /** Where functions are that threads start from. @param {string} code @param {string} id */
+  /** Transforms the modules whose functions run in worker threads. @param {string} code @param {string} id */
   transform(code, id) {
     if (!/packages.server.dist.auth/.test(id)) return null
     const compilerOptions = { target: ts.ScriptTarget.ESNext, module: ts.ModuleKind.ESNext }
@@ -61,7 +61,7 @@ const asBundlersDo = {
   },
 }
 
-test('a bundle that is CommonJS and keeps names writes many changes, and knows passwords', async () => {
+test('a CommonJS bundle that preserves names writes to the storage engine and verifies passwords', async () => {
   const folder = await mkdtemp(join(root, 'node_modules/.bundled-'))
   try {
     const input = join(folder, 'program.mjs')
@@ -73,7 +73,7 @@ test('a bundle that is CommonJS and keeps names writes many changes, and knows p
     await bundle.close()
     const { exitCode, output } = await run([process.execPath, file, join(folder, 'tables')])
     assert.equal(`${exitCode}: ${output.trim()}`, '0: 1 true')
-    // The same inside a worker thread, and where the text of a thread is evaluated as a module.
+    // Repeat inside a worker thread, in a process that evaluates worker source text as an ES module.
     const inWorker = `import { Worker } from 'node:worker_threads'
       new Worker('import(process.argv.at(-2))', { eval: true, argv: ${JSON.stringify([file, join(folder, 'nested')])} })`
     const nested = await run([process.execPath, '--input-type=module', '-e', inWorker])

@@ -1,8 +1,5 @@
 // @ts-check
-/**
- * The examples of coordination, and `balsactl lock` and `elect`: as processes, against a real cluster, with instances that are killed and
- * frozen.
- */
+/** Runs the coordination examples, `balsactl lock` and `balsactl elect` as processes against a real cluster, and kills or freezes them. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -77,7 +74,7 @@ async function answer(...args) {
   return { code, text: read().trim() }
 }
 
-/** For what needs no process of its own. @param {import('node:test').TestContext} context */
+/** Connects a client in the test's own process. @param {import('node:test').TestContext} context */
 async function storeOf(context) {
   const store = await connect({ endpoints: endpoints.split(',') })
   context.after(() => store.close())
@@ -96,7 +93,7 @@ test('the cron example runs each tick on one of its instances', async () => {
   await Promise.all(instances.map(({ exited }) => exited))
 })
 
-test('a leader hands over when it is told to end, and a frozen one is replaced and writes nothing any more', async () => {
+test('a leader hands over at SIGTERM, and a frozen leader is replaced and cannot write again', async () => {
   const first = example('leader', { NAME: 'first' })
   const second = example('leader', { NAME: 'second' })
   const leads = /I lead, with token (\d+)/
@@ -110,7 +107,7 @@ test('a leader hands over when it is told to end, and a frozen one is replaced a
   })
   leader.child.kill('SIGCONT')
   await leader.says('I stop')
-  // It stands in line again, and takes over when the other one leaves.
+  // The former leader campaigns again, and takes over when the other one leaves.
   await other.stop()
   assert.match(other.read(), /I stop/)
   await until(() => leader.read().match(/I lead/g)?.length === 2, { what: 'the first one again' })
@@ -122,7 +119,7 @@ test('a leader hands over when it is told to end, and a frozen one is replaced a
   await leader.stop()
 })
 
-test('presence tells who comes, who leaves, and who has died', async () => {
+test('presence reports instances that join and instances that die', async () => {
   const ann = example('presence', { NAME: 'ann' })
   await ann.says('present: ann\n')
   const bob = example('presence', { NAME: 'bob' })
@@ -134,10 +131,10 @@ test('presence tells who comes, who leaves, and who has died', async () => {
   await ann.stop()
 })
 
-test('presence lists those behind the first page, too', async (context) => {
+test('presence lists entries beyond the first page', async (context) => {
   const store = await storeOf(context)
   const lease = await store.lease(60_000)
-  // A page ends behind the entry that brings it to a MiB.
+  // A page ends after the entry that brings it to 1 MiB.
   await store.put('presence/a', new Uint8Array(1024 * 1024), { lease: lease.id })
   await store.put('presence/b', '', { lease: lease.id })
   assert.equal((await store.range({ prefix: 'presence/' })).more, true)
@@ -148,7 +145,7 @@ test('presence lists those behind the first page, too', async (context) => {
   assert.match(guest.read(), /^present: a, b\b/)
 })
 
-test('the recipe for web servers keeps a user while one tab is open, and none who left before he was put', async (context) => {
+test('the presence recipe keeps one key per open tab, and none for a tab that closes before its put completes', async (context) => {
   const store = await storeOf(context)
   const lease = await store.lease(60_000)
   const recipe = codeOf('docs/recipes/presence.md#express-and-fastify', 'js')
@@ -169,7 +166,7 @@ test('the recipe for web servers keeps a user while one tab is open, and none wh
   await lease.release()
 })
 
-test('a configuration is followed, and a bad one is not used', async () => {
+test('the config example follows changes, and ignores an invalid configuration', async () => {
   const follower = example('config')
   await follower.says('using {"requestsPerSecond":10}')
   assert.equal((await answer('put', 'config/limits', '{"requestsPerSecond":20}')).code, 0)
@@ -182,7 +179,7 @@ test('a configuration is followed, and a bad one is not used', async () => {
   await late.stop()
 })
 
-test('each job is done once, also those of a worker that dies', async () => {
+test('each job completes once, even if its worker dies', async () => {
   const names = Array.from({ length: 20 }, (_, at) => `job ${at}`)
   const workers = Array.from({ length: 3 }, () => example('jobs', { WORK_MS: '30' }, ['work']))
   assert.equal(await example('jobs', {}, ['add', ...names.slice(0, 10)]).exited, 0)
@@ -197,7 +194,7 @@ test('each job is done once, also those of a worker that dies', async () => {
   for (const worker of workers.slice(1)) await worker.stop()
 })
 
-test('balsactl lock runs one command at a time, with the token in its environment, and exits as it does', async () => {
+test("balsactl lock runs one command at a time, passes the fencing token, and returns the command's exit code", async () => {
   const script = 'console.log(process.env.BALSA_LOCK_KEY, process.env.BALSA_FENCING_TOKEN); setTimeout(() => process.exit(7), 100)'
   const runs = Array.from({ length: 3 }, () => balsactl('lock', 'cli', '--', process.execPath, '-e', script))
   for (const { exited } of runs) assert.equal(await exited, 7)
@@ -214,7 +211,7 @@ test('balsactl lock runs one command at a time, with the token in its environmen
   await holder.stop()
 })
 
-test('balsactl ends the command when its lock is broken', async () => {
+test("balsactl lock stops the command when the lock's key is deleted", async () => {
   const script = 'console.log(process.env.BALSA_LOCK_KEY); setInterval(() => 0, 1000)'
   const holder = balsactl('lock', 'broken', '--', process.execPath, '-e', script)
   await holder.says(/^broken\/[0-9a-f]+\n/)
@@ -233,12 +230,12 @@ test('balsactl elect leads while its command runs, and others can listen', async
   await listener.stop()
 })
 
-test('who is present, leads or works outlives a cluster that is away for longer than a call waits', async () => {
+test("the presence, cron and job examples survive an outage that is longer than a call's deadline", async () => {
   assert.ok(cluster)
   const { members } = cluster
   const guest = example('presence', { NAME: 'carl' })
   const worker = example('jobs', {}, ['work'])
-  // Its leadership lasts for longer than a call waits.
+  // The TTL is longer than a call's deadline.
   const leader = example('cron', { PERIOD_MS: '200', TTL_MS: '60000' })
   await leader.says('tick')
   await guest.says('present: carl')

@@ -48,7 +48,7 @@ async function assertAllKeys(member) {
   )
 }
 
-test('a cluster of three', async (context) => {
+test('a cluster of three recovers from corrupt data files', async (context) => {
   const cluster = await LocalCluster.start({ directory: join(root, 'cluster'), flags: ['--max-log-bytes=100000'] })
   context.after(() => cluster.close())
   const [n1, n2, n3] = [cluster.member('n1'), cluster.member('n2'), cluster.member('n3')]

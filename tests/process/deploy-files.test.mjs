@@ -1,5 +1,5 @@
 // @ts-check
-/** The command lines and environments in deploy/, exactly as written, each on three hosts of a private network. */
+/** Runs the command lines and environments in deploy/ unchanged, each on three hosts of a private network. */
 import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { scratch } from './deployment.mjs'
 const skip = await whyNoPrivateNetwork()
 const read = (/** @type {string} */ name) => readFileSync(join(root, 'deploy', name), 'utf8')
 
-/** As a container engine would: the secrets, and a data volume with the mode that fsGroup gives it. */
+/** Mounts what a container engine would: the secrets, and a data volume with the mode that fsGroup gives it. */
 const MOUNTS = `
 mount -t tmpfs tmpfs /run; for at in /run/secrets /run/balsa; do mkdir $at; mount --bind "$1" $at; done
 mount -t tmpfs tmpfs /var/lib; mkdir -m 2775 /var/lib/balsa`
@@ -49,7 +49,7 @@ async function deploy(directory, members, clientFlags = []) {
   return { first, path }
 }
 
-test('compose.yaml with the command of the Dockerfile', { skip }, async (t) => {
+test('starts a cluster from compose.yaml with the command of the Dockerfile', { skip }, async (t) => {
   const command = JSON.parse(/^CMD (.*)/m.exec(read('Dockerfile'))?.[1] ?? '')
   const image = parseEnv(/^ENV (.*)/m.exec(read('Dockerfile'))?.[1] ?? '')
   const { services } = parse(read('compose.yaml'), { merge: true })
@@ -58,7 +58,7 @@ test('compose.yaml with the command of the Dockerfile', { skip }, async (t) => {
   await first.run(services.n1.healthcheck.test.slice(1), { ...services.n1.environment, ...path })
 })
 
-test('statefulset.yaml', { skip }, async (t) => {
+test('starts a cluster from statefulset.yaml, and passes its probes', { skip }, async (t) => {
   const directory = scratch(t)
   const { ca, cert, key } = new TestAuthority(directory).issue('tls', { hosts: 'DNS:*.balsa.apps.svc,DNS:localhost' })
   copyFileSync(ca, join(directory, 'ca.crt'))
@@ -82,7 +82,7 @@ test('statefulset.yaml', { skip }, async (t) => {
     assert.match(await first.get(`http://${first.ip}:${httpGet.port}${httpGet.path}`), /^ok|^ready/)
 })
 
-test('balsa.service with balsa.env', { skip }, async (t) => {
+test('starts a cluster from balsa.service with balsa.env', { skip }, async (t) => {
   const line = /^ExecStart=(.*)/m.exec(read('balsa.service'))?.[1] ?? ''
   const command = line.replace(/\$\{CREDENTIALS_DIRECTORY\}/, '/run/secrets').split(' ')
   await deploy(

@@ -13,7 +13,7 @@ import { pickPort } from '../../scripts/ports.mjs'
 
 /** @typedef {import('node:tls').ConnectionOptions} Tls */
 
-/** A temporary directory. It and all programs go when the test ends. @param {import('node:test').TestContext} t */
+/** Creates a temporary directory. When the test ends, kills all programs and removes it. @param {import('node:test').TestContext} t */
 export function scratch(t) {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-deploy-'))
   t.after(async () => {
@@ -43,7 +43,7 @@ export const tlsFlags = ({ ca, cert, key }, side = '') => [
 /** @param {{ ca: string, cert: string, key: string }} files @returns {Tls} */
 export const credentials = ({ ca, cert, key }) => ({ ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) })
 
-/** Offers both protocols, as a proxy does. @param {string} url @param {Tls} [tls] */
+/** Opens an HTTP/2 session that also offers HTTP/1.1, as a proxy does. @param {string} url @param {Tls} [tls] */
 export const http2Session = (url, tls = {}) =>
   url.startsWith('unix://')
     ? connect('http://localhost', { createConnection: () => connectSocket(url.slice('unix://'.length)) })

@@ -77,9 +77,13 @@ for (const [name, first, second] of /** @type {const} */ ([
   })
 }
 
-test('a container that cannot tell whether the owner lives stays out, and names the file to delete', CONTAINERS, async (context) => {
-  const directory = newDirectory()
-  await contend(context, directory, { imitate: 'no-sockets', noShell: true })
-  const { outcome } = await contend(context, directory, { imitate: 'no-sockets', container: true })
-  assert.match(outcome, new RegExp(`^LOCKED .*another container.*delete ${directory}/lock-`))
-})
+test(
+  'a container that cannot tell whether the owner is alive refuses the directory, and names the file to delete',
+  CONTAINERS,
+  async (context) => {
+    const directory = newDirectory()
+    await contend(context, directory, { imitate: 'no-sockets', noShell: true })
+    const { outcome } = await contend(context, directory, { imitate: 'no-sockets', container: true })
+    assert.match(outcome, new RegExp(`^LOCKED .*another container.*delete ${directory}/lock-`))
+  },
+)

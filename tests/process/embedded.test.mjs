@@ -31,7 +31,7 @@ test('the snippet runs as three instances, closes cleanly and keeps its data', L
 test('an application that blocks its event loop causes no election; the examples of the manual run', LIMIT, async (context) => {
   const { members, sparePorts, write, start } = await appDirectory(context)
   const examples = codeOf('docs/embedding.md#status-and-membership', 'js')
-  // Two seconds are more than twice this timeout, which in turn is safe on a busy machine.
+  // The two-second block exceeds twice this timeout, which is still long enough for a busy machine.
   const opening = snippetFor(members).replace('secret })', 'secret, electionTimeoutMs: 900 })')
   const blocker = `
     await store.transferLeadership('a')

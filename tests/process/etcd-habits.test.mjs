@@ -1,5 +1,5 @@
 // @ts-check
-/** What operators of etcd do, with the same flags and the same result. */
+/** Procedures that etcd operators use work with the same flags and give the same result. */
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -41,7 +41,7 @@ test("a backup in etcd's format, restored without a name, starts under the deplo
   assert.match(migrated.err + migrated.out, /the source has authentication, but the target has none.*both are equal/s)
 })
 
-test('a member takes a new name at a new peer URL only after the cluster has announced the move', async (t) => {
+test('a member accepts a new name and peer URL only after a member update', async (t) => {
   const cwd = scratch(t)
   const place = async (/** @type {string} */ name) => ({ name, dataDir: name, url: await freeUrl(), peer: await freeUrl() })
   const [a, b, c] = [await place('a'), await place('b'), await place('c')]
@@ -63,7 +63,7 @@ test('a member takes a new name at a new peer URL only after the cluster has ann
   await until(async () => (await members()).find((member) => member.ID === ID)?.name === 'd', { what: 'the new name' })
 })
 
-test('the gateway names the limit that a higher --max-request-bytes is lowered to', async (t) => {
+test('the gateway reports the effective limit when --max-request-bytes exceeds the maximum', async (t) => {
   const { url } = await single(scratch(t), '--max-request-bytes=33554432')
   const body = JSON.stringify({ key: btoa('k'), value: Buffer.alloc(11e6).toString('base64') })
   const response = await fetch(`${url}/v3/kv/put`, { method: 'POST', body })

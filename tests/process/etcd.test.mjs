@@ -1,8 +1,5 @@
 // @ts-check
-/**
- * etcd's API on a cluster of real processes, with @grpc/grpc-js as a foreign client: any member answers, watches go on over the death of
- * the leader.
- */
+/** etcd's API on a cluster of real processes, with @grpc/grpc-js as a third-party client. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -53,7 +50,7 @@ const call = (member, method, request) =>
     )
   })
 
-/** Until it works: for requests that may be repeated. @template T @param {() => Promise<T>} run */
+/** Retries an idempotent request until it succeeds. @template T @param {() => Promise<T>} run */
 const persistently = (run) => until(() => run().catch(() => null), { what: 'an answer', timeoutMs: 60_000, intervalMs: 100 })
 
 /** @param {string} member @param {import('@balsa/proto').etcdserverpb.WatchCreateRequestInit} request */
@@ -100,13 +97,13 @@ test('a transaction that only reads is linearizable on every member, and writes 
       const response = responses[0]?.response
       assert.ok(succeeded && response?.case === 'responseRange')
       assert.equal(t(response.value.kvs[0]?.value), name)
-      // What a member learns late is not new: nobody has more than the one that had most.
+      // Followers may still be catching up, so compare only the highest index.
       assert.equal(Math.max(...(await indexes())), Math.max(...before))
     }
   }
 })
 
-test('a member has applied what it has answered', async () => {
+test('a member has applied a write before it acknowledges it', async () => {
   for (const { name } of cluster.members) {
     const { header } = await persistently(() => call(name, KVService.methods.Put, { key: b('own'), value: b(name) }))
     const { kvs } = await call(name, KVService.methods.Range, { key: b('own'), serializable: true })
@@ -115,7 +112,7 @@ test('a member has applied what it has answered', async () => {
   }
 })
 
-test('a watch on a follower goes on over the death of the leader, without a gap or a duplicate; the member comes back', async () => {
+test("a watch on a follower survives the leader's death without a gap or a duplicate", async () => {
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
   const [follower, other] = cluster.members.filter((member) => member !== leader)
   assert.ok(follower !== undefined && other !== undefined)
@@ -124,7 +121,7 @@ test('a watch on a follower goes on over the death of the leader, without a gap 
   const wanted = []
   for (let at = 0; at < 20; at++) {
     if (at === 10) await cluster.kill(leader)
-    // A put may have been done although its answer was lost: only a new key is put once.
+    // A put may be applied although its response is lost. Create-if-absent makes the retry safe.
     const key = `w/${at}`
     await persistently(() =>
       call(other.name, KVService.methods.Txn, {
@@ -141,7 +138,7 @@ test('a watch on a follower goes on over the death of the leader, without a gap 
   await cluster.ready(leader)
 })
 
-test('a lease ends by itself, and its keys with it, on every member', async () => {
+test('a lease expires, and its keys are deleted on every member', async () => {
   const [one] = cluster.members
   assert.ok(one !== undefined)
   const { ID } = await persistently(() => call(one.name, LeaseService.methods.LeaseGrant, { TTL: 1 }))
@@ -156,7 +153,7 @@ test('a lease ends by itself, and its keys with it, on every member', async () =
   assert.equal(TTL, -1)
 })
 
-test('all members agree on the hash of what they hold', async () => {
+test('all members report the same HashKV', async () => {
   const { header } = await persistently(() => call('n1', KVService.methods.Put, { key: b('last'), value: b('word') }))
   const revision = header?.revision ?? 0
   const hashes = []

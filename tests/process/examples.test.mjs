@@ -37,7 +37,7 @@ function start(args) {
   return { ...state, read: () => state.output, exited }
 }
 
-test('the store example works, also over data that is there already', async () => {
+test('the store example works on a new and on an existing data directory', async () => {
   for (let life = 0; life < 2; life++) {
     const { exited, read } = start(['store.mjs'])
     assert.equal(await exited, 0, read())
@@ -56,7 +56,7 @@ test('the state machine example works as three processes, and survives a malform
     const output = members.map(({ read }) => read()).join('')
     assert.match(output, /leader on/)
     if (life === 1) assert.match(output, /^c malformed /m)
-    // Whoever is asked in the second life reads what the first one wrote.
+    // After the restart, every member reads what the first run wrote.
     if (life === 1) assert.equal(output.match(/ on$/gm)?.length, 3, output)
     for (const { child } of members) child.kill('SIGINT')
     for (const { exited } of members) assert.equal(await exited, 0)

@@ -11,7 +11,7 @@ import { appDirectory } from './apps.mjs'
 
 const IDS = ['a', 'b', 'c']
 
-test('the Fastify example loses nothing and doubles nothing', { timeout: 300_000 }, async (context) => {
+test('the Fastify example loses and duplicates nothing', { timeout: 300_000 }, async (context) => {
   const { members, sparePorts, apps, write, start } = await appDirectory(context)
   for (const name of ['app', 'server']) {
     const source = readFileSync(join(root, `examples/fastify/${name}.ts`), 'utf8')

@@ -1,6 +1,6 @@
 // @ts-check
 
-/** A small generator (mulberry32): the same seed, the same choices. @param {number} seed */
+/** A small random number generator (mulberry32). The same seed gives the same choices. @param {number} seed */
 export function generator(seed) {
   let state = seed >>> 0
   const next = () => {

@@ -1,7 +1,7 @@
 // @ts-check
 
 /**
- * One frame of HTTP/2 as bytes (RFC 9113, section 4.1).
+ * Encodes one HTTP/2 frame (RFC 9113, section 4.1).
  * @param {number} type @param {number} flags @param {number} id @param {Buffer} payload
  */
 export function frame(type, flags, id, payload) {

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Our HTTP/2 against programs of others: curl, nghttp, h2load. Those that are not installed are left out; with INSTALL_TOOLS=1 they are
- * installed first (Debian, as root: apt-get install curl nghttp2-client). And against sockets that misbehave.
+ * Tests Balsa's HTTP/2 server with curl, nghttp, h2load and misbehaving sockets. Tests for missing programs are skipped. INSTALL_TOOLS=1
+ * installs them first (Debian, as root: apt-get install curl nghttp2-client).
  */
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
@@ -68,7 +68,7 @@ const GRPC = ['-H', 'content-type: application/grpc', '-H', 'te: trailers']
 const run = (/** @type {string} */ program, /** @type {readonly string[]} */ args) =>
   promisify(execFile)(program, args, { encoding: 'latin1', maxBuffer: 1 << 26, timeout: 60_000 })
 
-test('curl with prior knowledge: content both ways, trailers, errors of HTTP', { skip: without('curl') }, async () => {
+test('serves curl with prior knowledge: bodies in both directions, trailers and HTTP errors', { skip: without('curl') }, async () => {
   const curl = ['-sS', '--http2-prior-knowledge', '-D', '-']
   const echo = await run('curl', [...curl, ...GRPC, '--data-binary', `@${join(folder, 'large')}`, `${url}/Echo`])
   assert.match(echo.stdout, /^HTTP\/2 200/)
@@ -76,13 +76,13 @@ test('curl with prior knowledge: content both ways, trailers, errors of HTTP', {
   assert.match(echo.stdout, /grpc-status: 0/)
   assert.match((await run('curl', [...curl, '-d', 'x', `${url}/Echo`])).stdout, /^HTTP\/2 415/)
   assert.match((await run('curl', [...curl, `${url}/Echo`])).stdout, /^HTTP\/2 405/)
-  // More than a window: curl is certainly still sending when the head of its request is refused.
+  // The body exceeds the flow-control window, so curl is still sending when the server rejects the headers.
   const large = ['--data-binary', `@${join(folder, 'large')}`]
   assert.match((await run('curl', [...curl, ...large, `${url}/Echo`])).stdout, /^HTTP\/2 415/)
   assert.match((await run('curl', [...curl, ...GRPC, ...large, `${url}/Nothing`])).stdout, /grpc-status: 12/)
 })
 
-test('nghttp: no complaint about any frame, also of a padded request', { skip: without('nghttp') }, async () => {
+test('serves nghttp without a reset, including padded requests and CONTINUATION frames', { skip: without('nghttp') }, async () => {
   for (const more of [[], ['--padding=100'], ['--continuation']]) {
     const { stdout } = await run('nghttp', ['-v', '-n', ...more, ...GRPC, '-d', join(folder, 'large'), `${url}/Later`])
     assert.match(stdout, /grpc-status: 0/)
@@ -90,7 +90,7 @@ test('nghttp: no complaint about any frame, also of a padded request', { skip: w
   }
 })
 
-test('h2load: every call of 20 connections with 50 streams each is answered', { skip: without('h2load') }, async () => {
+test('answers every h2load call on 20 connections with 50 streams each', { skip: without('h2load') }, async () => {
   for (const [path, body, calls] of /** @type {const} */ ([
     ['Echo', 'small', 40_000],
     ['Later', 'small', 40_000],
@@ -106,12 +106,12 @@ const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const closed = (/** @type {import('node:net').Socket} */ socket) =>
   new Promise((resolve) => socket.on('error', () => {}).once('close', () => resolve(undefined)))
 
-/** The server notices a moment after its client. */
+/** Waits until the server has no connections. It sees a close slightly later than the client. */
 async function nobodyLeft() {
   while (server.connections > 0) await new Promise((resolve) => setImmediate(resolve))
 }
 
-test('a client that says nothing, or never reads, is cut; what is held for it stays small', async () => {
+test('disconnects a client that never sends or never reads, and buffers little for it', async () => {
   const silent = connect(port, '127.0.0.1')
   silent.resume()
   await closed(silent)
@@ -142,7 +142,7 @@ test('a client that says nothing, or never reads, is cut; what is held for it st
   assert.ok(peak - before < 150 * 2 ** 20, `${peak - before} bytes more`)
 })
 
-test('garbage ends its connection, without an answer that costs anything', async () => {
+test('closes a connection that sends a bad preface', async () => {
   ends.length = 0
   for (const bytes of ['GET / HTTP/1.1\r\n\r\n', '\x16\x03\x01', '\0\0\0', 'PRI * HTTP/2.0\r\n\r\nXX']) {
     const socket = connect(port, '127.0.0.1')

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import { root } from '../../scripts/processes.mjs'
 
-/** As the scripts with a cluster: first they build, then they end the members themselves. */
+/** Behaves like the scripts that start a cluster: it runs a child process first, then handles SIGTERM itself. */
 const PROGRAM = `
 import { run } from '${root}/scripts/processes.mjs'
 await run([process.execPath, '-e', ''])
@@ -14,7 +14,7 @@ process.stdout.write('ready')
 setInterval(() => {}, 1000)
 `
 
-test('a script that is interrupted comes to end its cluster', async () => {
+test('an interrupted script runs its own SIGTERM handler after it has run a child process', async () => {
   const child = spawn(process.execPath, ['--input-type=module', '-e', PROGRAM], { stdio: ['ignore', 'pipe', 'inherit'] })
   await once(child.stdout, 'data')
   child.kill('SIGTERM')

@@ -65,7 +65,7 @@ export async function survivesFaults(context, optionsOf, harmStore) {
     app.child.stdin.write('\n')
     return JSON.parse((await line).slice('logs'.length))
   }
-  /** Waits until the tick of this moment has run, and its jobs. */
+  /** Waits until the current second's tick and its jobs have run. */
   const catchUp = (app = apps.a) => {
     const second = Math.floor(Date.now() / 1000)
     const isDone = async () => (await logs(app)).slice(2).every((done) => Number(done.at(-1)) >= second)
@@ -86,7 +86,7 @@ export async function survivesFaults(context, optionsOf, harmStore) {
     await catchUp()
     const frozen = await busy()
     apps[frozen].child.kill('SIGSTOP')
-    // The others have to take over its job for this.
+    // Progress requires the other instances to take over the frozen one's job.
     await catchUp(apps[frozen === 'a' ? 'b' : 'a'])
     await sleep(round * TTL_MS)
     apps[frozen].child.kill('SIGCONT')

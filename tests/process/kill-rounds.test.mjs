@@ -90,7 +90,7 @@ test(`${ROUNDS} rounds of kill -9, SIGSTOP and restart lose and duplicate nothin
     assert.ok(proof.acknowledged > ROUNDS)
     await sameState(cluster)
   } catch (error) {
-    // The data stay for whoever looks into it.
+    // Keep the data for debugging.
     await journal.stop().catch(() => {})
     await cluster.close()
     throw new Error(`BALSA_SEED=${SEED}; data and logs: ${directory}`, { cause: error })
@@ -98,7 +98,7 @@ test(`${ROUNDS} rounds of kill -9, SIGSTOP and restart lose and duplicate nothin
   await cluster.destroy()
 })
 
-/** Equal logs led to equal states, on every member. @param {LocalCluster} cluster */
+/** Checks that all members have the same state hash at the same applied index. @param {LocalCluster} cluster */
 async function sameState(cluster) {
   for (const member of cluster.members) await cluster.ready(member)
   await until(

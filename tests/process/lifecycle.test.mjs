@@ -1,5 +1,5 @@
 // @ts-check
-/** What the lifecycle needs a process of its own for: its limit of open files, its preloads, and a blocked event loop. */
+/** Lifecycle tests that need a separate process: the limit on open files, preloads, and a blocked event loop. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
@@ -7,7 +7,7 @@ import { appDirectory } from './apps.mjs'
 
 const LIMIT = { timeout: 150_000 }
 
-/** Each writes so that every call needs a new file. */
+/** Each configuration makes every write open a new file. */
 const OPENINGS = {
   'openStore in a worker': 'await openStore({ dataDir: "data", id: "a", members, maxLogBytes: 1, logger })',
   'a single openStore': 'await openStore({ dataDir: "data", maxLogBytes: 1, logger })',

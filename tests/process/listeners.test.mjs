@@ -59,7 +59,7 @@ test('serves TCP, a Unix socket, an HTTP listener and a metrics listener, also a
   assert.equal(await page('/readyz?exclude=data_corruption'), 'ok\n')
 })
 
-test('the gateway streams over HTTP/2 with flow control, and ends what its client gives up', async (t) => {
+test('the gateway streams over HTTP/2 with flow control, and cancels a watch when its client disconnects', async (t) => {
   const url = await freeUrl()
   await balsad(scratch(t), [ALONE, `--listen-client-urls=${url}`])
   const session = http2Session(url)

@@ -1,5 +1,5 @@
 // @ts-check
-/** Processes that lock a data directory, on Linux or in the surroundings that lock-shim.c imitates. */
+/** Starts processes that lock a data directory, on Linux or on the systems that lock-shim.c imitates. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Real processes whose cluster changes while clients write: growth and shrinking, a replaced disk, kill -9 of leaders, joiners and
- * everybody in the middle of a change. Everything acknowledged must be there exactly once.
+ * Changes the membership of a cluster of real processes while clients write: growth, shrinking, a replaced disk, and kill -9 of the leader,
+ * the joining member or all members during a change. Every acknowledged write must be present exactly once.
  *
  * Replay: BALSA_SEED=<seed> node --test tests/process/membership.test.mjs (the choices repeat; the machine's timing does not).
  */
@@ -25,7 +25,7 @@ const SEED = Number(process.env.BALSA_SEED ?? 1)
 const random = generator(SEED)
 
 /**
- * A cluster with writers, and the proof at the end. Data and logs stay when it fails.
+ * Runs `play` on a cluster with writers, then verifies the writes. Keeps the data and logs on failure.
  * @param {number} size
  * @param {number} spares members that may join
  * @param {(cluster: LocalCluster, journal: Journal, spares: readonly LocalMember[]) => Promise<void>} play
@@ -51,7 +51,7 @@ async function proven(size, spares, play) {
   await cluster.destroy()
 }
 
-test('one member, three, five, a leader that dies with its disk is replaced, and three again, under writes', async (context) => {
+test('grows from one member to five, replaces a leader that lost its disk, and shrinks to three, under writes', async (context) => {
   await proven(1, 4, async (cluster, journal, spares) => {
     const all = [...cluster.members, ...spares]
     await growAndShrink({ cluster, journal, say: (text) => context.diagnostic(text), calmMs: 200 }, all)
@@ -85,7 +85,7 @@ const faults = {
 /** @typedef {Parameters<Stage['client']['admin']['changeMembership']>[0][number]} Change */
 
 /**
- * Asks for a change, lets something bad happen in its middle, brings everybody back, and waits until the cluster writes again.
+ * Requests a change, injects a fault during it, restarts the killed members, and waits until writes succeed again.
  * @param {Stage} stage
  * @param {Change} change
  * @param {LocalMember} changing
@@ -94,7 +94,7 @@ async function disturbed({ cluster, journal, client, say }, change, changing) {
   const name = random.pick(Object.keys(faults))
   const asked = client.admin.changeMembership([change], { force: true, deadlineMs: 5_000 }).catch(() => null)
   if (changing.child === null) await cluster.start(changing)
-  // A change is decided in a few ms; one that brings a member in takes as long as that one needs to start and to catch up.
+  // A change commits in a few ms, but adding a member lasts until that member has started and caught up.
   const delayMs = random.int(random.pick([20, 100, 900]))
   await sleep(delayMs)
   say(`${change.type} ${changing.name}: ${name} after ${delayMs} ms; ${journal.acknowledged} acknowledged`)
@@ -106,7 +106,7 @@ async function disturbed({ cluster, journal, client, say }, change, changing) {
   await until(() => journal.acknowledged > before, { what: `writes after ${change.type} of ${changing.name} and ${name}` })
 }
 
-test(`${ROUNDS} changes with kill -9 and SIGSTOP in their middle, and as many back (BALSA_SEED=${SEED})`, async (context) => {
+test(`adds and removes ${ROUNDS} members with kill -9 or SIGSTOP during each change (BALSA_SEED=${SEED})`, async (context) => {
   await proven(3, ROUNDS, async (cluster, journal, spares) => {
     const client = await connect({ endpoints: [...cluster.members, ...spares].map(({ endpoint }) => endpoint) })
     const stage = { cluster, journal, client, say: (/** @type {string} */ text) => context.diagnostic(text) }
@@ -115,7 +115,7 @@ test(`${ROUNDS} changes with kill -9 and SIGSTOP in their middle, and as many ba
       cluster.admit(spare)
       const member = { id: asMemberId(0), name: spare.name, address: `127.0.0.1:${spare.peerPort}`, clientAddress: spare.endpoint }
       await become(stage, spare, () => ({ type: 'add', member, promote: true, witness: false }))
-      // Anybody may go, also the leader.
+      // Any member may be removed, including the leader.
       const goes = random.pick(cluster.members)
       await become(stage, goes, (id) => ({ type: 'remove', id }))
       if (goes.child === null) await cluster.start(goes)
@@ -129,7 +129,7 @@ test(`${ROUNDS} changes with kill -9 and SIGSTOP in their middle, and as many ba
 })
 
 /**
- * Makes the change, disturbed, and asks again, if need be, until it is so. A member that joins is started again when it has ended.
+ * Makes the change under a fault, and retries until it has taken effect. Restarts a joining member that has exited.
  * @param {Stage} stage
  * @param {LocalMember} changing
  * @param {(id: import('@balsa/raft').MemberId) => Change} changeOf
@@ -159,7 +159,7 @@ async function become(stage, changing, changeOf) {
   )
 }
 
-test('the leader that is removed stops by itself, and its directory is refused for ever', async () => {
+test('a removed leader exits, and refuses to start again from its directory', async () => {
   await proven(3, 0, async (cluster, journal) => {
     journal.start()
     await until(() => journal.acknowledged > 0, { what: 'the first acknowledged write' })
@@ -176,7 +176,7 @@ test('the leader that is removed stops by itself, and its directory is refused f
   })
 })
 
-test('a member that was started and never added ends with the cluster of the tests', async () => {
+test('closing a LocalCluster also stops a member that was started but never added', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-membership-'))
   const cluster = await LocalCluster.start({ directory, size: 1 })
   const waiting = await cluster.reserve(2)

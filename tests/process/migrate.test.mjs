@@ -1,5 +1,5 @@
 // @ts-check
-/** `balsactl migrate` as its users run it: between two clusters of real processes, while somebody writes and members die, until Ctrl-C. */
+/** Runs `balsactl migrate` between two clusters of real processes, while a client writes and members are killed. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -49,7 +49,7 @@ function migrate(args) {
   return run
 }
 
-test('copies, follows over the death of a leader while somebody writes, and ends equal with Ctrl-C', async () => {
+test("copies, follows writes across the leader's death, and finishes with equal stores at Ctrl-C", async () => {
   const source = await connect({ endpoints: from.endpoints, deadlineMs: 60_000 })
   const target = await connect({ endpoints: to.endpoints, deadlineMs: 60_000 })
   try {
@@ -79,7 +79,7 @@ test('copies, follows over the death of a leader while somebody writes, and ends
   }
 })
 
-test('killed in the middle, it goes on in the next run', async () => {
+test('resumes after it was killed during the copy', async () => {
   const [source, target] = await Promise.all([connect({ endpoints: from.endpoints }), connect({ endpoints: to.endpoints })])
   try {
     await target.delete({ prefix: '' })

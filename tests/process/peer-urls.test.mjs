@@ -70,7 +70,7 @@ test('a peer with another common name, or a revoked certificate, cannot join', a
   for (const files of [other, revoked]) await assert.rejects(ask(files))
 })
 
-test('members meet over Unix sockets, and at a second URL if the first is dead', async (t) => {
+test('members connect over Unix sockets, and use a second URL if the first is unreachable', async (t) => {
   const directory = scratch(t)
   const [a, b] = [await freeUrl(), await freeUrl()]
   const cluster = '--initial-cluster=a=unix://localhost:1,a=unix://localhost:2,b=unix://localhost:3'

@@ -1,5 +1,5 @@
 // @ts-check
-/** balsad and balsactl as their users start them: lines, exit codes, signals, pipes. */
+/** Runs balsad and balsactl as processes, and checks output, exit codes, signals and pipes. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,7 +14,7 @@ import { root } from '../../scripts/processes.mjs'
 
 const program = (/** @type {string} */ name) => join(root, `packages/balsa/bin/${name}.js`)
 const directory = mkdtempSync(join(tmpdir(), 'balsa-programs-'))
-/** Without the settings of whoever runs the tests: they would be taken for flags, or warned about. */
+/** The environment without the developer's BALSA_ variables, which would act as flags or cause warnings. */
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('BALSA_')))
 /** @type {Set<import('node:child_process').ChildProcess>} */
 const running = new Set()
@@ -23,7 +23,7 @@ after(() => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** @param {string} name @param {readonly string[]} args @param {string} [shell] put behind the command, for a pipe */
+/** @param {string} name @param {readonly string[]} args @param {string} [shell] appended to the command line, for a pipe */
 function start(name, args, shell) {
   const command = [process.execPath, program(name), ...args]
   const child =
@@ -75,7 +75,7 @@ async function said(run, pattern) {
   await until(isSaid, { what: `${pattern}` }).catch((error) => assert.fail(`${error.message}; it said:\n${run.out}${run.err}`))
 }
 
-test('balsad says when it is ready, stops by SIGTERM with 0, and leaves its directory free', async () => {
+test('balsad prints a ready line, exits with 0 at SIGTERM or SIGINT, and unlocks its directory', async () => {
   const { flags, endpoint, dataDir } = await memberFlags('one')
   for (const signal of /** @type {const} */ (['SIGTERM', 'SIGINT'])) {
     const daemon = start('balsad', flags)
@@ -84,12 +84,12 @@ test('balsad says when it is ready, stops by SIGTERM with 0, and leaves its dire
       /^ready: default \(member 6e7b3532385e, cluster [0-9a-f]{12} of 1\), clients and web console at http:\/\/\S+, peers at \S+, data in \S+, pid \d+\n/m,
     )
     assert.equal(daemon.out.trimEnd().split('\n').length, 1)
-    // The debugger would say that it listens, and not in JSON.
+    // SIGUSR1 must not start the debugger, which would print a line that is not JSON.
     daemon.child.kill('SIGUSR1')
     const put = await finish('balsactl', ['--endpoints', endpoint, 'put', 'key', signal])
     assert.deepEqual(put, { code: 0, out: 'OK\n', err: '' })
     daemon.child.kill(signal)
-    // The same wish, passed on by a terminal and by the program in front.
+    // A signal can arrive twice: from the terminal and from a wrapper process.
     daemon.child.kill(signal)
     assert.equal(await daemon.exited, 0, daemon.err)
     for (const line of daemon.err.trimEnd().split('\n')) assert.equal(JSON.parse(line).member, 'default')
@@ -100,7 +100,7 @@ test('balsad says when it is ready, stops by SIGTERM with 0, and leaves its dire
   }
 })
 
-test('balsad ends although nobody reads its log: when it is asked to, and at once after a bug', async () => {
+test('balsad exits at SIGTERM and after an uncaught exception, although its log pipe is blocked', async () => {
   const { flags } = await memberFlags('unread')
   const preload = join(directory, 'clog.cjs')
   writeFileSync(preload, `process.stderr.write('x'.repeat(4e6)); process.on('SIGUSR2', () => { throw new Error('a bug') })`)
@@ -117,7 +117,7 @@ test('balsad ends although nobody reads its log: when it is asked to, and at onc
   }
 })
 
-test('balsad ends with 0 when it is stopped while it waits for a cluster to join', async (t) => {
+test('balsad exits with 0 when it is stopped while it waits for a cluster to join', async (t) => {
   const { flags } = await memberFlags('waiting')
   const port = await pickPort()
   const silent = createServer((socket) => socket.on('error', () => undefined).resume())
@@ -129,7 +129,7 @@ test('balsad ends with 0 when it is stopped while it waits for a cluster to join
   assert.equal(await daemon.exited, 0, daemon.err)
 })
 
-test('a second balsad on the same data directory ends with 1 and one line; the first goes on', async () => {
+test('a second balsad on the same data directory exits with 1 and one line, and the first keeps running', async () => {
   const { flags, endpoint, dataDir } = await memberFlags('locked')
   const first = start('balsad', flags)
   await said(first, /^ready: /m)
@@ -140,7 +140,7 @@ test('a second balsad on the same data directory ends with 1 and one line; the f
     new RegExp(`^balsad: LOCKED: ${dataDir} is in use by process ${first.child.pid}\\. One process per data directory[^\\n]*\\n$`),
   )
   assert.equal((await finish('balsactl', ['--endpoints', endpoint, 'put', 'a', 'b'])).code, 0)
-  // kill -9 leaves the lock's file behind, not the lock.
+  // kill -9 may leave the lock file, but it releases the lock.
   first.child.kill('SIGKILL')
   await first.exited
   const third = start('balsad', flags)
@@ -150,12 +150,12 @@ test('a second balsad on the same data directory ends with 1 and one line; the f
   assert.equal(await third.exited, 0)
 })
 
-test('wrong flags and taken ports end with 2 and one line', async (context) => {
+test('balsad exits with 2 and one line for a wrong flag or a port in use', async (context) => {
   const { flags } = await memberFlags('wrong')
   const taken = createServer()
   const port = await pickPort()
   await new Promise((resolve) => taken.listen(port, '127.0.0.1', () => resolve(null)))
-  // Also when the test fails: an open port would keep the process for ever.
+  // Close it even if the test fails, because an open port keeps the process alive.
   context.after(() => taken.close())
   const wrong = [
     ['--nmae', 'x'],
@@ -170,7 +170,7 @@ test('wrong flags and taken ports end with 2 and one line', async (context) => {
   }
 })
 
-test('--help and --version of both need nothing and end with 0', async () => {
+test('--help and --version of both programs need no cluster and exit with 0', async () => {
   for (const name of ['balsad', 'balsactl']) {
     for (const flag of ['--help', '--version']) {
       const { code, out, err } = await finish(name, [flag])
@@ -180,7 +180,7 @@ test('--help and --version of both need nothing and end with 0', async () => {
   }
 })
 
-test('balsactl in a pipe whose reader leaves ends quietly', async () => {
+test('balsactl exits quietly when the reader of its pipe closes', async () => {
   const { flags, endpoint } = await memberFlags('pipe')
   const daemon = start('balsad', flags)
   await said(daemon, /^ready: /m)
@@ -193,7 +193,7 @@ test('balsactl in a pipe whose reader leaves ends quietly', async () => {
   await daemon.exited
 })
 
-test('the lab refuses a file for its results that it cannot write before it runs, not after hours', async () => {
+test('the lab rejects an unwritable results file before it runs', async () => {
   const file = join(directory, 'no-such-folder', 'results.json')
   const lab = spawn(process.execPath, [join(root, 'scripts/lab.mjs'), '--no-build', '--filter', 'Killed', '--json', file], { env })
   running.add(lab)

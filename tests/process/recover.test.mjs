@@ -1,7 +1,6 @@
 // @ts-check
 /**
- * The way back from a lost quorum, with real processes: two of three members are gone for good, the third becomes a cluster that grows
- * again.
+ * Recovery from a lost quorum, with real processes: two of three members are lost, and the third becomes a new cluster that grows again.
  */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -12,7 +11,7 @@ import { agreement } from '../../scripts/demo/stage.mjs'
 import { Journal } from '../../scripts/journal.mjs'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 
-test('two of three members are lost; the third is recovered with all its data, and two new ones join it', async () => {
+test('recovers the last of three members with all its data, and adds two new members', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-recover-'))
   const cluster = await LocalCluster.start({ directory, flags: ['--max-log-bytes', String(16 * 1024)] })
   try {
@@ -38,7 +37,7 @@ test('two of three members are lost; the third is recovered with all its data, a
     await cluster.start(third)
     await cluster.ready(third)
     assert.notEqual((await cluster.status(third)).clusterId, clusterId)
-    // All that the writers were told is there.
+    // Every acknowledged write is present.
     const proof = await journal.verify([third.endpoint])
     assert.deepEqual(proof.problems, [])
     assert.ok(proof.acknowledged > 500)
@@ -59,7 +58,7 @@ test('two of three members are lost; the third is recovered with all its data, a
     await agreement(cluster)
     assert.deepEqual((await again.verify()).problems, [])
 
-    // An old member that joins is told so; one that only starts is heard by nobody.
+    // An old member that tries to join gets an error. If it simply starts, the new cluster refuses its connections.
     cluster.admit(first)
     first.joins = true
     await cluster.start(first)

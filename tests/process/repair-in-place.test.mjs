@@ -1,5 +1,5 @@
 // @ts-check
-/** Real members keep what is intact: their log beside a damaged state, their state beside a damaged log, their cluster after a rollback. */
+/** Real members keep what is intact: the log if the state is damaged, the state if the log is damaged, and the cluster after a rollback. */
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -53,7 +53,7 @@ async function readAt({ endpoint, name }, key) {
 /** @param {LocalMember} member @param {string} text */
 const logged = ({ logFile }, text) => until(() => readFileSync(logFile, 'utf8').includes(text), { what: text, timeoutMs: TIMEOUT_MS })
 
-test('one good state is enough, although the damaged members have the longer log', async (context) => {
+test('one intact state repairs the cluster, although the damaged members have the longer log', async (context) => {
   const { cluster, store, stopAll } = await started(context, 3)
   const isCompacted = () =>
     cluster.members.every(({ dataDir }) => !readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.')))

@@ -87,7 +87,7 @@ for (const { what, folder, ending, method, isCompacted = false } of [
   { what: 'value', folder: 'tables', ending: '.seg', method: 'rebuild' },
   { what: 'value that the log no longer holds', folder: 'tables', ending: '.seg', method: 'patch', isCompacted: true },
 ]) {
-  test(`a different ${what} is damaged on each of three members`, async (context) => {
+  test(`repairs three members that each have a different damaged ${what}`, async (context) => {
     const { cluster, write, churn } = await started(context, isCompacted ? SMALL_LOG : [])
     await write()
     if (isCompacted) await churn()
@@ -106,7 +106,7 @@ for (const { what, folder, ending, method, isCompacted = false } of [
   })
 }
 
-test('a value is damaged on the running leader while a follower needs the whole state', async (context) => {
+test('repairs a damaged value on the running leader while a follower needs a state transfer', async (context) => {
   const { cluster, store, write, churn } = await started(context, [...SMALL_LOG, '--election-timeout', '1500'])
   const lagging = cluster.member('n3')
   await cluster.stop(lagging)
@@ -145,7 +145,7 @@ test('an older copy of a directory is detected after all members have restarted'
   await checkAll(cluster)
 })
 
-test('two of three members are beyond repair: they stop, and recover keeps the third', async (context) => {
+test('two members that are beyond repair stop, and recover keeps the third', async (context) => {
   const { cluster, write } = await started(context)
   await write()
   await checkAll(cluster)

@@ -1,5 +1,5 @@
 // @ts-check
-/** Clients that outlive their cluster, and clients and members of different releases. */
+/** Clients that stay connected while their cluster is replaced, including clients and members of different releases. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { cp, mkdtemp, rm } from 'node:fs/promises'
@@ -62,7 +62,10 @@ const codeOf = (/** @type {Promise<unknown>} */ work) =>
   )
 const aborted = (/** @type {AbortSignal} */ signal) => once(signal, 'abort').then(() => signal.throwIfAborted())
 
-/** Starts every kind of wait. Returns a check that all have ended with CLUSTER_MISMATCH. @param {Store} store @param {string} name */
+/**
+ * Starts every kind of long-running call. Returns a check that all have failed with CLUSTER_MISMATCH.
+ * @param {Store} store @param {string} name
+ */
 async function waitOn(store, name) {
   const observe = async () => {
     for await (const leader of store.election('vacant').observe()) assert.equal(leader, null)
@@ -98,7 +101,7 @@ for (const { name, how, code, ...options } of [
   { name: 'three members and a 0.1.0 client', size: 3, how: connectOld, code: 'COMPARE_FAILED' },
   { name: 'a 0.1.0 member', size: 1, program: release.balsad, how: connect, code: MISMATCH },
 ])
-  test(`after an empty restart, no client gets the result of another: ${name}`, LIMIT, async (t) => {
+  test(`after a restart with empty directories, no client gets another client's result: ${name}`, LIMIT, async (t) => {
     const { open, restart } = await setUp(t, options)
     const a = await open({}, how)
     await a.put('x', '1')
@@ -114,7 +117,7 @@ for (const { name, how, code, ...options } of [
     await ended()
   })
 
-test('a restore from a backup ends every wait, and so does restoring the same backup again', LIMIT, async (t) => {
+test('a restore fails every watch, lease and lock, and so does restoring the same backup again', LIMIT, async (t) => {
   const { directory, open, restart, balsactl } = await setUp(t, { size: 1 })
   const file = join(directory, 'backup')
   await balsactl('snapshot', 'save', file)
@@ -140,7 +143,7 @@ test('a restore from a backup ends every wait, and so does restoring the same ba
   }
 })
 
-test('a plain restart ends nothing; a rollback to a copy of the directory ends every wait', LIMIT, async (t) => {
+test('clients survive a plain restart, but a rollback of the directory fails every watch, lease and lock', LIMIT, async (t) => {
   const { open, restart } = await setUp(t, { size: 1 })
   const stores = [await open(), await open({ protocol: 'etcd' }), await open({}, connectOld)]
   for (const store of stores) await store.append('log', 'a')
@@ -154,7 +157,7 @@ test('a plain restart ends nothing; a rollback to a copy of the directory ends e
   await ended()
 })
 
-test('a recovery of one member of three ends every wait, while the others stay down', LIMIT, async (t) => {
+test('recovering one member of three fails every watch, lease and lock, while the others stay down', LIMIT, async (t) => {
   const { cluster, open, restart, balsactl } = await setUp(t, { size: 3 })
   const ended = await waitOn(await open(), 'balsa')
   const { clusterId } = await cluster.status(cluster.member('n3'))
@@ -176,7 +179,7 @@ test('a client that reaches only one member works, whichever member that is', LI
   }
 })
 
-test('the daily calls work on a 0.1.0 member', LIMIT, async (t) => {
+test('the convenience API works on a 0.1.0 member', LIMIT, async (t) => {
   const { open } = await setUp(t, { size: 1, program: release.balsad })
   const store = await open()
   for (const { name, run } of dailyCallConformance()) {

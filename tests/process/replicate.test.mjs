@@ -127,7 +127,7 @@ async function consoles(context) {
   return { ...site, launch: site.start, running, start, run, kill }
 }
 
-test('a member that restarts alone shows and backs up all that it has shown, or refuses', async (context) => {
+test('a member that restarts alone serves and backs up no older state than it has served, or refuses', async (context) => {
   const { directory, launch, start, run, kill } = await consoles(context)
   /** @param {string} name */
   async function restored(name) {

@@ -1,5 +1,5 @@
 // @ts-check
-/** What a member of a store shows when it restarts without a quorum. */
+/** What a store member serves when it restarts without a quorum. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 
-test('a store member that restarts alone shows nothing older than before, or refuses', async (context) => {
+test('a store member that restarts alone serves no older state than before, or refuses', async (context) => {
   const cluster = await LocalCluster.start({ directory: mkdtempSync(join(tmpdir(), 'balsa-restart-')), size: 2 })
   context.after(() => cluster.destroy())
   const [member, other] = [cluster.member('n1'), cluster.member('n2')]
@@ -20,7 +20,7 @@ test('a store member that restarts alone shows nothing older than before, or ref
     return message.result ?? message
   }
   const key = btoa('key')
-  /** The revision that each route shows, if it shows one. */
+  /** The revision that each route returns, or 'refused'. */
   async function revisions() {
     const responses = [
       post('kv/range', { key, serializable: true }),

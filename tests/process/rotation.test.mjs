@@ -67,7 +67,7 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
       for (const id of 'ab') await assert.doesNotReject(restart(id, options))
   })
 
-  test(`${name} takes a new CA and certificate while it runs`, { skip }, async (t) => {
+  test(`${name} reloads a new CA and certificate while it runs`, { skip }, async (t) => {
     const { directory, port, restart } = await pairOf(t, open)
     const { tlsFiles, renew } = renewable(directory)
     await Promise.all(['a', 'b'].map((id) => restart(id, { tlsFiles })))

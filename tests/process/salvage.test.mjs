@@ -1,4 +1,4 @@
-/** Damage costs a single node only what it hit, also when the log can no longer rebuild the state. */
+/** A single node loses only the damaged data, even if its log can no longer rebuild the state. */
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'

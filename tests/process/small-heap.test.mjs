@@ -83,7 +83,7 @@ test('a value of the largest size is written, watched and read, also by the nati
   }
 })
 
-test('the keys of a large lease are read or refused, then revoked', async () => {
+test("reads of a large lease's keys succeed or fail with TOO_LARGE, and the lease can be revoked", async () => {
   const { ID } = await client.call(LeaseGrant, { TTL: 100_000 })
   await fill(LEASED_KEYS, 8000, 50, ID)
   assert.equal((await alive(client.call(Range, all))).kvs.length, LEASED_KEYS)

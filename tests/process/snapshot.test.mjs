@@ -1,5 +1,5 @@
 // @ts-check
-/** `balsactl snapshot`: saved from a running cluster, looked at, and restored as a new cluster of real processes. */
+/** `balsactl snapshot`: saves a running cluster, inspects the file, and restores it as a new cluster of real processes. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -42,7 +42,7 @@ const balsactl = (args) =>
 
 const text = (/** @type {Uint8Array | undefined} */ bytes) => Buffer.from(bytes ?? []).toString()
 
-test('takes the place of files only: not of a socket, pipe or device', async () => {
+test('save refuses to replace a socket', async () => {
   const path = join(directory, 'socket')
   const server = createServer()
   await new Promise((resolve) => server.listen(path, () => resolve(null)))
@@ -53,7 +53,7 @@ test('takes the place of files only: not of a socket, pipe or device', async () 
   server.close()
 })
 
-test('nor of a link to a file, as /dev/stdout is one when it is redirected', async () => {
+test('save refuses to replace a symbolic link, such as a redirected /dev/stdout', async () => {
   const link = join(directory, 'link')
   writeFileSync(join(directory, 'linked'), '')
   symlinkSync('linked', link)
@@ -62,7 +62,7 @@ test('nor of a link to a file, as /dev/stdout is one when it is redirected', asy
   assert.ok(lstatSync(link).isSymbolicLink())
 })
 
-test('saved, looked at, restored as a new cluster of three, with revisions, history and leases', async () => {
+test('saves, inspects and restores a snapshot as a new cluster of three, with revisions, history and leases', async () => {
   const store = await connect({ endpoints: source.endpoints })
   for (let at = 0; at < 300; at++) await store.put(`k/${at % 100}`, `${at}`)
   await store.append('log', 'one')
@@ -70,10 +70,10 @@ test('saved, looked at, restored as a new cluster of three, with revisions, hist
   const { id } = await store.grantLease(600_000)
   await store.put('leased', 'x', { lease: id })
   const { revision: saved } = await store.range({ prefix: 'k/' }, { limit: 1 })
-  // Left by somebody else, who must not read along.
+  // A world-readable leftover file must not make the backup readable by others.
   writeFileSync(`${file}.part`, '')
   chmodSync(`${file}.part`, 0o666)
-  // Nobody listens at the first endpoint: a backup has to come from another one.
+  // The first endpoint is down, so the backup has to come from another one.
   const { code, out, err } = await balsactl(['--endpoints', ['127.0.0.1:1', ...source.endpoints].join(','), 'snapshot', 'save', file])
   assert.equal(code, 0, err)
   assert.match(out, new RegExp(`^saved .*revision ${saved}, 102 keys`))
@@ -85,7 +85,7 @@ test('saved, looked at, restored as a new cluster of three, with revisions, hist
   const status = await balsactl(['snapshot', 'status', file, '-o', 'json'])
   assert.equal(JSON.parse(status.out).revision, saved)
 
-  // Ports and folders of a cluster whose data is then replaced.
+  // Start a cluster only for its ports and directories. The restore replaces its data.
   const target = await LocalCluster.start({ directory: join(directory, 'target') })
   clusters.push(target)
   const replaced = (await target.status(target.member('n1'))).clusterId
@@ -95,7 +95,7 @@ test('saved, looked at, restored as a new cluster of three, with revisions, hist
     const flags = target.flags(member)
     const initial = flags[flags.indexOf('--initial-cluster') + 1] ?? ''
     const args = ['--name', member.name, '--data-dir', member.dataDir, '--initial-cluster', initial]
-    // What is left of a restore that found no space, or was killed, does not stand in the way.
+    // The leftovers of a restore that ran out of space or was killed do not block a new one.
     mkdirSync(join(member.dataDir, 'store-1'), { recursive: true, mode: 0o700 })
     writeFileSync(join(member.dataDir, 'store-1', 'snapshot-local.tmp'), 'half')
     writeFileSync(join(member.dataDir, 'identity.tmp'), 'half')
@@ -119,7 +119,7 @@ test('saved, looked at, restored as a new cluster of three, with revisions, hist
     assert.deepEqual([leased?.lease, await copy.leases()], [id, [id]])
     const { entries, revision } = await copy.range({ prefix: 'k/' })
     assert.deepEqual([entries.length, revision], [100, saved])
-    // The past is there, too.
+    // The history is restored too.
     assert.equal(text((await copy.get('k/5', { revision: 7 }))?.value), '5')
     const { modRevision } = await copy.put('new', 'life')
     assert.equal(modRevision, saved + 1)
@@ -131,7 +131,7 @@ test('saved, looked at, restored as a new cluster of three, with revisions, hist
   }
 })
 
-test('the command that starts a restored member knows its addresses, and that it has certificates', async () => {
+test("restore prints a start command with the member's addresses, and with TLS flags for https URLs", async () => {
   const started = async (/** @type {string} */ name, /** @type {string} */ initial) => {
     const args = ['--name', 'n1', '--data-dir', join(directory, name), '--initial-cluster', initial]
     const { code, out, err } = await balsactl(['snapshot', 'restore', file, ...args])
@@ -143,7 +143,7 @@ test('the command that starts a restored member knows its addresses, and that it
   assert.match(await started('guarded', open.replaceAll('http:', 'https:')), /--listen-client-urls https:.* --peer-cert-file CERT/)
 })
 
-test('what is no snapshot of Balsa is refused, and nothing is made', async () => {
+test('status and restore reject an invalid snapshot, and create nothing', async () => {
   const whole = readFileSync(file)
   const bad = join(directory, 'bad')
   const into = join(directory, 'nothing')
@@ -179,7 +179,7 @@ test('what is no snapshot of Balsa is refused, and nothing is made', async () =>
   assert.ok(!existsSync(into))
 })
 
-test('one that is cut off gives what it has only when no other can, and is said to be behind', async () => {
+test('save uses a member without a leader only as a last resort, and warns that writes may be missing', async () => {
   const [first, ...others] = source.members
   assert.ok(first !== undefined)
   for (const member of others) await source.stop(member)
@@ -190,7 +190,7 @@ test('one that is cut off gives what it has only when no other can, and is said 
   const alone = await save([own])
   assert.equal(alone.code, 0, alone.err)
   assert.match(alone.err, /^Warning: the newest writes may be missing: .* is not ready: no leader is known/)
-  // Of another cluster, which this command does not look at.
+  // These endpoints belong to another cluster, which save does not check.
   const { code, err } = await save([own, ...(clusters.at(-1)?.endpoints ?? [])])
   assert.deepEqual([code, err], [0, ''])
 })

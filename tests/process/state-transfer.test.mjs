@@ -1,8 +1,5 @@
 // @ts-check
-/**
- * A member that is given the whole state, killed (SIGKILL) at any moment of that, again and again, while the leader goes on writing: in the
- * end it has the same state.
- */
+/** Kills a member (SIGKILL) repeatedly during a state transfer, while the leader keeps writing. It must end with the leader's state. */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
@@ -20,9 +17,9 @@ const ROUNDS = 8
 const KEYS = 40_000
 const KEYS_PER_COMMAND = 10
 const FOLLOWER_ID = 2
-/** So little that most of the log is compacted. */
+/** Small enough that most of the log is compacted. */
 const MAX_LOG_BYTES = 300_000
-/** If nothing comes, because the log is enough by now. */
+/** Ends a round in which no transfer starts, because the follower can catch up from the log. */
 const LONGEST_ROUND_MS = 5000
 
 /** @param {number} from @param {number} seed */
@@ -57,7 +54,7 @@ async function runFollower({ directory, ports, leader, clusterId }) {
     try {
       process.send?.({ appliedIndex, stats: member.replica.query({ type: 'stats' }) })
     } catch {
-      // The state is just being replaced.
+      // A snapshot is replacing the state.
       process.send?.({ appliedIndex: 0, stats: null })
     }
   })
@@ -74,7 +71,8 @@ async function statesIn(directory) {
 }
 
 /**
- * Killed so long after a state has begun to come. Whether it has come as a whole before that. @param {Given} given @param {number} afterMs
+ * Starts the follower, and kills it `afterMs` after a transfer begins. Resolves with whether the transfer completed first.
+ * @param {Given} given @param {number} afterMs
  */
 async function startAndKill(given, afterMs) {
   const before = await statesIn(given.directory)
@@ -87,7 +85,7 @@ async function startAndKill(given, afterMs) {
     let last
     child.once('message', () => (last = setTimeout(kill, LONGEST_ROUND_MS)))
     const look = async () => {
-      // A start removes half a state.
+      // A start removes an incomplete state, so count from the lowest number seen.
       const { length } = await statesIn(given.directory)
       fewest = Math.min(fewest, length)
       if (length === fewest && !restored) return
@@ -122,7 +120,7 @@ const statsOf = (child) =>
 
 if (process.env.BALSA_FOLLOWER !== undefined) await runFollower(JSON.parse(process.env.BALSA_FOLLOWER))
 else {
-  test('whatever moment a member is killed at while it is given the whole state, it comes to have it', {
+  test("a member that is killed repeatedly during state transfer ends with the leader's state", {
     timeout: 180_000,
   }, async (context) => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-state-'))
@@ -159,7 +157,7 @@ else {
     let found = await statsOf(child)
     while (found.appliedIndex < wanted.appliedIndex) found = await statsOf(child)
     assert.deepEqual(found.stats, wanted)
-    // What the new file has replaced goes soon after, and for good.
+    // The replaced state's files are deleted soon afterwards.
     while ((await statesIn(directory)).length > 1) await statsOf(child)
     child.kill('SIGKILL')
     await new Promise((resolve) => child.once('exit', resolve))

@@ -140,7 +140,7 @@ else {
     assert.equal(await check(run('fsync')), 1)
   })
 
-  test('after a read error the call rejects, the embedded store stops, and the application lives', { skip }, () => {
+  test('after a read error the call rejects and the embedded store stops, but the process survives', { skip }, () => {
     assert.doesNotThrow(() => run('unreadable'))
   })
 

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * The tables of the store, written by a process that is killed (SIGKILL) at any moment: what is found then is a whole number of batches,
- * and not less than was promised.
+ * Kills (SIGKILL) a process that writes the store's tables. The tables must then hold whole batches, up to at least the durable index that
+ * the process reported.
  */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
@@ -18,10 +18,10 @@ const REPLACED_AT = 40
 const keyOf = (/** @type {number} */ at) => `${at % 50 === 0 ? 'k'.repeat(5000) : 'k'}${at}`
 const valueOf = (/** @type {number} */ index) => Buffer.from(String(index).repeat(40))
 
-/** Key `at` is changed by every batch whose index has this rest. @param {number} index */
+/** The keys that the batch at `index` writes. @param {number} index */
 const keysOf = (index) => [index % KEYS, (index * 7) % KEYS, (index * 31) % KEYS]
 
-/** What the tables hold when everything up to `index` is in them. @param {number} index */
+/** The expected contents after all batches up to `index`. @param {number} index */
 function expected(index) {
   /** @type {Map<string, string>} */
   const keys = new Map()
@@ -45,7 +45,7 @@ async function writeForEver(directory) {
   }
 }
 
-/** The same content, as a whole new file. @param {LmdbBackend} backend @param {number} index */
+/** Replaces the tables with a new copy of the same contents. @param {LmdbBackend} backend @param {number} index */
 async function replaceByItself(backend, index) {
   const replacement = backend.replace()
   for (const { key, value } of backend.page('current', { from: '', to: null }, 2 * KEYS)) replacement.put('current', key, value)
@@ -67,7 +67,7 @@ function writeAndKill(directory, afterMs) {
 const { BALSA_TABLES } = process.env
 if (BALSA_TABLES !== undefined) await writeForEver(BALSA_TABLES)
 else {
-  test('whatever moment the process is killed at, the tables hold whole batches', async (context) => {
+  test('the tables hold whole batches after SIGKILL at any moment', async (context) => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
     let before = 0
     // On a busy machine a round may end before the first checkpoint, so more are needed to reach a replacement.

@@ -1,5 +1,5 @@
 // @ts-check
-/** Members as processes whose ports speak TLS: the leader dies, and certificates are renewed while they run. */
+/** Member processes with TLS on both ports. The leader is killed, and certificates are renewed at run time. */
 import assert from 'node:assert/strict'
 import { copyFile, mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,7 +10,7 @@ import { root } from '../../scripts/processes.mjs'
 
 const pem = (/** @type {string} */ name) => join(root, 'packages/host/src/testdata/tls', name)
 
-test('members behind TLS serve on when their leader dies, and take new certificates without a restart', async () => {
+test("members with TLS survive the leader's death, and reload certificates without a restart", async () => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-tls-'))
   const [cert, key] = [join(directory, 'own.pem'), join(directory, 'own.key')]
   /** @param {string} name */

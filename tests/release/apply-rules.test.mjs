@@ -53,7 +53,7 @@ async function streamOf(machine) {
 }
 
 for (const release of RELEASES)
-  test(`random commands beside ${release} (seed 1)`, async () => {
+  test(`gives the same hash and state stream as ${release} for random commands (seed 1)`, async () => {
     /** @type {typeof current} */
     const released = await import(pathToFileURL(join(releasedBuild(release).root, 'packages/kv/dist/index.js')).href)
     const clusterVersion = clusterVersionOf(release)

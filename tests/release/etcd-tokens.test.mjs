@@ -24,7 +24,7 @@ function etcdToken(key, username, revision) {
   return `${body}.${createHmac('sha256', key).update(body).digest('base64url')}`
 }
 
-test("a password change ends etcd's JWTs in a store that 0.2.0 restored", { timeout: 150_000 }, async (t) => {
+test("a password change revokes etcd's JWTs in a store that 0.2.0 restored", { timeout: 150_000 }, async (t) => {
   const release = releasedBuild('0.2.0')
   const cluster = await startCluster(t, { size: 1, program: release.balsad })
   const member = cluster.member('n1')

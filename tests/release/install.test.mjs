@@ -104,7 +104,7 @@ before(async () => {
 after(() => rm(folder, { recursive: true, force: true }))
 
 for (const [name, source] of Object.entries({ tarball, git: `git+file://${clone}` })) {
-  test(`npm install from ${name}: library, types, programs and failover`, async (t) => {
+  test(`npm install from ${name} gives a working library, types, programs and failover`, async (t) => {
     const cwd = await newApp(name, ['npm', 'install', ...QUIET, source])
     await checkLibrary(cwd)
     assert.equal((await succeed([join(cwd, 'node_modules/.bin/balsad'), '--version'])).split('\n')[0], `balsad ${version}`)
@@ -112,7 +112,7 @@ for (const [name, source] of Object.entries({ tarball, git: `git+file://${clone}
   })
 }
 
-test('pnpm add and npm install -g', async (t) => {
+test('pnpm add and npm install -g give working installations', async (t) => {
   const cwd = await newApp('pnpm', ['npx', '--yes', 'pnpm@10.18.0', 'add', '--store-dir', join(folder, 'store'), tarball])
   await checkLibrary(cwd)
   assert.equal(await succeed([join(cwd, 'node_modules/.bin/balsactl'), '--version']), `balsactl ${version}\n`)
@@ -120,7 +120,7 @@ test('pnpm add and npm install -g', async (t) => {
   await checkDevCluster(t, cwd, [join(folder, 'global/bin/balsactl')])
 })
 
-test('the workspace tarballs: balsa alone, and beside the @balsa packages', async () => {
+test('the balsa workspace tarball works alone, and beside the @balsa packages', async () => {
   const packed = join(folder, 'packed')
   await mkdir(packed)
   await succeed(['npm', 'pack', '--workspaces', '--ignore-scripts', '--pack-destination', packed], { cwd: clone })

@@ -37,7 +37,7 @@ async function list(keyv) {
 }
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
-  test(`${name}: the layout, the bulk calls and expiry`, async (t) => {
+  test(`${name}: keeps the key layout, and supports bulk calls and expiry`, async (t) => {
     const { store, keys, open } = await setUp(t)
     const keyv = open(Keyv, 's')
     await keyv.set('ann', 1, HOUR_MS)
@@ -166,7 +166,7 @@ test('a key that only looks like that of another namespace stays where it is', a
 })
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 }))
-  test(`keys without a prefix stay in their namespace beside one that has it: ${name}`, async (t) => {
+  test(`an unprefixed key that starts with another namespace's name stays in its own namespace: ${name}`, async (t) => {
     const { open, old } = await setUp(t)
     await open(Keyv, 'users').set('1', 'own')
     await (Keyv === Keyv5 ? open : old)(Keyv5, 'app', { useKeyPrefix: false }).set('users:1', 'cached')
@@ -196,7 +196,7 @@ const UPGRADES = {
 }
 
 for (const [name, [Before, After, options]] of Object.entries(UPGRADES)) {
-  test(`entries of 0.2.0 are found, and never come back: Keyv ${name}`, async (t) => {
+  test(`entries of 0.2.0 are found, and stay gone after a delete or an expiry: Keyv ${name}`, async (t) => {
     const { store, keys, open, old } = await setUp(t)
     const [before, keyv] = [old(Before, 's', options), open(After, 's', options)]
     // During a rolling deploy, the old release may write last.

@@ -41,7 +41,7 @@ test('the log keeps its name until cluster version 4, and then every earlier rel
   assert.equal(await add(current, { dataDir }), 5)
 })
 
-test('a bootstrapped cluster stops for a growing node of 0.3.0, which does not stop itself', LIMIT, async (context) => {
+test('a bootstrapped cluster stops when it meets a growing 0.3.0 node, which cannot stop itself', LIMIT, async (context) => {
   const { directory, members } = await appDirectory(context)
   const previous = await load('0.3.0')
   const placeOf = (/** @type {string} */ id) => ({ dataDir: join(directory, id), id, members, worker: false })

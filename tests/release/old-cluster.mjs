@@ -5,7 +5,7 @@ import { Journal } from '../../scripts/journal.mjs'
 import { until } from '../../scripts/local-cluster.mjs'
 import { startCluster } from './support.mjs'
 
-/** Enough to convert or hash a large store. */
+/** Long enough to convert or hash a large store. */
 const TIMEOUT_MS = 300_000
 
 /** `load` fills the cluster before the clients start. */

@@ -101,14 +101,14 @@ async function verifyWithUsers(cluster, expected) {
 
 for (const release of builds) {
   for (const ending of ['stop', 'kill']) {
-    test(`${release.name}: a data directory with users and leases, after a ${ending}`, async (t) => {
+    test(`${release.name}: opens a data directory with users and leases after a ${ending}`, async (t) => {
       const { cluster, member, expected } = await oldMemberWithUsers(t, release)
       await cluster[ending](member)
       await verifyWithUsers(cluster, expected)
     })
   }
 
-  test(`${release.name}: a backup with users and leases`, async (t) => {
+  test(`${release.name}: restores a backup with users and leases`, async (t) => {
     const { cluster, member, expected } = await oldMemberWithUsers(t, release)
     const file = `${member.dataDir}.snapshot`
     await succeed([process.execPath, release.balsactl, '--endpoints', member.endpoint, '--user', 'root:secret', 'snapshot', 'save', file])
@@ -130,7 +130,7 @@ for (const release of builds) {
     await verifyWithUsers(cluster, expected)
   })
 
-  test(`${release.name}: the directory of an embedded store`, async (t) => {
+  test(`${release.name}: opens the directory of an embedded store`, async (t) => {
     const dataDir = await mkdtemp(join(tmpdir(), 'balsa-release-'))
     t.after(() => rm(dataDir, { recursive: true, force: true }))
     const expected = await using(release.old.openStore({ dataDir }), async (store) => (await fill(store), contents(store)))
@@ -156,7 +156,7 @@ test('0.3.0: expiring keys keep their leases and their remaining time', async (t
   })
 })
 
-test('0.1.0: a data directory with a non-empty change buffer', async (t) => {
+test('0.1.0: opens a data directory with a non-empty change buffer', async (t) => {
   const [{ old, ...release }] = builds
   const cluster = await startCluster(t, { size: 1, program: release.balsad })
   const { endpoints } = cluster

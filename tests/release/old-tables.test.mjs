@@ -56,7 +56,7 @@ test('a file is converted whichever release wrote it last', async () => {
   }
 })
 
-test('0.1.0 stops after merging the change buffer, before it raises the unit number', async () => {
+test('converts a file in which 0.1.0 merged the change buffer but stopped before it raised the unit number', async () => {
   const backend = await open(second, 'merged')
   await write(backend, 1)
   const content = await write(backend, 20)

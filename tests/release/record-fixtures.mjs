@@ -27,7 +27,7 @@ const fileIn = (/** @type {string} */ directory) => join(directory, 'state-00000
 const open = (/** @type {string} */ directory) =>
   LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, threadChanges: 1, buffer })
 
-/** @param {string} directory @param {number[]} steps a batch changes every so many keys, which fills the change buffer */
+/** @param {string} directory @param {number[]} steps each step is a batch that changes every step-th key, to fill the change buffer */
 async function fill(directory, steps) {
   const backend = await open(directory)
   /** @param {(batch: import('@balsa/kv').WriteBatch) => void} run */

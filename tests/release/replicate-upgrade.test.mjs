@@ -105,7 +105,7 @@ test('replicate upgrades from 0.3.0 under load, and rolls back until the cluster
   await ask('a', 'backup')
   for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: 3 } : {})
   assert.deepEqual(await askAll('version'), [3, 3, 3])
-  // The migration runs in 0.3.0, so the members of this release then run their own calls while one of 0.3.0 leads.
+  // The migration first runs under 0.3.0. Members of this release then serve calls while a 0.3.0 member leads.
   const migrated = ['first']
   for (const release of [PREVIOUS, NEW]) for (const id of IDS) await deploy(id, release, { migrated })
   await switched()

@@ -31,7 +31,7 @@ for (const name of RELEASES) {
     await verify()
   })
 
-  test(`${name}: --max-cluster-version keeps the way back open, and state transfer works in both directions`, async (t) => {
+  test(`${name}: --max-cluster-version allows a rollback, and state transfer works in both directions`, async (t) => {
     const { cluster, restart, lead, verify, version } = await oldClusterUnderWrites(t, release, { flags: ['--max-log-bytes=65536'] })
     const [a, b, c] = cluster.members
     const store = await connect({ endpoints: cluster.endpoints, deadlineMs: 30_000 })
@@ -40,7 +40,7 @@ for (const name of RELEASES) {
     const fallBehind = async (member) => {
       await cluster.stop(member)
       const leaderLog = () => until(async () => cluster.status(await cluster.leader()), { what: 'the status of the leader' })
-      // More than may be in flight, so that appends which the leader has queued for the member cannot close the gap.
+      // Write more than the in-flight limit, so that appends already queued for the member cannot close the gap.
       for (let at = 0; at < 18; at++) await store.put('bulk', Buffer.alloc(1_000_000, at))
       const { lastIndex } = await leaderLog()
       const isCompacted = async () => {

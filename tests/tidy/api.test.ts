@@ -1,4 +1,4 @@
-/** The public API says which names to use, and documents them. */
+/** Checks that the public API marks which names are supported, and documents them. */
 import { readFileSync } from 'node:fs'
 import ts from 'typescript'
 import { expect, it } from 'vitest'

@@ -13,12 +13,12 @@ describe(documentPath, () => {
     expect(read(documentPath)).toBe(renderErrors(readCodes(read(sourcePath))))
   })
 
-  it('knows every code', () => {
+  it('lists every error code', () => {
     const codes = readCodes(read(sourcePath))
     expect(Object.fromEntries(codes.map(({ code, family }) => [code, family]))).toEqual(ERROR_FAMILIES)
   })
 
-  it('is not written for a code without a meaning', () => {
+  it('is not generated if a code lacks a comment', () => {
     expect(() => readCodes(`const ERROR_FAMILIES = { LOST: 'refused' }`)).toThrow(/LOST has no comment/)
     expect(() => readCodes('')).toThrow(/not found/)
   })

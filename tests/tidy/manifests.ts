@@ -26,7 +26,7 @@ export interface Manifest {
   readonly devDependencies?: Readonly<Record<string, string>>
 }
 
-/** The folder of one of our packages, and undefined for a library. */
+/** Returns the folder of a workspace package, or undefined for a third-party library. */
 const folderOf = (name: string): string | undefined => (name === 'balsa' ? name : /^@balsa\/([\w-]+)$/.exec(name)?.[1])
 
 /** The manifests and the compiler's project references agree with the layers. */

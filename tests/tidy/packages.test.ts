@@ -1,4 +1,4 @@
-/** What a user gets from the registry: the right files, entries that exist, a tree that runs nothing at installation. */
+/** Checks the packed packages: they contain the right files, their entry points exist, and no dependency has an install script. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -41,13 +41,13 @@ const NOT_SHIPPED = /\.(test|test-support)\./
 /** Files that must not be in the package. */
 const strays = (paths: readonly string[]): readonly string[] => paths.filter((path) => !SHIPPED.test(path) || NOT_SHIPPED.test(path))
 
-/** Packages of the runtime tree that run something when they are installed. */
+/** Runtime dependencies that have an install script. */
 const withScripts = (packages: Readonly<Record<string, LockedPackage>>): readonly string[] =>
   Object.entries(packages).flatMap(([path, entry]) => (entry.hasInstallScript === true && entry.dev !== true ? [path] : []))
 
 /**
- * Addresses that only one machine can reach, and downloads that nothing verifies. (Packages of other platforms: see
- * scripts/complete-lock.mjs.)
+ * Packages that resolve to a private registry or have no integrity hash. Packages of other platforms are exempt: see
+ * scripts/complete-lock.mjs.
  */
 const unsound = (packages: Readonly<Record<string, LockedPackage>>): readonly string[] =>
   Object.entries(packages).flatMap(([path, { link, resolved, integrity, optional, cpu }]) => {
@@ -74,15 +74,15 @@ describe.each(packed)('package $name', ({ name, files }) => {
   const paths = files.map((file) => file.path)
   const manifest = JSON.parse(read(`${folderOf(name)}/package.json`)) as PackageJson
 
-  it('holds built code, sources, types, licence and readme, nothing else', () => {
+  it('contains only built code, sources, types, licence and readme', () => {
     expect(strays(paths)).toEqual([])
     expect(paths).toEqual(expect.arrayContaining(['LICENSE', 'README.md', 'package.json']))
   })
 
   it('has the licence of the project', () => expect(read(`${folderOf(name)}/LICENSE`)).toBe(read('LICENSE')))
 
-  // `module: commonjs` makes the compiler look there, also for the packages that these types name.
-  it('tells its types to compilers that do not read exports', () => expect(manifest.types).toBe(manifest.exports['.']?.['types']))
+  // With `module: commonjs` the compiler reads `types` instead of `exports`, also for the packages that these types import.
+  it('declares `types` for compilers that do not read `exports`', () => expect(manifest.types).toBe(manifest.exports['.']?.['types']))
 
   it('builds before it is packed', () => expect(manifest.scripts?.['prepack']?.split(' && ')[0]).toBe('node ../../scripts/build.mjs'))
 
@@ -121,7 +121,7 @@ describe('programs', () => {
     return Object.values(bin).map((path) => join(repositoryRoot, folderOf(name), path))
   })
 
-  it('are files of the repository, executable: npm links them before anything is built', () => {
+  it('are executable files in the repository, because npm links them before the build', () => {
     expect(programs.length).toBeGreaterThan(0)
     for (const path of programs) {
       expect(statSync(path).mode & 0o111, path).toBe(0o111)
@@ -140,14 +140,14 @@ describe('package-lock.json', () => {
       expect(packages[folderOf(name)]?.dependencies ?? {}, name).toEqual(dependencies)
     }
   })
-  it('knows the packages of all platforms (or `npm ci` refuses it): run `npm run fix:lock`', () => {
+  it('lists the packages of all platforms (or `npm ci` refuses it): run `npm run fix:lock`', () => {
     expect([...missingOptional(packages).keys()]).toEqual([])
   })
-  it('names no address of one machine and verifies every download', () => expect(unsound(packages)).toEqual([]))
+  it('names no private registry, and has an integrity hash for every download', () => expect(unsound(packages)).toEqual([]))
 })
 
-describe('these rules', () => {
-  it('find what does not belong', () => {
+describe('the package checks', () => {
+  it('find stray files, install scripts, missing platforms and unverified downloads', () => {
     const bad = ['dist/.tsbuildinfo', 'src/a.test.ts', 'src/a.test-support.ts', 'tsconfig.json', 'dist/a.test.js', '.env']
     expect(strays([...bad, 'dist/a.js', 'dist/a.d.ts.map', 'src/deep/a.ts', 'LICENSE'])).toEqual(bad)
     expect(withScripts({ 'node_modules/a': { hasInstallScript: true }, 'node_modules/b': { hasInstallScript: true, dev: true } })).toEqual([

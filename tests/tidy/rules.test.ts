@@ -1,4 +1,4 @@
-/** Each tidy rule fires on a bad sample, at the right line, and stays silent on what only looks like it. */
+/** Each tidy rule reports a bad sample at the right line, and accepts similar text that is valid. */
 import { describe, expect, it } from 'vitest'
 import { type Manifest, manifestFaults } from './manifests.js'
 import { commentWidth, leftOutTests } from './shape.js'
@@ -16,15 +16,15 @@ describe('manifests', () => {
   const faults = (folder: string, manifest: Manifest, references: readonly string[]): readonly string[] =>
     messages(manifestFaults(folder, manifest, references))
 
-  it('accepts agreement', () => expect(faults('kv', kv, ['../raft'])).toEqual([]))
+  it('accepts a manifest that matches its references', () => expect(faults('kv', kv, ['../raft'])).toEqual([]))
   it('finds a missing reference', () => expect(faults('kv', kv, [])[0]).toMatch(/no reference/))
-  it('finds a reference too many', () => expect(faults('raft', raft, ['../kv'])[0]).toMatch(/not a dependency/))
+  it('finds a reference that is not a dependency', () => expect(faults('raft', raft, ['../kv'])[0]).toMatch(/not a dependency/))
   it('finds a wrong name', () => expect(faults('client', kv, ['../raft'])[0]).toMatch(/instead of @balsa\/client/))
   it('finds a package without a layer', () => expect(faults('attic', { name: '@balsa/attic' }, [])[0]).toMatch(/no layer/))
-  it('finds a loose version', () => {
+  it('finds an unpinned version', () => {
     expect(faults('kv', { ...kv, dependencies: { '@balsa/raft': '0.1.0', pino: '^10.4.0' } }, ['../raft'])[0]).toMatch(/not pinned/)
   })
-  it('finds two releases in one tree', () => {
+  it('finds a workspace dependency with another version', () => {
     expect(faults('kv', { ...kv, dependencies: { '@balsa/raft': '0.0.9' } }, ['../raft'])[0]).toMatch(/released together/)
   })
   it('finds a dependency in a higher layer', () => {
@@ -33,8 +33,8 @@ describe('manifests', () => {
   })
 })
 
-describe('length', () => {
-  it.each(['// ', '/** ', ' * '])('of comments that begin with %s', (head) => {
+describe('comment width', () => {
+  it.each(['// ', '/** ', ' * '])('is limited for comments that begin with %s', (head) => {
     const words = 'x '.repeat(70)
     expect(commentWidth(inRaft(`${head}${words}`.slice(0, 139)))).toEqual([])
     expect(messages(commentWidth(inRaft(`${head}${words}x`)))).toEqual([`a comment of ${head.length + 141} columns; at most 140`])
@@ -42,7 +42,7 @@ describe('length', () => {
   })
 })
 
-describe('left-out tests', () => {
+describe('the rule against skipped tests', () => {
   const faults = (text: string): readonly string[] => messages(leftOutTests(file('packages/raft/src/a.test.ts', text)))
 
   it.each([
@@ -53,42 +53,43 @@ describe('left-out tests', () => {
     `xit('x', f)`,
     `it('x', { skip: true }, f)`,
     `it('x', { skip: 'later' }, f)`,
-  ])('%s', (text) => expect(faults(text)).toHaveLength(1))
+  ])('reports %s', (text) => expect(faults(text)).toHaveLength(1))
 
   it.each([`it('only .skip', f)`, `reader.skip(3)`, `it.skipIf(isRoot)('x', f)`, `// it.only('x', f)`, `it('x', { skip: isRoot }, f)`])(
-    'silent: %s',
+    'accepts %s',
     (text) => expect(faults(text)).toEqual([]),
   )
 })
 
-describe('texts', () => {
-  it('mocked modules', () => {
+describe('the text rules', () => {
+  it('report mocked modules', () => {
     expect(mockedModules(inRaft(`vi.${'mock'}('node:crypto')`))).toHaveLength(1)
     expect(mockedModules(inRaft(`vi.spyOn(clock, 'now').mockReturnValue(1)`))).toEqual([])
   })
 
-  it('hooks of shared modules', () => {
+  it('report hooks in shared modules', () => {
     const text = 'afterEach(() => undefined)'
     expect(sharedHooks({ ...inRaft(text), path: 'packages/raft/src/a.test-support.ts' })).toHaveLength(1)
     expect(sharedHooks({ ...inRaft(text), path: 'packages/raft/src/a.test.ts' })).toEqual([])
   })
 
-  it('unfinished marks', () => {
+  it('report markers of unfinished work', () => {
     expect(unfinishedMarks(inRaft(`\n// ${'TO' + 'DO'}: later`))[0]).toMatchObject({ line: 2 })
     expect(unfinishedMarks(file('README.md', 'FIX' + 'ME'))).toHaveLength(1)
     expect(unfinishedMarks(inRaft('XX' + 'X'))).toHaveLength(1)
     expect(unfinishedMarks(inRaft('const todo = "mkdtemp-XXXXXX"'))).toEqual([])
   })
 
-  it.each(['/' + 'work/main/a.ts', 'see `/' + 'root`', "'/" + 'home/someone/x', 'cd /' + 'tmp/balsa/run'])('machine path: %s', (text) =>
-    expect(machinePaths(file('README.md', `first\n${text}`))[0]).toMatchObject({ line: 2 }),
+  it.each(['/' + 'work/main/a.ts', 'see `/' + 'root`', "'/" + 'home/someone/x', 'cd /' + 'tmp/balsa/run'])(
+    'report a machine-specific path: %s',
+    (text) => expect(machinePaths(file('README.md', `first\n${text}`))[0]).toMatchObject({ line: 2 }),
   )
   it.each(['src/work/main', './root', 'https://example.com/home/x', '/var/lib/balsa', '${base}/root/a', '/workers', '/tmp/balsa-data'])(
-    'silent: %s',
+    'accept a portable path: %s',
     (text) => expect(machinePaths(file('README.md', text))).toEqual([]),
   )
 
-  it('papers that readers do not have', () => {
+  it('report references to documents outside the repository', () => {
     expect(privatePapers(inRaft(`\n// so the log goes (${'LES' + 'SONS'} C9)`))[0]).toMatchObject({ line: 2 })
     expect(privatePapers(file('README.md', 'MIS' + 'SION.md'))).toHaveLength(1)
     expect(privatePapers(inRaft('// the lessons of C9, a mission, FAULTS'))).toEqual([])
@@ -115,7 +116,7 @@ describe('texts', () => {
     ['# Here\n[a](#there)', /no such heading/],
     ['[a](../../outside.md)', /does not exist/],
     ['[a](/etc/hosts)', /absolute/],
-  ])('broken link: %s', (text, expected) => {
+  ])('report a broken link: %s', (text, expected) => {
     expect(links(text)).toHaveLength(1)
     expect(links(text)[0]).toMatch(expected)
   })
@@ -124,5 +125,5 @@ describe('texts', () => {
     '[a](errors.md#not_leader-refused) [b](errors.md#same-1)',
     '# Here now\n[a](#here-now)',
     '`[a](missing.md)`\n```\n[a](missing.md)\n```',
-  ])('sound link: %s', (text) => expect(links(text)).toEqual([]))
+  ])('accept a valid link: %s', (text) => expect(links(text)).toEqual([]))
 })

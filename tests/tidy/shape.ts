@@ -7,7 +7,7 @@ const RUNNERS = new Set(['it', 'test', 'describe', 'suite', 'bench'])
 const OUTSIDERS = new Set(['only', 'skip', 'todo', 'fails'])
 const SHORT_FORMS = new Set(['xit', 'fit', 'xtest', 'xdescribe', 'fdescribe'])
 
-/** A skipped test is a hole that nobody sees; `only` makes all others one. `skipIf(condition)` says why and stays allowed. */
+/** Reports unconditional `skip`, `only` and similar modifiers, which silently drop tests. `skipIf(condition)` is allowed. */
 export function leftOutTests(source: Source): Finding[] {
   if (!hasTests(source.path) && !isSuite(source.path)) return []
   const tree = parse(source)
@@ -48,7 +48,7 @@ function outsiderOptions(argument: ts.Expression): readonly ts.PropertyAssignmen
 
 const MAX_COMMENT_COLUMNS = 140
 
-/** The formatter wraps code, not comments. Tables, which have gaps, keep their lines. */
+/** Reports overlong comment lines, which the formatter does not wrap. Lines with aligned columns are exempt. */
 export function commentWidth(source: Source): Finding[] {
   if (!isCode(source.path) || isGenerated(source.path)) return []
   return source.text.split('\n').flatMap((line, index) => {

@@ -12,10 +12,10 @@ export interface Source {
   readonly text: string
 }
 
-/** What a rule has to say about one place. */
+/** A rule violation at one line of a file. */
 export interface Finding {
   readonly path: string
-  /** From 1. */
+  /** 1-based. */
   readonly line: number
   readonly message: string
 }
@@ -43,10 +43,10 @@ export function readRepository(root: string = repositoryRoot): readonly Source[]
 
 export const isCode = (path: string): boolean => CODE_FILE.test(path)
 
-/** Exported suites ship, but have the shape of tests: one long function per suite, run by the tests of others. */
+/** Whether the file is an exported test suite. Such suites ship in packages, but follow the rules for tests. */
 export const isSuite = (path: string): boolean => /\/(conformance|testing)\//.test(path)
 
-/** Written by a program of ours, which has tests of its own: how long such files are is nobody's decision. */
+/** Whether the file is generated, and therefore exempt from style rules. */
 export const isGenerated = (path: string): boolean => /\/generated\//.test(path)
 
 export const packageOf = (path: string): string | undefined => /^packages\/([^/]+)\//.exec(path)?.[1]
@@ -75,5 +75,5 @@ export function walk(node: ts.Node, visitor: (node: ts.Node) => void): void {
 export const report = (findings: readonly Finding[]): string =>
   findings.map((finding) => `${finding.path}:${finding.line} ${finding.message}`).join('\n')
 
-/** A file that a runner takes tests from; not one that only supports them. */
+/** Whether a test runner collects this file. Test support files do not count. */
 export const hasTests = (path: string): boolean => /\.test\.(ts|mjs)$/.test(path)

@@ -1,4 +1,4 @@
-/** What `npm test` counts: a suite that crashed, or tested nothing, has failed. */
+/** How `npm test` counts results. A suite that crashed or ran no test counts as failed. */
 import { describe, expect, it } from 'vitest'
 import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.mjs'
 
@@ -20,7 +20,7 @@ describe('vitest report', () => {
   })
   it('counts a file that could not be loaded', () =>
     expect(vitest(1, file('failed'), file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
-  it('counts what was skipped by itself', () =>
+  it('reports skipped tests separately', () =>
     expect(countVitest({ testResults: [file('passed', 'passed', 'skipped')] }, 0, '', false)).toMatchObject({
       passed: 1,
       skipped: ['a.test.ts: a skipped test'],
@@ -28,7 +28,7 @@ describe('vitest report', () => {
     }))
   it('counts an unhandled error', () => expect(vitest(1, file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
   it('counts a crash', () => expect(countVitest(null, 0, '', true)).toMatchObject({ passed: 0, failed: 1 }))
-  it('counts nothing as failed unless that is allowed', () => {
+  it('counts an empty run as failed, unless that is allowed', () => {
     expect(vitest(0)).toEqual({ passed: 0, failed: 1 })
     expect(countVitest({ testResults: [] }, 0, '', true)).toMatchObject({ passed: 0, failed: 0 })
   })
@@ -38,13 +38,14 @@ describe('node:test output', () => {
   const tap = (pass: number, fail: number, cancelled: number): string => `# pass ${pass}\n# fail ${fail}\n# cancelled ${cancelled}\n`
 
   it('counts tests', () => expect(countTap(tap(3, 0, 0), 0)).toMatchObject({ passed: 3, failed: 0 }))
-  it('counts what was skipped by itself', () =>
+  it('reports skipped tests separately', () =>
     expect(countTap(`ok 4 - mounts # SKIP needs root\n${tap(3, 0, 0)}`, 0)).toMatchObject({ passed: 3, skipped: ['mounts: needs root'] }))
-  it('counts what was cancelled as failed', () => expect(countTap(tap(3, 1, 2), 1)).toMatchObject({ passed: 3, failed: 3 }))
+  it('counts cancelled tests as failed', () => expect(countTap(tap(3, 1, 2), 1)).toMatchObject({ passed: 3, failed: 3 }))
   it('counts a file without tests as failed', () => expect(countTap(tap(0, 0, 0), 0)).toMatchObject({ failed: 1 }))
   it('counts a crash', () => expect(countTap('', 134)).toMatchObject({ passed: 0, failed: 1 }))
-  it('counts a bad end after good tests', () => expect(countTap(tap(3, 0, 0), 1)).toMatchObject({ passed: 3, failed: 1 }))
-  it('leaves out of the failures the tests that passed, and nothing else', () => {
+  it('counts a non-zero exit after passing tests as a failure', () =>
+    expect(countTap(tap(3, 0, 0), 1)).toMatchObject({ passed: 3, failed: 1 }))
+  it('removes only the passing tests from the failure output', () => {
     const test = (result: string, name: string, more = ''): string =>
       `# Subtest: ${name}\n${result} - ${name}\n  ---\n  duration_ms: 1\n${more}  ...\n`
     const failure = `# printed\n${test('not ok 2', 'two', "  error: 'why'\n")}`
@@ -60,24 +61,24 @@ describe('suites', () => {
     expect(await program(script(''))()).toMatchObject({ passed: 1, failed: 0 })
     expect(await program(script('console.log("why"); process.exit(3)'))()).toMatchObject({ failed: 1, output: 'why\n' })
   })
-  it('a program in the background has a low priority, and fails as any other', async () => {
+  it('a background program runs at low priority, and its failure counts', async () => {
     const result = await program(script('while (os.getPriority() !== 19); console.log("low"); process.exit(3)'), { background: true })()
     expect(result).toEqual({ passed: 0, failed: 1, output: 'low\n' })
   })
-  it('a program that cannot be started has failed', async () => {
+  it('a program that cannot be started fails', async () => {
     expect(await program(['./no-such-program'])()).toMatchObject({ passed: 0, failed: 1 })
   })
-  it('a program that does not end has failed', async () => {
+  it('a program that exceeds its deadline fails', async () => {
     const result = await program(script('setInterval(() => {}, 1000)'), { deadlineMs: 300 })()
     expect(result).toMatchObject({ passed: 0, failed: 1 })
     expect(result.output).toMatch(/without an end/)
   })
-  it('children that a program leaves behind in its group are ended: they hold our pipe, so this would reach the deadline otherwise', async () => {
+  it('kills the children that a program leaves in its process group, which would hold the output pipe open', async () => {
     const child = `require('child_process').spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)'], { stdio: 'inherit' })`
     const result = await program(script(`${child}; process.exit(0)`), { deadlineMs: 20_000 })()
     expect(result).toEqual({ passed: 1, failed: 0, output: '' })
   })
-  it('a folder without tests has failed', async () => {
+  it('a folder without tests fails', async () => {
     expect(await nodeTest('tests/no-such-folder')()).toMatchObject({ passed: 0, failed: 1 })
   })
 })

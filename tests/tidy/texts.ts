@@ -1,13 +1,13 @@
-/** Rules on text: words that mark unfinished work, paths of one machine, links of the documents. */
+/** Text rules: markers of unfinished work, machine-specific paths, and links in documents. */
 import { posix } from 'node:path'
 import type { Finding, Source } from './source.js'
 import { hasTests } from './source.js'
 
-// Put together from pieces, so that this file does not break its own rules.
+// Concatenated so that this file does not break its own rules.
 const UNFINISHED = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X'].join('|')})\\b`)
 const MACHINE_PATH = /(?<![\w.~$}*-])\/(?:work|farm|root|home|Users|tmp\/balsa)(?:\/[\w.-]+|(?=['"`\s),;:]|$))/
 
-/** Working papers of the authors, quoted by number: a reader of the repository cannot look them up. */
+/** Matches references to the authors' working notes, which are not in the repository. */
 const PRIVATE_PAPER = /\b(?:MISSION|LESSONS|FAULTS|SCENARIOS)(?:\.md| [A-Z]\d+)/
 
 function matchingLines(source: Source, pattern: RegExp, message: (found: string) => string): Finding[] {
@@ -17,7 +17,7 @@ function matchingLines(source: Source, pattern: RegExp, message: (found: string)
   })
 }
 
-/** Unfinished work belongs into an issue, where somebody finds it. */
+/** Reports markers of unfinished work, which belongs in an issue. */
 export const unfinishedMarks = (source: Source): Finding[] =>
   source.path === 'package-lock.json' ? [] : matchingLines(source, UNFINISHED, (word) => `${word}: open an issue instead`)
 
@@ -29,13 +29,13 @@ export const privatePapers = (source: Source): Finding[] =>
 
 const MOCKED_MODULE = /\bvi\.(?:mock|doMock)\(/
 
-/** Test files share their modules. One that is loaded already is not replaced, and the test goes on without its mock. */
+/** Test files share a module cache, so `vi.mock` silently has no effect on a module that is already loaded. */
 export const mockedModules = (source: Source): Finding[] =>
   matchingLines(source, MOCKED_MODULE, () => 'a mocked module holds only by chance: hand in what is to be replaced, or use vi.spyOn')
 
 const HOOK_OF_MODULE = /^(?:before|after)(?:Each|All)\(/
 
-/** A shared module runs once for all test files of a worker: its hooks are those of the first file that imports it, and of no other. */
+/** A shared module is evaluated once per worker, so its top-level hooks apply only to the first test file that imports it. */
 export const sharedHooks = (source: Source): Finding[] =>
   hasTests(source.path)
     ? []
@@ -68,13 +68,13 @@ function linkFault(source: Source, link: string, exists: (path: string) => boole
   return headingAnchors(text).has(anchor) ? undefined : `link ${link}: ${target} has no such heading`
 }
 
-/** Blank instead of removed, so that line numbers stay. */
+/** Replaces code blocks and spans with spaces, which preserves line numbers. */
 const withoutCode = (text: string): string =>
   text
     .replace(/^(\s*)(```|~~~)[^\n]*\n[\s\S]*?^\s*\2[^\n]*$/gm, (block) => block.replace(/[^\n]/g, ' '))
     .replace(/`[^`\n]*`/g, (span) => ' '.repeat(span.length))
 
-/** Anchors as the common hosts make them: lower case, spaces to hyphens, punctuation dropped, repeats numbered. */
+/** Derives anchors as GitHub does: lower case, spaces to hyphens, punctuation dropped, repeats numbered. */
 function headingAnchors(text: string): ReadonlySet<string> {
   const anchors = new Set<string>()
   const seen = new Map<string, number>()

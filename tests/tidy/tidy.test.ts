@@ -1,4 +1,4 @@
-/** The rules of the house, applied to the whole repository. That each rule can fail is shown in rules.test.ts. */
+/** Applies the tidy rules to the whole repository. rules.test.ts shows that each rule can fail. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -22,7 +22,7 @@ const expectNone = (findings: readonly Finding[]): void => expect(report(finding
 const expectTidy = (sources: readonly Source[], rule: (source: Source) => Finding[]): void => expectNone(sources.flatMap(rule))
 
 describe('tidy', () => {
-  it('sees the packages', () => {
+  it('finds the packages', () => {
     expect(folders).toContain('raft')
     expect(code.length).toBeGreaterThan(20)
   })
@@ -43,15 +43,15 @@ describe('tidy', () => {
   })
 
   it('comments are no wider than code', () => expectTidy(code, commentWidth))
-  it('no test is left out', () => expectTidy(code, leftOutTests))
+  it('no test is skipped unconditionally', () => expectTidy(code, leftOutTests))
   it('no module is mocked', () => expectTidy(code, mockedModules))
-  it('no shared module has hooks of tests', () => expectTidy(code, sharedHooks))
-  it('no marks of unfinished work', () => expectTidy(repository, unfinishedMarks))
-  it('no paths of one machine', () => expectTidy(repository, machinePaths))
+  it('no shared module registers test hooks', () => expectTidy(code, sharedHooks))
+  it('no file has a marker of unfinished work', () => expectTidy(repository, unfinishedMarks))
+  it('no file has a machine-specific path', () => expectTidy(repository, machinePaths))
 
-  it('no references to papers that readers do not have', () => expectTidy(repository, privatePapers))
+  it('no file cites documents outside the repository', () => expectTidy(repository, privatePapers))
 
-  it('links in the documents lead somewhere', () => {
+  it('relative links in the documents resolve', () => {
     const exists = (path: string): boolean => existsSync(join(repositoryRoot, path))
     const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')
     expectTidy(repository, (source) => brokenLinks(source, exists, read))

@@ -1,4 +1,4 @@
-/** A build says which release it is. */
+/** The release version is the same in the code, the changelog and the docs. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LATEST_VERSION } from '@balsa/raft/internal'

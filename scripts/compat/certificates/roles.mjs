@@ -1,5 +1,8 @@
 // @ts-check
-/** Finds out over real connections in which roles Balsa accepts a certificate. The other side is plain node:tls, which shows anything. */
+/**
+ * Determines over real connections in which roles Balsa accepts a certificate. The other side is plain node:tls, which presents any
+ * certificate.
+ */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect, createServer } from 'node:tls'

@@ -19,7 +19,10 @@ export async function rotate({ api, plane, checks }) {
   /** @param {string} ca @param {Intermediate} client @param {...string} args */
   const curl = (ca, { cert, key }, ...args) =>
     hub.run(['curl', '--noproxy', '*', '-fsS', '--cacert', ca, '--cert', cert, '--key', key, ...args])
-  /** Waits until both ports of every member give this verdict. @param {string} ca @param {Intermediate} client @param {boolean} works */
+  /**
+   * Waits until a request to both ports of every member succeeds, or fails if `works` is false.
+   * @param {string} ca @param {Intermediate} client @param {boolean} works
+   */
   const everywhere = async (ca, client, works) => {
     for (const url of nodes.flatMap(({ host }) => [`https://${host.ip}:2379/version`, `https://${host.ip}:2380/members`]))
       await until(
