@@ -221,7 +221,7 @@ const MAX_TXN_READ_BYTES = 4 * 1024 * 1024
 
 function requireSendable(bytes: number, maxBytes = MAX_MEMBER_FRAME_BYTES): void {
   if (bytes < maxBytes - ENTRY_BYTES) return
-  throw new BalsaError('TOO_LARGE', `the response has at least ${bytes} bytes (limit ${MAX_MEMBER_FRAME_BYTES}) and cannot be paged`, {
+  throw new BalsaError('TOO_LARGE', `the response has at least ${bytes} bytes (limit ${maxBytes}) and cannot be paged`, {
     hint: 'Set a limit, or read in the order of the keys.',
   })
 }
