@@ -104,7 +104,7 @@ async function start(name) {
   return side
 }
 
-/** Without a load, waits for the start. @param {Side} side @param {Load} [load] */
+/** Runs one turn of a load on all applications. Without a load, waits until they have started. @param {Side} side @param {Load} [load] */
 async function turn({ apps }, load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))
@@ -115,7 +115,7 @@ async function turn({ apps }, load) {
 /** Prints a row, and returns the first side's rate divided by each other side's. @param {readonly Side[]} sides @param {string} workload */
 async function measure(sides, workload) {
   const [work = '', callers] = workload.split(':')
-  // The others have no mirror. Their best is a pipelined read.
+  // etcd and Valkey have no mirror, so they run their fastest alternative: concurrent gets.
   const loadOf = (/** @type {Side} */ { isBalsa }, /** @type {number} */ seconds) =>
     work === 'mirror' && !isBalsa ? { work: 'get', callers: 32, seconds } : { work, callers: Number(callers), seconds }
   for (const side of sides) await turn(side, loadOf(side, side.isBalsa && work !== 'mirror' ? warmUpSeconds : warmUpSeconds / 3))

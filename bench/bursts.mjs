@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * What one client's burst of costly commands does to another client, on three `balsad` processes. The other one asks one thing at a time:
- * a stale read waits for the event loop of its member alone, a put also for all that stands before it in the log.
+ * Measures how one client's burst of expensive commands delays another client, on three `balsad` processes. The second client sends one
+ * request at a time. Its stale reads wait only for the member's event loop, and its puts also for the earlier log entries.
  */
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,10 +12,10 @@ import { root } from '../scripts/processes.mjs'
 const KEYS = 200_000
 const PUTS_PER_TRANSACTION = 100
 const VALUE = new Uint8Array(100)
-/** Long enough to see how long it really takes. */
+/** Long enough that slow calls are measured instead of timing out. */
 const DEADLINE_MS = 60_000
 const LEASE_MS = 3_600_000
-/** What a command leaves to those behind it belongs to it: the old revisions that it has made are removed with them. */
+/** Keep measuring after a burst, because later commands remove the old revisions that it created. */
 const AFTERMATH_MS = 500
 
 const keyOf = (/** @type {number} */ at) => `key/${String(at).padStart(9, '0')}`
@@ -33,7 +33,7 @@ const [store, other, ...crowd] = await Promise.all([
 ])
 const overEtcd = await connect({ ...options, protocol: 'etcd' })
 
-/** @param {import('@balsa/kv').KeyValueStore} client @param {readonly bigint[]} leases Each has as many keys as the others. */
+/** @param {import('@balsa/kv').KeyValueStore} client @param {readonly bigint[]} leases the keys are spread evenly over these */
 const fill = (client, leases = [0n]) =>
   atOnce(KEYS / PUTS_PER_TRANSACTION, (at) =>
     client.transaction({
@@ -72,7 +72,7 @@ async function measure(what, burst) {
   }
   const startMs = performance.now()
   const done = burst()
-  // To make the burst holds up this process, which is nothing that a member does.
+  // Submitting the burst blocks this process. Yield first, so that this does not count as the member's delay.
   await sleep(0)
   const waits = Promise.all([longestOf(() => other.get('other', { consistency: 'stale' })), longestOf(() => other.put('other', VALUE))])
   await done

@@ -1,14 +1,15 @@
 // @ts-check
 /**
- * A micro-benchmark; etcd.mjs measures a cluster as it is deployed.
+ * A micro-benchmark of etcd's API on three members, beside real etcd. etcd.mjs measures a realistic deployment instead.
  *
- * etcd's API on three members, beside etcd itself: h2load (Debian nghttp2-client) as a neutral client of the leader, Put of 256 bytes and
- * linearizable Range of one key. Both clusters run at the same time and are measured in turns, because the speed of shared machines changes
- * from minute to minute: only the ratios mean something, and each is the median of those of neighbouring turns. Without `etcd` on the
- * machine (Debian etcd-server) there are figures of Balsa alone. BENCH_SECONDS (default 3) for each cell, BENCH_ROUNDS (default 3). Before
- * the first cell each is loaded for BENCH_WARM_UP seconds (default 30), and that is not measured: what runs for long is compared, not the
- * minute in which a process that compiles as it goes has just begun. `--keys 1000000`: both hold so many keys, and each call is for one of
- * them at random. h2load has one message for all, so a client of our own sends them.
+ * h2load (Debian nghttp2-client) sends 256-byte Puts and linearizable Ranges of one key to the leader. The clusters are measured in
+ * alternating turns, and each ratio is the median over adjacent turns, because a shared machine's speed drifts. Without `etcd` (Debian
+ * etcd-server) only Balsa is measured.
+ *
+ *   BENCH_SECONDS   seconds per measurement (3)
+ *   BENCH_ROUNDS    turns per measurement (3)
+ *   BENCH_WARM_UP   seconds of unmeasured load before each call type, for the JIT compiler (30)
+ *   --keys N        store N keys and pick one at random per call; uses http2-load.mjs, because h2load sends one fixed message
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -23,17 +24,17 @@ import { putAll } from './load/put-all.mjs'
 import { startEtcd } from './load/servers.mjs'
 
 const { values: flags } = parseArgs({ options: { keys: { type: 'string' } } })
-/** 1: one for all calls, by h2load. */
+/** With one key, h2load generates the load. */
 const KEYS = Number(flags.keys ?? 1)
 
 const SECONDS = Number(process.env['BENCH_SECONDS'] ?? 3)
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3)
-/** A lone call waits for the disk and for cores that sleep, and both are quick or slow for seconds: so many times as many rounds. */
+/** Sequential calls get this many times the rounds, because disk and core wake-up latencies vary for seconds at a time. */
 const LONE_ROUNDS = 3
 const WARM_UP_SECONDS = Number(process.env['BENCH_WARM_UP'] ?? 30)
 /** Connections x streams. */
 const SHAPES = /** @type {const} */ ([[1, 1], [10, 1], [10, 10], [100, 10]]) // biome-ignore format: pairs
-/** Times as etcd has them; and nobody else may take over on a busy machine, because the leader is what is measured. */
+/** etcd's default timings. Automatic leadership transfer is off, because the load targets the leader. */
 const FLAGS = ['--log-level', 'error', '--heartbeat-interval', '100', '--election-timeout', '1000', '--automatic-transfer=false']
 const CALLS = { put: '/etcdserverpb.KV/Put', range: '/etcdserverpb.KV/Range' }
 const VALUE = Buffer.alloc(256, 'v')
@@ -43,7 +44,7 @@ const TRANSACTIONS_AT_ONCE = 16
 /** @typedef {{ name: string, leader: () => Promise<string>, close: () => Promise<unknown> }} Contender */
 /** @typedef {{ rate: number, p50: number, p99: number, failed: number }} Figures times in ms */
 
-/** A field of type bytes. @param {number} number @param {Buffer} value */
+/** Encodes a length-delimited protobuf field. @param {number} number @param {Buffer} value */
 const bytesField = (number, value) => {
   const length = value.length < 128 ? [value.length] : [(value.length & 0x7f) | 0x80, value.length >> 7]
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), value])
@@ -56,7 +57,7 @@ function grpcFrame(message) {
   return Buffer.concat([head, message])
 }
 
-/** A call for one of the keys. @param {keyof typeof CALLS} call */
+/** Encodes a request for a random key. @param {keyof typeof CALLS} call */
 function messageOf(call) {
   const key = bytesField(1, Buffer.from(keyOf(Math.floor(Math.random() * KEYS))))
   return grpcFrame(call === 'put' ? Buffer.concat([key, bytesField(2, VALUE)]) : key)
@@ -80,8 +81,9 @@ async function startBalsa(directory) {
 }
 
 /**
- * @param {string} file @param {'us' | 'ms'} unit lines of h2load's log: start, status, duration in us
- * @returns {Promise<number[]>} sorted, ms
+ * Reads the durations from h2load's log, whose columns are start, status and duration.
+ * @param {string} file @param {'us' | 'ms'} unit
+ * @returns {Promise<number[]>} sorted, in ms
  */
 async function durations(file, unit) {
   const { out } = await execute('sh', ['-c', `cut -f3 ${file} | sort -n`])
@@ -126,7 +128,7 @@ const middle = (rounds) => ({
 })
 
 /**
- * Of neighbours, because the machine may be another one a minute later.
+ * Returns the median ratio of adjacent turns, which cancels drift in the machine's speed.
  * @param {readonly Figures[]} own @param {readonly Figures[]} other the same turns @param {'rate' | 'p99'} figure
  */
 const ratio = (own, other, figure) =>
@@ -145,7 +147,7 @@ async function main() {
   for (const call of /** @type {const} */ (['put', 'range'])) await writeFile(join(directory, call), messageOf(call))
   /** @type {Contender[]} */
   const contenders = []
-  // Interrupted, it leaves nobody behind.
+  // Stop the servers when interrupted.
   for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM']))
     process.once(signal, () => void Promise.all(contenders.map(({ close }) => close())).then(() => process.exit(130)))
   try {

@@ -1,9 +1,10 @@
 // @ts-check
 /**
- * Three processes at default settings on this machine; the leader is killed (SIGKILL), or stands still (SIGSTOP: the connections stay open,
- * as when a machine dies), again and again. Time from that moment to the first write that is answered to clients of the survivors and was
- * begun after it. etcd, where it is installed, runs beside it in the same minutes; its clients ask both survivors over its JSON gateway,
- * each try for 100 ms at most. FAILOVER_KILLS: how often (default 30).
+ * Measures failover on three local processes with default settings. The leader is repeatedly killed (SIGKILL) or frozen (SIGSTOP, which
+ * leaves its connections open, as a machine failure does). The result is the time until a surviving member acknowledges a new write.
+ *
+ * If etcd is installed, it is measured in alternation. Its clients call both survivors over the JSON gateway, with a timeout of 100 ms per
+ * attempt. FAILOVER_KILLS sets the number of faults (default 30).
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -15,18 +16,18 @@ import { HOST, pickPorts } from '../scripts/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 
 const KILLS = Number(process.env.FAILOVER_KILLS ?? 30)
-/** Between two kills all members are up and quiet for so long. */
+/** The idle time between two faults, with all members up. */
 const REST_MS = 1000
 
 /**
- * What is measured: one of the two systems.
+ * A system under test.
  * @typedef {object} Subject
  * @property {string} name
- * @property {() => Promise<number>} leader index of the member that leads
- * @property {(index: number, signal: NodeJS.Signals) => void} strike
- * @property {(index: number, signal: NodeJS.Signals) => Promise<void>} mend the member is up again, and takes part
- * @property {(survivors: readonly number[]) => Promise<() => Promise<unknown>>} writer connected clients of the survivors; the answer
- * writes once, and resolves when that is acknowledged
+ * @property {() => Promise<number>} leader returns the leader's index
+ * @property {(index: number, signal: NodeJS.Signals) => void} strike sends the signal to a member
+ * @property {(index: number, signal: NodeJS.Signals) => Promise<void>} mend restarts or resumes the member, and waits until it serves
+ * @property {(survivors: readonly number[]) => Promise<() => Promise<unknown>>} writer connects to the survivors, and returns a function
+ * that makes one acknowledged write
  * @property {() => Promise<void>} close
  */
 
@@ -55,7 +56,7 @@ async function balsa(directory) {
       await store.put('failover', 'before')
       return async () => {
         await store.put('failover', 'after')
-        // Not part of what is measured: it ends the session with one more write.
+        // Not awaited: closing the session takes another write, which must not be measured.
         store.close().catch(() => undefined)
       }
     },
@@ -85,7 +86,7 @@ class Etcd {
     this.#members = members
   }
 
-  /** Null where etcd is not installed. @param {string} directory */
+  /** Returns null if etcd is not installed. @param {string} directory */
   static async start(directory) {
     let version
     try {
@@ -180,7 +181,7 @@ async function measure(subject, signal) {
   const beganMs = performance.now()
   await write()
   const tookMs = performance.now() - beganMs
-  // What stands still for long is another matter: it comes back before its clients give up.
+  // Resume a frozen member at once, before its clients give up. Long freezes are not measured here.
   await subject.mend(leader, signal)
   return tookMs
 }
@@ -188,7 +189,7 @@ async function measure(subject, signal) {
 /** @param {readonly number[]} sorted @param {number} share */
 const at = (sorted, share) => (sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN).toFixed(0).padStart(6)
 
-// On a real disk: a temporary folder may be memory only, and then a sync costs nothing.
+// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 /** @type {Subject[]} */
 const subjects = []

@@ -33,7 +33,7 @@ async function start(name, files) {
   return { member, store: await connect({ endpoints: [own.clientAddress] }) }
 }
 
-/** Puts a second. @param {Awaited<ReturnType<typeof start>>} side @param {number} ms */
+/** Returns puts per second. @param {Awaited<ReturnType<typeof start>>} side @param {number} ms */
 async function measure({ store }, ms) {
   const startMs = performance.now()
   let puts = 0

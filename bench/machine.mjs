@@ -1,8 +1,7 @@
 // @ts-check
 /**
- * How quick this machine is right now, without any code of Balsa: the wait for one word of memory, and arithmetic that could keep all units
- * of a core busy. Neighbours on the same host take cache and halves of cores, which no count of stolen time shows. `bench:store` prints
- * this beside its figures, so that a slow hour can be told from a slow build.
+ * Measures the machine's current speed without any Balsa code: memory latency and arithmetic throughput. Other tenants of a host take cache
+ * and hyperthreads, which steal time does not show. `bench:store` prints this so that a slow machine can be told from a slow build.
  */
 import { median } from './load/median.mjs'
 
@@ -10,18 +9,18 @@ const MIB = 1024 * 1024
 const STEPS = 500_000
 const ROUNDS = 5
 
-/** The median, in ns for a step. @param {(steps: number) => number} work @param {number} steps */
+/** Returns the median time per step, in ns. @param {(steps: number) => number} work @param {number} steps */
 function timed(work, steps) {
   const times = Array.from({ length: ROUNDS }, () => {
     const began = performance.now()
-    // Used, or the compiler might leave the work out.
+    // Use the result, so that the compiler cannot eliminate the work.
     if (!Number.isInteger(work(steps))) throw new Error('the work has no result')
     return ((performance.now() - began) * 1e6) / steps
   })
   return median(times)
 }
 
-/** Each place depends on the word that was read before it, so no two reads overlap. @param {number} mib A power of two. */
+/** Each address depends on the previous read, so reads cannot overlap. @param {number} mib A power of two. */
 function memoryNs(mib) {
   const words = new Int32Array((mib * MIB) / 4).fill(1)
   const shift = Math.clz32(words.length) + 1
@@ -34,7 +33,7 @@ function memoryNs(mib) {
   }, STEPS).toFixed(0)
 }
 
-/** Four sums that do not wait for each other. @param {number} steps */
+/** Four independent sums, which a core can execute in parallel. @param {number} steps */
 function arithmetic(steps) {
   let a = 1
   let b = 2

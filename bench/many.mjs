@@ -1,8 +1,8 @@
 // @ts-check
 /**
- * What a call costs a server that holds very many of something, beside etcd: its CPU time for each call (Linux), which says more than the
- * clock on a machine that is shared. One member each, the same client through etcd's own API, one after the other. `--keys 100000`,
- * `--leases 20000`. At last, by the clock: how late the keys of so many leases vanish when these end together.
+ * Measures server CPU time per call (Linux) with many keys and leases, beside etcd. CPU time is more stable than wall time on a shared
+ * machine. Each side is one member, called through etcd's API by the same client. Finally it measures how late keys are deleted when many
+ * leases expire together. Flags: `--keys 100000`, `--leases 20000`.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -34,7 +34,7 @@ const keyOf = (/** @type {number} */ at) => `many/${String(at).padStart(9, '0')}
 let leases = []
 
 /**
- * `run` answers how many calls it was.
+ * The workloads. `run` returns the number of calls that it made.
  * @type {readonly { what: string, prepare?: (store: Store) => Promise<unknown>, run: (store: Store) => Promise<number> }[]}
  */
 const WORKS = [
@@ -90,7 +90,7 @@ const WORKS = [
   },
 ]
 
-/** Leases with a key each, which all end within the same second: etcd knows whole ones only. @param {Store} store */
+/** Lets leases with one key each expire within the same second. etcd's TTLs are whole seconds. @param {Store} store */
 async function endTogether(store) {
   const endMs = performance.now() + 5000 + LEASES
   await forEach(LEASES, AT_ONCE, async (at) => {
@@ -100,7 +100,7 @@ async function endTogether(store) {
   await sleep(endMs - 1000 - performance.now())
   let slowestPutMs = 0
   while ((await store.range({ prefix: 'ending/' }, { countOnly: true })).count > 0) {
-    // Seldom: each command ends some leases on its way.
+    // Write rarely, because each command also expires some leases.
     await sleep(100)
     const startMs = performance.now()
     await store.put('other', '')
@@ -123,7 +123,7 @@ async function startOther(directory) {
   return etcd === null ? null : { name: etcd.name, pid: etcd.pids[0] ?? 0, endpoint: await etcd.leader(), close: etcd.close }
 }
 
-/** CPU time for each call of each work, and the times of `endTogether`, in ms. @param {Server} server */
+/** Returns the CPU time per call of each workload, and the times of `endTogether`, in ms. @param {Server} server */
 async function measure({ pid, endpoint }) {
   const store = await connect({ endpoints: [endpoint], protocol: 'etcd', deadlineMs: 60_000 })
   const costs = []

@@ -1,14 +1,18 @@
 // @ts-check
 /**
- * The store on disk, in one member: loading, reading, writing with compaction on, restarting, and giving everything to a new member (a
- * process of its own) while writes go on. `npm run bench:store -- --keys 10000000 --seconds 60`, or BENCH_STORE_KEYS and
- * BENCH_STORE_SECONDS. Values are 256 bytes. `--directory DIR` keeps what was loaded, and goes on with it the next time. `--only
- * reads,random` leaves out the other parts (popular, follower, restart, machine, and watchers, which is `watch-server` with an empty member
- * of its own). `--rate 60000` offers so many puts a second, evenly, instead of as many as are taken: the delays of a member that is not at
- * its end. Delays are of the event loop of the member, which makes the commands too. The threads of the member and its follower share the
- * machine: on Linux it is also told how long the loop would have been held up if its thread had never waited for a core. A follower has a
- * machine of its own; here it gets what the member leaves of the cores (SCHED_IDLE where there is `chrt`, nice 10 elsewhere), so its own
- * delays are mostly waiting. While it receives, the leader has the same callers as before.
+ * npm run bench:store -- [options]
+ *
+ * Measures one on-disk member with 256-byte values: loading, reads, writes with compaction, a state transfer under writes, and a restart.
+ *
+ *   --keys N          keys to load (1000000, or BENCH_STORE_KEYS)
+ *   --seconds N       duration of each write phase (20, or BENCH_STORE_SECONDS)
+ *   --rate N          offer N puts per second evenly, instead of saturating the member
+ *   --directory DIR   keep the loaded data there, and reuse it in the next run
+ *   --only LIST       some of watchers, reads, popular, random, follower, restart, machine
+ *
+ * Delays are those of the member's event loop, which also generates the commands. On Linux they are also given without the time spent
+ * waiting for a core. The follower is a separate process at low priority (SCHED_IDLE with `chrt`, otherwise nice 10), so its delays are
+ * mostly such waiting. `watchers` runs watch-server.mjs on an empty member.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -37,7 +41,7 @@ import { HOST, pickPorts } from '../scripts/ports.mjs'
 import { root, run } from '../scripts/processes.mjs'
 import { readFlags, refuse } from '../scripts/usage.mjs'
 
-// By its name: where this runs as one file with the member, the first comment is another one.
+// Name the source file, because in a bundle the first comment belongs to another module.
 const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
   keys: { type: 'string' },
   seconds: { type: 'string' },
@@ -48,19 +52,19 @@ const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
 const PARTS = ['watchers', 'reads', 'popular', 'random', 'follower', 'restart', 'machine']
 const parts = new Set(flags.only?.split(',') ?? PARTS)
 if ([...parts].some((part) => !PARTS.includes(part))) refuse(`--only takes some of these, with commas between them: ${PARTS.join(', ')}`)
-// As balsad does.
+// Use balsad's heap settings.
 tuneHeap()
 
 const KEYS = Number(flags.keys ?? process.env.BENCH_STORE_KEYS ?? 1_000_000)
 const SECONDS = Number(flags.seconds ?? process.env.BENCH_STORE_SECONDS ?? 20)
 const VALUE_BYTES = 256
-/** Puts under way. More of them serve no more puts per second, and everything that waits is copied by the garbage collector. */
+/** Puts in flight. More do not raise throughput, and only add work for the garbage collector. */
 const IN_FLIGHT = 512
 const LOADING_COMMANDS_IN_FLIGHT = 40
-/** Puts offered per second; 0: as many as are taken. */
+/** Puts offered per second; 0 saturates the member. */
 const RATE = Number(flags.rate ?? 0)
 if (!(Number.isInteger(KEYS) && KEYS > 0 && SECONDS > 0 && RATE >= 0)) refuse('--keys, --seconds and --rate take positive numbers')
-/** What starts the follower, and how that is called. */
+/** The wrapper command that lowers the follower's priority, and its name in the report. */
 const FOLLOWER_PRIORITY =
   spawnSync('chrt', ['-i', '0', process.execPath, '--version']).status === 0
     ? { command: 'chrt', options: ['-i', '0'], name: 'SCHED_IDLE' }
@@ -74,16 +78,16 @@ const count = (/** @type {number} */ number) => Math.round(number).toLocaleStrin
 const key = new TextEncoder().encode('key/000000000000')
 const keyWords = new DataView(key.buffer)
 const FOUR_DIGITS = Int32Array.from({ length: 10_000 }, (_, number) => Buffer.from(String(number).padStart(4, '0')).readInt32BE())
-/** Only good until the next call, and made without strings: what the benchmark itself costs is counted with what it measures. */
+/** Returns a shared buffer that is valid until the next call. It avoids allocation, because the benchmark's own cost is measured too. */
 const keyOf = (/** @type {number} */ at) => {
   for (let place = key.length - 4, rest = at; place > 0; place -= 4, rest = (rest / 10_000) | 0)
     keyWords.setInt32(place, /** @type {number} */ (FOUR_DIGITS[rest % 10_000]))
   return key
 }
-/** Made once, too: a buffer for each put would be the garbage collector's largest piece of work. */
+/** Preallocated, because a buffer per put would dominate garbage collection. */
 const VALUES = Array.from({ length: 256 }, (_, seed) => new Uint8Array(VALUE_BYTES).fill(seed))
 const valueOf = (/** @type {number} */ seed) => /** @type {Uint8Array} */ (VALUES[seed & 0xff])
-/** Numbers that look random, below `limit`. */
+/** The state of a linear congruential generator. */
 let state = 1
 const random = (/** @type {number} */ limit) => {
   state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
@@ -92,8 +96,8 @@ const random = (/** @type {number} */ limit) => {
 
 const SKEW = 0.99
 /**
- * Few keys are written often and most seldom, by a Zipf distribution, and the popular ones lie anywhere: what YCSB calls "scrambled
- * zipfian" (Gray et al., Quickly Generating Billion-Record Synthetic Databases, 1994).
+ * Returns a generator of Zipf-distributed keys, with the popular ones scattered over the key space: YCSB's "scrambled zipfian" (Gray et
+ * al., Quickly Generating Billion-Record Synthetic Databases, 1994).
  */
 function skewedKeys() {
   let sum = 0
@@ -111,8 +115,8 @@ function skewedKeys() {
 }
 
 /**
- * How many were applied. `rate`: so many are offered a second, evenly, and what a slow moment has held up is made good after it; 0 = as
- * many as are taken.
+ * Proposes commands while `goesOn` is true, and returns how many were applied. `rate` paces them per second and catches up after a stall; 0
+ * is unlimited.
  * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} goesOn
  */
 async function keepProposing(member, command, goesOn, { rate = 0, inFlight = IN_FLIGHT } = {}) {
@@ -144,7 +148,7 @@ const putOf = (/** @type {number} */ at, /** @type {number} */ seed) =>
   encodeCommand({ type: 'put', stamp: null, key: keyOf(at), value: valueOf(seed) })
 
 /**
- * How long this thread was ready to run and had to wait for a core, in ms since it began; null where the system does not tell.
+ * Returns a function that reads this thread's total run-queue wait in ms, or null if the system does not report it.
  * @returns {(() => number) | null}
  */
 function waitsForCore() {
@@ -159,7 +163,7 @@ function waitsForCore() {
 }
 const waitedMs = waitsForCore()
 
-/** What a timer of a millisecond is late by without the wait for a core: the work of the loop alone. */
+/** Records the intervals of a 1 ms timer minus the run-queue wait, which isolates the event loop's own work. */
 function watchWork() {
   const work = createHistogram()
   let waited = 0
@@ -206,7 +210,7 @@ const memory = () => {
   return `heap ${count(heapUsed / MIB)} MiB, buffers ${count(external / MIB)} MiB, resident ${count(rss / MIB)} MiB (with the page cache that is mapped)`
 }
 
-/** Without the hole behind the last page of a data file. @param {string} directory @returns {number} */
+/** Returns the allocated bytes, without the holes of sparse files. @param {string} directory @returns {number} */
 const sizeOf = (directory) =>
   readdirSync(directory, { withFileTypes: true, recursive: true }).reduce(
     (sum, entry) => sum + (entry.isFile() ? statSync(join(entry.parentPath, entry.name)).blocks * 512 : 0),
@@ -243,8 +247,8 @@ async function load(member) {
 }
 
 /**
- * The goal is about the store, not about a disk that has to find every page first, and this system may have dropped pages that nobody
- * asked for while the others were loaded.
+ * Loads the data files into the page cache, so that reads measure the store and not the disk. The system may have evicted them during
+ * loading.
  * @param {string} directory
  */
 function readIntoPageCache(directory) {
@@ -253,7 +257,7 @@ function readIntoPageCache(directory) {
   }
 }
 
-/** Random ones per second. @param {number} seconds @param {(at: number) => void} readAt */
+/** Returns random reads per second. @param {number} seconds @param {(at: number) => void} readAt */
 async function readRandomly(seconds, readAt) {
   let reads = 0
   const began = performance.now()
@@ -280,13 +284,13 @@ const rangeAt = (member) => (/** @type {number} */ at) => {
   if (answer.type !== 'range' || answer.result?.entries.length !== Math.min(RANGE_KEYS, KEYS - at)) throw new Error('keys are missing')
 }
 
-/** Pages that were not in the page cache when they were needed. */
+/** The number of major page faults so far. */
 const pagesFromDisk = () => process.resourceUsage().majorPageFault
 const MOST_WARMING_ROUNDS = 6
 const FEW_PAGES = 500
 
 /**
- * Until the pages are in the page cache, and mapped. A system that drops what was idle for a minute may do so right after they came back.
+ * Warms the page cache until reads cause few page faults. It repeats, because the system may evict pages right after they were read.
  * @param {Member} member @param {string} directory
  */
 async function warm(member, directory) {
@@ -349,16 +353,17 @@ async function caughtUp(member, id) {
 }
 
 /**
+ * Measures a state transfer to a new follower under writes.
  * @param {Member} member @param {string} directory @param {{ peer: number, client: number }} ports
- * @param {number} alone Writes per second without it.
+ * @param {number} alone Writes per second without the follower.
  */
 async function follow(member, directory, ports, alone) {
   if (member.replica.status().firstIndex <= 1)
     return console.log('  follower not measured: the log still has everything, so no state would be sent. Take more --keys or --seconds.')
   const own = await pickPorts()
-  // Ids are never used again, also not by the next run on the same data.
+  // A random ID, because IDs cannot be reused, even by a later run on the same data.
   const id = asMemberId(2 + Math.floor(Math.random() * 2 ** 40))
-  // What a run that was interrupted has left.
+  // Remove the leftovers of an interrupted run.
   rmSync(join(directory, 'follower'), { recursive: true, force: true })
   const child = fork(fileURLToPath(import.meta.url), {
     ...(FOLLOWER_PRIORITY === null
@@ -391,7 +396,7 @@ async function follow(member, directory, ports, alone) {
   )
   const { took, sizeBytes, cpuMs, delays: theirs } = await arrived
   const grownBytes = sizeOf(tables) - bytesBefore
-  // What was put meanwhile stands in the log behind the state: a leader that had thrown it away would have to begin anew.
+  // The follower still needs the entries written during the transfer. Had the leader compacted them, it would need another transfer.
   const behind = await caughtUp(member, id)
   const megabytes = sizeBytes / 1e6
   console.log(
@@ -422,19 +427,19 @@ async function runFollower({ directory, ports, join: leader, id }) {
   process.send?.({ sizeBytes, cpuMs: (used.user + used.system) / 1000, delays })
 }
 
-/** Another benchmark, in a process of its own: its memory is not the member's. @param {string} name */
+/** Runs another benchmark in a separate process, so that its memory does not count as the member's. @param {string} name */
 async function tellOf(name) {
   const { exitCode } = await run([process.execPath, join(root, 'bench', `${name}.mjs`)], { show: true })
   if (exitCode !== 0) process.exitCode = 1
 }
 
-/** Where the data lives, and whether it is there already. @param {string | undefined} kept */
+/** Returns the data directory and ports, and whether the keys are already loaded. @param {string | undefined} kept */
 async function place(kept) {
   if (kept === undefined)
     return { directory: mkdtempSync(join(root, '.bench-')), ports: await pickPorts(), isLoaded: false, loaded: () => undefined }
   mkdirSync(kept, { recursive: true })
   const note = join(kept, 'bench.json')
-  // The address of a founding member is part of its cluster's identity.
+  // Reuse the ports, because an initial member's address is part of the cluster ID.
   const found = existsSync(note) ? JSON.parse(readFileSync(note, 'utf8')) : null
   if (found !== null && found.keys !== KEYS) throw new Error(`${kept} was loaded with ${found.keys} keys`)
   const ports = found?.ports ?? (await pickPorts())
@@ -442,7 +447,7 @@ async function place(kept) {
 }
 
 async function main() {
-  // First: a virtual disk may stall for a while after the gigabytes of the other parts.
+  // Run this first, because a virtual disk may stall after the other parts have written gigabytes.
   if (parts.has('watchers')) await tellOf('watch-server')
   const { directory, ports, isLoaded, loaded } = await place(flags.directory)
   const options = memberOptions(directory, ports, 'leader', [`--initial-cluster=leader=${HOST}:${ports.peer}`])

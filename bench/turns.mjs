@@ -1,9 +1,8 @@
 // @ts-check
 /**
- * How long one turn of the event loop takes while something large goes on: CPU time of this thread between two looks at the loop, so that
- * other programs on the machine do not count (Linux; elsewhere time on the wall). A million keys or old revisions on both backends, driven
- * as a member with little else to do drives them: a batch, then the loop's turn. Before that, on disk: few keys with large values,
- * and long keys.
+ * Measures the length of event-loop iterations during large operations. It uses this thread's CPU time on Linux, so that other programs do
+ * not count, and wall time elsewhere. It applies one batch per iteration, as a lightly loaded member does. The cases are large values and
+ * long keys on disk, then a million keys or old revisions on both backends.
  */
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -17,14 +16,14 @@ const COUNT = Number(process.argv[2] ?? 1_000_000)
 const BATCH = 128
 const VALUE = new Uint8Array(100)
 const LARGE_VALUES = [50_000, 1_000_000]
-/** Of all large values together. */
+/** The total size of the large values. */
 const LARGE_BYTES = 400_000_000
 const REPLACED_BYTES = 50_000_000
 const LONG_KEYS = 6000
 const LONG_KEY_BYTES = 4000
 const DELIVERY_BYTES = 1024 * 1024
 const LEASE = 7n
-/** As many as there may be, and as many answers. */
+/** The maximum number of sessions, and of cached responses per session. */
 const SESSIONS = 10_000
 const ANSWERS = 40
 const text = new TextEncoder()
@@ -32,7 +31,7 @@ const keyOf = (/** @type {number} */ at) => text.encode(`key/${String(at).padSta
 const ALL = { key: text.encode('key/'), rangeEnd: text.encode('key0') }
 const immediate = () => new Promise((resolve) => setImmediate(resolve))
 
-/** Of this thread, in ms. */
+/** Returns this thread's CPU time in ms. */
 function cpuMs() {
   try {
     return Number(readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')[0]) / 1e6
@@ -41,7 +40,7 @@ function cpuMs() {
   }
 }
 
-/** Looks at every turn until it is stopped. */
+/** Records the duration of every event-loop iteration until `report` is called. */
 class Probe {
   /** @type {number[]} */
   turns = []
@@ -97,7 +96,7 @@ class Store {
     }))
     const results = await this.machine.apply(entries)
     for (const result of results) if (result.type === 'refused') throw new Error(`a command was refused: ${result.code}`)
-    // As if the log had it.
+    // Mark the entries durable, because there is no log here.
     this.machine.durable?.logDurable?.(asIndex(this.index))
     await immediate()
     return results
@@ -116,14 +115,14 @@ class Store {
     }
   }
 
-  /** Of all keys. @param {Partial<import('@balsa/kv').RangeRequest>} parts */
+  /** Scans all keys. @param {Partial<import('@balsa/kv').RangeRequest>} parts */
   async scan(parts) {
     const request = { ...PLAIN_RANGE, ...ALL, ...parts }
     const { refusal } = await this.machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY })
     if (refusal !== null) throw new Error(`a range was refused: ${refusal}`)
   }
 
-  /** With its way to the disk. @param {string} what @param {() => Promise<unknown>} work */
+  /** Measures `work`, including the flush to disk. @param {string} what @param {() => Promise<unknown>} work */
   async probed(what, work) {
     const probe = new Probe()
     await work()
@@ -131,20 +130,20 @@ class Store {
     await probe.report(what)
   }
 
-  /** To the newest revision, which a command that has superseded very much has done by itself. */
+  /** Compacts to the newest revision, unless a large command has already caused that compaction. */
   async compact() {
     const { revision, compactedRevision } = this.machine.query({ type: 'stats' })
     if (compactedRevision < revision) await this.apply([{ type: 'compact', stamp: null, revision }])
     await this.upkeep()
   }
 
-  /** As long as the machine says that there is work left, as the leader does. */
+  /** Applies `advance` commands while the state machine has maintenance left, as a leader does. */
   async upkeep() {
     while (this.machine.advanceAtMs === 0) await this.apply([{ type: 'advance' }])
   }
 }
 
-/** Each with the answers of some puts. @param {Store} store */
+/** Opens the sessions, and fills each with cached responses. @param {Store} store */
 async function openSessions(store) {
   const first = store.index
   for (let at = 0; at < SESSIONS; at += BATCH)
@@ -233,7 +232,7 @@ async function measure(name, backend) {
 /** @param {Partial<import('@balsa/kv').Txn>} parts @returns {import('@balsa/kv').Command} */
 const txnOf = (parts) => ({ type: 'txn', stamp: null, txn: { compares: [], success: [], failure: [], ...parts } })
 
-/** Until it has been given so many events. @param {Store} store @param {number} startRevision @param {number} events */
+/** Watches all keys until `events` events have arrived. @param {Store} store @param {number} startRevision @param {number} events */
 function watchAll({ machine }, startRevision, events) {
   return new Promise((resolve) => {
     let left = events
@@ -274,7 +273,7 @@ async function measureLarge(valueBytes, backend) {
   })
   await store.probed('a watch from the first revision', () => watchAll(store, 2, count))
   await store.probed('a condition on all of them', () => store.apply([txnOf({ compares: [exists], success: [put(0)] })]))
-  // No more than the history keeps.
+  // Replace no more than the history can retain.
   const some = Array.from({ length: Math.min(BATCH, Math.floor(REPLACED_BYTES / valueBytes)) }, (_, at) => put(at, 0n, VALUE))
   const whole = machine.revision
   await store.probed(`a transaction that replaces ${some.length} with small ones`, () => store.apply([txnOf({ success: some })]))
@@ -319,7 +318,7 @@ async function withLmdb(run) {
   await rm(directory, { recursive: true })
 }
 
-// First: every 64 MiB of buffers make V8 go through the whole heap, and with it through what the others have left there.
+// Large values come first: every 64 MiB of buffers triggers a full garbage collection, which the other cases' leftovers would slow.
 for (const valueBytes of LARGE_VALUES) await withLmdb((lmdb) => measureLarge(valueBytes, lmdb))
 await withLmdb(measureLong)
 await measure('memory', new MemoryBackend())

@@ -1,9 +1,9 @@
 // @ts-check
 /**
- * Watches through a real member: 100 connections with 100 watches each in a process of its own, over Balsa's protocol and over etcd's gRPC;
- * 1,000 puts a second, each seen by one watcher and then by ten. From the moment a put was due (not from when it was sent) until its
- * watcher has the event; CPU time of the member per put, with watchers and without, and of the watchers per event. No event comes before
- * its put is durable, so the longest flush of another file on that disk is told too. BENCH_SECONDS, BENCH_MEMBERS (default 1).
+ * Measures watch latency on a real member, over Balsa's protocol and etcd's gRPC. A separate process holds 100 connections with 100 watches
+ * each. Each of 1,000 puts per second goes to one watcher, and in a second run to ten. Latency counts from when a put was due, not when it
+ * was sent. The report adds CPU time per put and per event, and the disk's longest fsync, because events wait for durability. Settings:
+ * BENCH_SECONDS (default 5), BENCH_MEMBERS (default 1).
  */
 import { fork } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
@@ -21,17 +21,17 @@ const WATCHES = 100
 const PUTS_PER_SECOND = 1000
 const TICKS_PER_SECOND = 100
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 5)
-/** The same clock in all processes of a machine. */
+/** A monotonic clock that all processes of a machine share. */
 const nowMs = () => Number(process.hrtime.bigint()) / 1e6
 const keyOf = (/** @type {number} */ at) => `watched/${String(at).padStart(5, '0')}`
 
 /** @typedef {'balsa' | 'etcd'} Protocol */
-/** Both lines are of Balsa's member: the word `etcd` alone would read as a comparison with etcd. */
+/** Both rows measure Balsa. The label `etcd` alone would suggest a comparison with etcd. */
 const LABELS = { balsa: "Balsa's protocol", etcd: "etcd's protocol " }
 /** @param {readonly string[]} endpoints @param {Protocol} protocol */
 const open = (endpoints, protocol) => connect({ endpoints, deadlineMs: 60_000, ...(protocol === 'etcd' ? { protocol } : {}) })
 
-/** The other process: watches, and says what it has seen when it is asked. */
+/** The child process: it opens the watches, and reports its results on request. */
 async function watchers() {
   const endpoints = (process.env.BENCH_ENDPOINTS ?? '').split(',')
   const perKey = Number(process.env.BENCH_PER_KEY)
@@ -71,7 +71,7 @@ function ask(child, message) {
 }
 
 /**
- * Each put when it is due, also when the ones before it are not answered yet.
+ * Sends puts on a fixed schedule, without waiting for earlier responses.
  * @param {Awaited<ReturnType<typeof open>>} store @param {number} keys
  */
 async function puts(store, keys) {
@@ -86,7 +86,7 @@ async function puts(store, keys) {
   await Promise.all(calls)
 }
 
-/** The longest flush, in ms, of a file that no member uses, for as long as `puts` takes. @param {string} directory */
+/** Returns the longest fsync, in ms, of an unrelated file on the same disk while `puts` runs. @param {string} directory */
 async function longestFlushMs(directory) {
   const file = await openFile(join(directory, 'probe'), 'w')
   let longest = 0
@@ -114,7 +114,7 @@ async function measure(protocol, perKey) {
   })
   try {
     await ask(child)
-    // A watch begins at some moment: until all of them have seen something.
+    // Write every key once, and wait for the events, to be sure that all watches have started.
     for (let at = 0; at < keys; at += 500) await Promise.all(Array.from({ length: 500 }, (_, step) => store.put(keyOf(at + step), '0')))
     await until(
       async () => {
@@ -131,7 +131,7 @@ async function measure(protocol, perKey) {
     await until(async () => (await ask(child, 'how far')).seen >= expected, { what: 'all events' })
     const memberMs = cpuMs() - startMs
     const { latencies, cpuMs: watcherMs } = await ask(child, 'end')
-    // Last: at this rate a member is still being compiled in its first ten seconds, and would seem to need more without watchers.
+    // Measure the baseline last. In the first ten seconds JIT compilation would inflate it.
     child.kill('SIGKILL')
     await puts(store, keys)
     const baseStart = cpuMs()
@@ -140,7 +140,7 @@ async function measure(protocol, perKey) {
     latencies.sort((/** @type {number} */ a, /** @type {number} */ b) => a - b)
     const at = (/** @type {number} */ share) =>
       (latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * share))] ?? 0).toFixed(1)
-    // Not their difference: two stretches differ by more than an event costs.
+    // Report both figures, not their difference, because the noise between runs exceeds the cost of an event.
     const perPut = (/** @type {number} */ ms) => ((ms * 1000) / (SECONDS * PUTS_PER_SECOND)).toFixed(0)
     console.log(
       `${LABELS[protocol]} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms ` +

@@ -1,10 +1,10 @@
 /**
- * npm run lab: the course's suites in virtual time, each test by its own name, beside the best figures known.
+ * npm run lab: runs the course's test suites in virtual time, and prints each result beside the best known figures.
  *
- *   --filter TEXT   only tests whose suite or name contains it (several: separated by commas)
+ *   --filter TEXT   only tests whose suite or name contains TEXT (separate several with commas)
  *   --seed N        the first seed (default 1)
- *   --repeat N      every test N times, with seeds from the first on
- *   --json FILE     writes all results there
+ *   --repeat N      runs every test N times, with consecutive seeds
+ *   --json FILE     writes all results to FILE
  *   --quiet         with --repeat: prints failures and totals only
  */
 import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs'
@@ -20,7 +20,7 @@ const values = readFlags(import.meta.url, {
   'no-build': { type: 'boolean', default: false },
 })
 
-// A soak takes hours, and its results come at the end.
+// Check the file now, because a soak takes hours and writes its results only at the end.
 if (values.json !== undefined) {
   try {
     closeSync(openSync(values.json, 'a'))
@@ -41,7 +41,7 @@ const scenarios = ALL_SCENARIOS.filter(
 )
 if (scenarios.length === 0) refuse(`no test matches --filter ${values.filter}`)
 
-// Everything that promises can do is done before the clock moves on.
+// Drains all pending promise callbacks before the virtual clock advances.
 const settle = () => new Promise((resolve) => setImmediate(resolve))
 
 const TITLES = {
@@ -88,7 +88,7 @@ function header() {
   return `     ${'test'.padEnd(58)}${'servers'.padStart(8)}${'virtual s'.padStart(11)}${'RPCs'.padStart(9)}${'bytes'.padStart(12)}${'ops'.padStart(8)}   ${'best known, each kind'.padStart(24)}   ${'reference'.padStart(14)}`
 }
 
-/** Means over all repeats. */
+/** Formats one test's means over all repeats. */
 function row(scenario, runs) {
   const mean = (key) => runs.reduce((sum, run) => sum + run[key], 0) / runs.length
   const passed = runs.every(({ pass }) => pass)
@@ -101,7 +101,7 @@ function row(scenario, runs) {
   return `${passed ? 'ok  ' : 'FAIL'} ${scenario.name.padEnd(58)}${String(scenario.servers).padStart(8)}${mean('seconds').toFixed(2).padStart(11)}${mean('rpcs').toFixed(0).padStart(9)}${mean('bytes').toFixed(0).padStart(12)}${mean('operations').toFixed(0).padStart(8)}   ${best}   ${reference}${longest}`
 }
 
-/** Means per round of all tests; with several rounds also the worst round. */
+/** Formats a suite's totals, averaged over the rounds. With several rounds, it adds the worst one. */
 function totals(members, all) {
   const rounds = Array.from({ length: repeat }, (_, at) => all.filter(({ seed }) => seed === firstSeed + at))
   const sum = (runs, key) => runs.reduce((total, run) => total + run[key], 0)

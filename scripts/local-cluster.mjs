@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * A cluster of real `balsad` processes on this machine: started, killed, paused and restarted by the demo, the process tests and the
- * benchmark. Every process is a child of the caller; `close` leaves none behind.
+ * A cluster of real `balsad` processes on this machine, for the demo, the process tests and the benchmarks. Every process is a child of the
+ * caller, and `close` stops them all.
  */
 import { spawn } from 'node:child_process'
 import { createWriteStream, readFileSync } from 'node:fs'
@@ -22,20 +22,20 @@ export const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')
  * @property {number} clientPort
  * @property {string} endpoint host:port for clients
  * @property {string} dataDir
- * @property {string} logFile standard error of all its lives
+ * @property {string} logFile standard output and error, across restarts
  * @property {import('node:child_process').ChildProcess | null} child null while it is down
  * @property {boolean} paused
  * @property {string} program the balsad that its next start runs
  * @property {readonly string[]} flags additional flags for its next start
- * @property {boolean} joins it was not there when the cluster was founded
- * @property {Promise<void>} exited settles when the current process has ended
+ * @property {boolean} joins whether it joins an existing cluster instead of bootstrapping one
+ * @property {Promise<void>} exited settles when the current process has exited
  */
 
 /** @param {number} ms @returns {Promise<void>} */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
- * Polls until `probe` gives something else than undefined, null or false.
+ * Polls until `probe` returns anything but undefined, null or false.
  * @template T
  * @param {() => Promise<T> | T} probe
  * @param {{ what: string, timeoutMs?: number, intervalMs?: number }} options
@@ -51,7 +51,7 @@ export async function until(probe, { what, timeoutMs = 30_000, intervalMs = 20 }
   }
 }
 
-/** The last words of a process. @param {string} file @param {number} count */
+/** @param {string} file @param {number} count */
 async function lastLines(file, count) {
   const text = await readFile(file, 'utf8').catch((error) => String(error))
   return text.trimEnd().split('\n').slice(-count).join('\n')
@@ -59,14 +59,13 @@ async function lastLines(file, count) {
 
 /**
  * @typedef {object} LocalClusterOptions
- * @property {string} directory data of all members, one folder each
+ * @property {string} directory holds one data directory per member
  * @property {number} [size]
- * @property {string} [program] another balsad than that of this checkout
- * @property {number} [basePort] first of 2 x size wished-for ports; taken ones are replaced by free ones
- * @property {readonly string[]} [flags] further flags for every balsad
- * @property {{ cert: string, key: string, ca: string }} [tls] files in PEM: all members show this certificate, and demand one of this
- * authority from everybody
- * @property {boolean} [detached] the members outlive this process when it does not close them
+ * @property {string} [program] the balsad to run; default: this checkout's
+ * @property {number} [basePort] the first of 2 x size preferred ports; ports in use are replaced by free ones
+ * @property {readonly string[]} [flags] additional flags for every balsad
+ * @property {{ cert: string, key: string, ca: string }} [tls] PEM files for mutual TLS; all members share the certificate
+ * @property {boolean} [detached] lets the members outlive this process unless it closes them
  */
 
 /** @param {LocalClusterOptions['tls']} tls */
@@ -83,11 +82,11 @@ export class LocalCluster {
   /** @type {LocalClusterOptions} */
   #options
   #closing = false
-  /** Commands that have not ended. @type {Set<import('node:child_process').ChildProcess>} */
+  /** Running balsactl processes. @type {Set<import('node:child_process').ChildProcess>} */
   #commands = new Set()
-  /** Also members that were never admitted: one may wait to join for ever. @type {Set<LocalMember>} */
+  /** Includes members that were never admitted, which may wait to join forever. @type {Set<LocalMember>} */
   #running = new Set()
-  /** The founding members, as the flag of each has them. */
+  /** The value of --initial-cluster. */
   #initial = ''
 
   /** @param {LocalClusterOptions} options */
@@ -114,7 +113,7 @@ export class LocalCluster {
   }
 
   /**
-   * A page of a client port; null when it does not come.
+   * GETs a path from a client port. Returns null on an error or a status other than 200.
    * @param {string} endpoint @param {string} path @param {number} timeoutMs @returns {Promise<string | null>}
    */
   #page(endpoint, path, timeoutMs) {
@@ -160,23 +159,23 @@ export class LocalCluster {
     }
   }
 
-  /** Ports and a folder for a member that may join later. @param {number} number not used before */
+  /** Picks ports and a directory for a member that may join later. @param {number} number not used before */
   reserve(number) {
     return this.#newMember(number, true)
   }
 
-  /** From now on it is one of the members here, for all that the cluster itself knows. @param {LocalMember} member */
+  /** Adds a member to `members`. The Raft configuration does not change. @param {LocalMember} member */
   admit(member) {
     this.members.push(member)
   }
 
-  /** A member that has ended is none of this cluster any more. @param {LocalMember} member */
+  /** Removes a stopped member from `members`. @param {LocalMember} member */
   forget(member) {
     if (member.child !== null) throw new Error(`${member.name} is running`)
     this.members = this.members.filter((other) => other !== member)
   }
 
-  /** The data of a member that is down are lost, and it will start as one that joins. @param {LocalMember} member */
+  /** Deletes a stopped member's data. Its next start joins the existing cluster. @param {LocalMember} member */
   async loseDisk(member) {
     if (member.child !== null) throw new Error(`${member.name} is running`)
     await rm(member.dataDir, { recursive: true, force: true })
@@ -194,7 +193,7 @@ export class LocalCluster {
     return found
   }
 
-  /** Flags that start this member by hand. @param {LocalMember} member */
+  /** Returns the balsad flags that start this member. @param {LocalMember} member */
   flags(member) {
     const others = this.members.filter((other) => other !== member && other.child !== null).map(({ endpoint }) => endpoint)
     return [
@@ -211,8 +210,8 @@ export class LocalCluster {
   }
 
   /**
-   * Starts the process of a member; it is not ready yet.
-   * @param {LocalMember} member @param {readonly string[]} [front] a command that runs what stands behind it
+   * Starts a member's process, without waiting until it is ready.
+   * @param {LocalMember} member @param {readonly string[]} [front] a wrapper command to run balsad under
    */
   async start(member, front = []) {
     if (member.child !== null) throw new Error(`${member.name} is running`)
@@ -239,7 +238,7 @@ export class LocalCluster {
     if (this.#closing) await this.kill(member)
   }
 
-  /** Waits until the member says that it serves. @param {LocalMember} member @param {number} [timeoutMs] */
+  /** Waits until the member's /readyz succeeds. @param {LocalMember} member @param {number} [timeoutMs] */
   async ready(member, timeoutMs = 30_000) {
     await until(
       async () => {
@@ -252,7 +251,7 @@ export class LocalCluster {
   }
 
   /**
-   * Runs a command of balsactl against the members that are up, to its end.
+   * Runs a balsactl command against the running members, and waits until it exits.
    * @param {readonly string[]} args
    * @returns {Promise<{ code: number | null, out: string, err: string }>}
    */
@@ -273,19 +272,19 @@ export class LocalCluster {
     return result
   }
 
-  /** The end of what a member has printed and logged. @param {LocalMember} member @param {number} [lines] */
+  /** Returns the last lines of a member's log. @param {LocalMember} member @param {number} [lines] */
   lastWords(member, lines = 5) {
     return lastLines(member.logFile, lines)
   }
 
-  /** What a member says about itself; null when it does not answer. @param {LocalMember} member @returns {Promise<any>} */
+  /** Returns a member's /status, or null if it does not respond. @param {LocalMember} member @returns {Promise<any>} */
   async status(member) {
     if (member.child === null || member.paused) return null
     const text = await this.#page(member.endpoint, '/status', 500)
     return text === null ? null : JSON.parse(text)
   }
 
-  /** The member that leads in the highest term; null when nobody does. */
+  /** Returns the leader of the highest term, or null if no member leads. */
   async leader() {
     let best = null
     let bestTerm = -1
@@ -318,13 +317,13 @@ export class LocalCluster {
     return until(settled, { what: 'a settled leader', timeoutMs: 60_000, intervalMs: 50 })
   }
 
-  /** kill -9: no time to say good-bye. @param {LocalMember} member */
+  /** Sends SIGKILL, and waits for the exit. @param {LocalMember} member */
   async kill(member) {
     member.child?.kill('SIGKILL')
     await member.exited
   }
 
-  /** SIGSTOP: the process is there, and does nothing. @param {LocalMember} member */
+  /** Freezes the process with SIGSTOP. @param {LocalMember} member */
   pause(member) {
     member.child?.kill('SIGSTOP')
     member.paused = true
@@ -336,7 +335,7 @@ export class LocalCluster {
     member.paused = false
   }
 
-  /** Asks a member to stop, and makes it when it does not. @param {LocalMember} member @param {number} [graceMs] */
+  /** Sends SIGTERM, and SIGKILL after `graceMs`. @param {LocalMember} member @param {number} [graceMs] */
   async stop(member, graceMs = 5_000) {
     if (member.child === null) return
     if (member.paused) this.resume(member)
@@ -346,14 +345,14 @@ export class LocalCluster {
     clearTimeout(timer)
   }
 
-  /** Ends every process. */
+  /** Stops all processes, and keeps the data. */
   async close() {
     this.#closing = true
     for (const child of this.#commands) child.kill('SIGKILL')
     await Promise.all([...this.#running].map((member) => this.stop(member)))
   }
 
-  /** Lets the members run on after this process has ended. */
+  /** Lets the members keep running after this process exits. */
   release() {
     for (const { child } of this.#running) {
       child?.stdout?.destroy()
@@ -362,7 +361,7 @@ export class LocalCluster {
     }
   }
 
-  /** Ends every process at once and deletes all data. */
+  /** Kills all processes, and deletes all data. */
   async destroy() {
     this.#closing = true
     for (const child of this.#commands) child.kill('SIGKILL')

@@ -1,11 +1,10 @@
 // @ts-check
-/** Options of a member that runs in this process, as its program would read them. */
 import { join } from 'node:path'
 import { parseConfig } from '@balsa/server'
 import { HOST } from './ports.mjs'
 
 /**
- * It keeps its data in a folder of its name.
+ * Parses balsad flags into the options of an in-process member. Its data directory is `directory`/`name`.
  * @param {string} directory @param {{ peer: number, client: number }} ports @param {string} name @param {readonly string[]} more
  */
 export const memberOptions = (directory, ports, name, more) =>

@@ -59,7 +59,7 @@ const values = readFlags(import.meta.url, {
   seed: { type: 'string', default: '1' },
 })
 
-/** One of each kind, found within a few runs. */
+/** The mutants of --quick: one of each kind, each caught within a few runs. */
 const QUICK = 'A2 B2b B13 C8 D2 E1 F14 G3 I7 L11 S5 S6 S11 S14'.split(' ')
 
 if (!values['no-build'] && !values.table) await build([tool('tsc'), '-b'])
@@ -88,7 +88,7 @@ async function replay(key) {
 
 async function huntAll() {
   const mutants = chosen()
-  // All patches must fit before hours are spent.
+  // Fail now if a patch no longer applies, not hours into the run.
   for (const mutant of mutants) patchedFiles(mutant)
   const limits = {
     seeds: values.seeds === undefined ? null : wholeNumber('seeds', values.seeds),
@@ -104,7 +104,7 @@ async function huntAll() {
   const lane = async () => {
     for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
       const { key } = mutant
-      // The short run of npm test proves that the machinery works: it believes nothing, and is not the record.
+      // The quick run only tests the runner itself, so it neither reads nor writes cached results.
       const known = values.again || values.quick ? undefined : ledger.get(mutant, budgetOf(mutant, limits.seeds))
       const result = known ?? (await hunt(mutant, control, limits, (runs) => progress.at(key, runs)))
       fresh.push(result)

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * `pack-extras.mjs add|remove`, around the packing of packages/balsa. `npm pack --workspaces` writes a file of the same name as `npm pack`,
- * so it must hold the same manual, deployment files and examples.
+ * `pack-extras.mjs add|remove` runs before and after packages/balsa is packed. `npm pack --workspaces` writes a tarball of the same name as
+ * `npm pack`, so it must contain the same manual, deployment files and examples.
  */
 import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'

@@ -1,14 +1,14 @@
 // @ts-check
-/** Ports of this machine for members that are about to be started. Unit tests import this file as `test-ports`. */
+/** Picks free loopback ports for members. Unit tests import this file as `test-ports`. */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
 export const HOST = '127.0.0.1'
 
 /**
- * A port that nobody listens on, and never the same twice. Below the range that systems give to outgoing connections: a member that is down
- * for a moment would lose such a port to any connection, and a port that the system picks comes back as soon as it is closed.
- * @param {number} [wanted] taken when it is free
+ * Returns a free port, and never the same one twice. It picks below the ephemeral range, where any outgoing connection could take the port
+ * of a member that is briefly down.
+ * @param {number} [wanted] used if it is free
  * @returns {Promise<number>}
  */
 export async function pickPort(wanted) {
@@ -19,7 +19,7 @@ export async function pickPort(wanted) {
   throw new Error(`no free port on ${HOST}`)
 }
 
-/** Those of a member. */
+/** Picks a member's peer and client ports. */
 export const pickPorts = async () => ({ peer: await pickPort(), client: await pickPort() })
 
 /** @param {number} count @returns {Promise<readonly number[]>} */

@@ -45,7 +45,7 @@ export class Host {
   }
 }
 
-/** Why this machine cannot do it, or false. */
+/** Returns the reason why this machine cannot create a private network, or false if it can. */
 export async function whyNoPrivateNetwork() {
   const { code, err } = await execute('sh', ['-c', 'unshare --map-root-user --net --mount ip link add hub type bridge'])
   return code !== 0 && `needs Linux user and network namespaces: ${err.trim()}`

@@ -29,9 +29,8 @@ import { readFlags, refuse, wholeNumber } from './usage.mjs'
 /** @typedef {import('./sim/profiles.mjs').Report} SeedReport */
 
 /**
- * A run keeps what it makes for a while: a larger nursery spares moving it twice. There is a process for each core: threads that help one
- * of them to collect take the core of another. And every message between members, every input of consensus has a shape of its own: the
- * engine is to remember eight of them at each place instead of four.
+ * A larger young generation avoids copying a run's short-lived data. With one process per core, GC helper threads would only take CPU from
+ * other workers. Messages and core inputs have many shapes, so inline caches hold eight instead of four.
  */
 const NODE_FLAGS = [
   '--max-semi-space-size=64',
@@ -40,10 +39,7 @@ const NODE_FLAGS = [
   '--no-concurrent-marking',
   '--max-valid-polymorphic-map-count=8',
 ]
-/**
- * Runs begin and end all the time: what the C library would give back to the system it has to ask for again, page by page. Others ignore
- * these.
- */
+/** Keeps glibc's malloc from returning memory to the system after each run and faulting it in again. Other allocators ignore these. */
 const MEMORY = {
   MALLOC_ARENA_MAX: '1',
   MALLOC_MMAP_THRESHOLD_: '33554432',
@@ -96,7 +92,7 @@ async function measure(what) {
 }
 
 /**
- * In a process of its own, which alone can have a larger nursery.
+ * Runs a measurement in a child process, because V8's heap flags must be set at start.
  * @param {URL} file @param {string} call
  */
 function alone(file, call) {
@@ -169,7 +165,7 @@ async function batch(from, count) {
 }
 
 /**
- * Gives seeds to one process per core, as each asks for more.
+ * Distributes seeds over the worker processes. Each gets its next seed when it finishes one.
  * @param {number} from @param {number} count @param {(report: SeedReport) => void} take
  */
 async function spread(from, count, take) {

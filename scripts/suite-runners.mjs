@@ -24,7 +24,7 @@ export const NODE = [process.execPath, '--max-semi-space-size=64']
 const LANES = Math.min(8, availableParallelism() + 1)
 
 /**
- * A program that has passed when it ends with 0.
+ * Returns a suite that passes if the program exits with 0.
  * @param {readonly string[]} command
  * @param {{ deadlineMs?: number, background?: boolean }} [options]
  */
@@ -56,7 +56,7 @@ export function vitest(filters, options = {}) {
   }
 }
 
-/** @param {string} path @returns {unknown} null when vitest ended before it wrote one. */
+/** @param {string} path @returns {unknown} null if Vitest exited without writing a report. */
 function readReport(path) {
   try {
     return JSON.parse(readFileSync(path, 'utf8'))
@@ -156,10 +156,10 @@ function listTests(folder) {
   }
 }
 
-/** In TAP: its name, its result, and what is said about it. */
+/** Matches a passing test in TAP output: its name, its result line and its diagnostics. */
 const PASSED_TEST = /^(?: *# Subtest: .*\n)?( *)ok \d+ .*\n\1 {2}---\n(?:.*\n)*?\1 {2}\.{3}\n/gm
 
-/** Reads the closing lines of node:test. @param {string} output @param {number} exitCode @returns {Counts} */
+/** Parses the summary lines of node:test. @param {string} output @param {number} exitCode @returns {Counts} */
 export function countTap(output, exitCode) {
   /** @param {string} label */
   const count = (label) => {
@@ -175,6 +175,6 @@ export function countTap(output, exitCode) {
   const bad = failed + cancelled
   const skipped = [...output.matchAll(/^ *ok \d+ - (.*) # SKIP(.*)$/gm)].map(([, name, reason]) => `${name}:${reason}`)
   if (bad === 0) return { passed, failed: exitCode === 0 && passed + skipped.length > 0 ? 0 : 1, skipped, output }
-  // What a file has printed stands between its tests, as comments, and may tell why.
+  // Keep what the file printed. It appears as TAP comments between the tests, and may explain the failure.
   return { passed, failed: bad, skipped, output, failures: output.replace(PASSED_TEST, '') }
 }

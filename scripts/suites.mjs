@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * The test suites, in the order in which they begin. A deadline only ends what hangs: it is at least twice what the suite takes on two
- * cores of the slowest machine that has run it, which has a third of the usual speed.
+ * The test suites, in start order. Deadlines only catch hangs: each is at least twice the suite's time on two cores of the slowest known
+ * machine, which has a third of the usual speed.
  */
 import { randomInt } from 'node:crypto'
 import { SLOW_TESTS } from './slow-tests.mjs'
@@ -14,11 +14,11 @@ import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
  * @property {boolean} [overlaps] the next suite begins without waiting for this one
  */
 
-/** For tests in virtual time, whose speed does not matter. They get the CPU time that the others leave, so they may take as long as all. */
+/** For tests in virtual time, whose speed does not matter. They run at low priority, so their deadline covers the whole run. */
 const BACKGROUND = { background: true, deadlineMs: 70 * minutes }
 const SOAK = { deadlineMs: 12 * 60 * minutes }
 
-/** The tests trust only their own CAs. Where a machine names more, every Node.js process reads them first, which takes 80 ms. */
+/** The tests trust only their own CAs. Loading a machine's extra CAs costs every Node.js process 80 ms. */
 const NO_EXTRA_CAS = { NODE_EXTRA_CA_CERTS: '' }
 
 /** @param {string} name @param {...string} args */
@@ -32,7 +32,7 @@ const BUILD = { name: 'build', run: program(script('build')) }
 /** `npm test`: every package, and the course suites. Needs only Node.js. @type {readonly Suite[]} */
 export const quickSuites = [
   BUILD,
-  // Not in the background: it has one thread, and would run on alone after the unit tests.
+  // The lab is single-threaded. At low priority it would finish long after the unit tests.
   { name: 'lab', overlaps: true, run: program(script('lab', '--quiet', '--no-build'), { deadlineMs: 20 * minutes }) },
   {
     name: 'unit',
@@ -49,7 +49,7 @@ export const fullSuites = [
     overlaps: true,
     run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${BACKGROUND.deadlineMs}`], BACKGROUND),
   },
-  // Not in the background, where its steps would reach their limit of ten minutes.
+  // At low priority, the runner's steps would exceed their ten-minute limit.
   { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), { deadlineMs: 25 * minutes }) },
   { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 15 * minutes }) },
   { name: 'integration', overlaps: true, run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 25 * minutes }) },
@@ -65,7 +65,7 @@ export const fullSuites = [
 /** Differs from run to run. A failure prints its seed, and the command that replays it. */
 const FRESH_SEED = String(randomInt(1_000_000, 1_000_000_000))
 
-/** `npm run soak`: what takes hours, or differs from run to run. @type {readonly Suite[]} */
+/** `npm run soak`: the suites that take hours or use fresh seeds. @type {readonly Suite[]} */
 export const soakSuites = [
   BUILD,
   { name: 'fresh-seeds', run: program(script('sim', '--no-build', '--from', FRESH_SEED, '--seeds', '3000', '--demand-marks'), SOAK) },

@@ -42,7 +42,7 @@ let failed = 0
 const running = new Set()
 /** @type {{ file: string, elapsedMs: number }[]} */
 const times = []
-/** Repeated below the list of times, where a log that is cut still has it. */
+/** Printed again after the list of times, so that the tail of a truncated log still shows them. */
 let failures = ''
 
 /** @param {import('./suites.mjs').Suite} suite */
@@ -79,6 +79,6 @@ clearInterval(progress)
 if (showsTimes)
   for (const { file, elapsedMs } of times.sort((a, b) => b.elapsedMs - a.elapsedMs))
     console.log(`${seconds(elapsedMs).padStart(9)}  ${file}`)
-// Not process.exit: what is still on its way to a pipe must arrive.
+// Do not call process.exit, which would drop output that is still buffered for a pipe.
 process.exitCode = failed > 0 || passed === 0 ? 1 : 0
 console.log(`${showsTimes ? failures : ''}\n${passed} passed, ${failed} failed`)

@@ -14,7 +14,7 @@ const VALUE = 'x'.repeat(256)
 const HOUR_MS = 3_600_000
 const LOCK_MS = 10_000
 const KEYS = 1000
-/** Between these the event loop runs, so that the mirror keeps following the store. */
+/** Reads per event-loop iteration. Yielding between them lets the mirror keep following the store. */
 const MIRROR_READS = 10_000
 
 /** @type {App} */

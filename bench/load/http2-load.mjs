@@ -1,18 +1,17 @@
 // @ts-check
 /**
- * Calls over HTTP/2 without TLS, each with a message of its own, which h2load cannot do. As little of the protocol as a client needs that
- * is always answered: header blocks without state, no flow control for what it sends (a call is small, and at most some hundred are under
- * way), windows that never close for what it receives.
+ * A minimal cleartext HTTP/2 load generator that sends a different message per call, which h2load cannot do. It uses stateless HPACK,
+ * ignores flow control when sending (calls are small, and few are in flight), and opens one large receive window.
  */
 import { connect } from 'node:net'
 import { Flag, FRAME_HEADER_BYTES, FrameType, PREFACE } from '../../packages/server/dist/transport/http2/frames.js'
 import { frame } from '../../tests/process/http2-frame.mjs'
 
 const WINDOW = 2 ** 30
-/** Places in HPACK's static table (RFC 7541, appendix A). */
+/** Indexes into HPACK's static table (RFC 7541, appendix A). */
 const Static = /** @type {const} */ ({ authority: 1, post: 3, path: 4, http: 6, contentType: 31 })
 
-/** A header that no table remembers. @param {number | string} name @param {string} value shorter than 127 bytes */
+/** Encodes a literal header without indexing. @param {number | string} name @param {string} value shorter than 127 bytes */
 function header(name, value) {
   const index = typeof name === 'string' ? [0, name.length, ...Buffer.from(name)] : name < 15 ? [name] : [15, name - 15]
   return Buffer.from([...index, value.length, ...Buffer.from(value)])
@@ -33,14 +32,14 @@ const callHeaders = (path, authority) =>
  * @property {string} endpoint host:port
  * @property {string} path
  * @property {number} connections
- * @property {number} streams calls under way on each
+ * @property {number} streams calls in flight per connection
  * @property {number} warmUpMs not measured
  * @property {number} forMs
- * @property {() => Buffer} message the body of the next call
+ * @property {() => Buffer} message returns the body of the next call
  */
 
 /**
- * How long each call took, in ms, sorted. Rejects when the other side ends a connection or resets a call.
+ * Returns the sorted call latencies in ms. Rejects if the server closes a connection or resets a stream.
  * @param {Load} load @returns {Promise<number[]>}
  */
 export async function callOften(load) {
@@ -56,7 +55,7 @@ export async function callOften(load) {
 function callOnOne({ endpoint, path, streams, message }, { fromMs, untilMs }, times) {
   const [host = '', port = ''] = endpoint.split(':')
   const headers = callHeaders(path, endpoint)
-  /** When each call began. @type {Map<number, number>} */
+  /** The start time of each call in flight, by stream ID. @type {Map<number, number>} */
   const underWay = new Map()
   let nextStream = 1
   return new Promise((resolve, reject) => {

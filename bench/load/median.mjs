@@ -1,6 +1,6 @@
 // @ts-check
 
-/** Of an even number of values, the mean of the two in the middle. @param {readonly number[]} values */
+/** For an even number of values, returns the mean of the middle two. @param {readonly number[]} values */
 export function median(values) {
   const sorted = [...values].sort((a, b) => a - b)
   const at = (/** @type {number} */ place) => sorted[Math.floor(place)] ?? Number.NaN

@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * Runs it for 0, 1, ... below `count`, so many at once.
+ * Calls `run` for 0 to `count` - 1, with at most `atOnce` calls in flight.
  * @param {number} count @param {number} atOnce @param {(at: number) => Promise<unknown>} run
  */
 export async function forEach(count, atOnce, run) {
@@ -14,7 +14,7 @@ export async function forEach(count, atOnce, run) {
 export const PUTS_PER_TRANSACTION = 100
 
 /**
- * Puts every key once. Answers how many transactions that took.
+ * Puts every key once, and returns the number of transactions used.
  * @param {import('../../packages/balsa/dist/index.js').KeyValueStore} store
  * @param {{ keys: number, keyOf: (at: number) => string, value: string | Uint8Array, atOnce: number }} what
  */

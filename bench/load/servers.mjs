@@ -1,5 +1,5 @@
 // @ts-check
-/** What benchmarks compare a cluster with, and how they see what a server costs. */
+/** Starts etcd for comparisons, and reads a server's CPU time. */
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { execute } from '../../scripts/compat/checks.mjs'
@@ -9,7 +9,7 @@ import { HOST, pickPorts } from '../../scripts/ports.mjs'
 
 export const ETCD = process.env['ETCD_BIN'] ?? 'etcd'
 
-/** Of the clock that /proc counts CPU time by. */
+/** The unit of CPU time in /proc. */
 const TICK_MS = 10
 
 /** User and system time of a process, in ms (Linux). @param {number} pid */
@@ -18,7 +18,7 @@ export function cpuMsOf(pid) {
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS
 }
 
-/** Members of etcd that have a leader; null when etcd is not on this machine. @param {string} directory @param {number} size */
+/** Starts an etcd cluster and waits for a leader. Returns null if etcd is not installed. @param {string} directory @param {number} size */
 export async function startEtcd(directory, size) {
   if ((await execute('sh', ['-c', 'command -v "$0"', ETCD])).code !== 0) return null
   /** @type {import('../../scripts/compat/etcd-server.mjs').EtcdMember[]} */

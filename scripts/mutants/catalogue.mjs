@@ -25,20 +25,20 @@ import { storage } from './catalogue/storage.mjs'
 import { storeRules } from './catalogue/store-rules.mjs'
 
 /**
- * File below packages without `dist/` and `.js` (`raft/core/leader`), the exact text there, what takes its place. @typedef {readonly
- * string[]} Patch
+ * A built file below packages/, without `dist/` and `.js` (`raft/core/leader`), the exact text to find, and its replacement.
+ * @typedef {readonly string[]} Patch
  */
 
 /**
  * @typedef {object} Mutant
- * @property {string} key Entry of the list, with a letter for a further variant of it: `A4`, `A4b`.
- * @property {string} title What is planted.
- * @property {readonly Patch[]} patches Empty: it can not be planted, see `reason`.
- * @property {readonly string[]} [swarm] Profiles of the swarm that suit it, in turn.
- * @property {number} [budget] Runs of the swarm, when fewer than usual make sense.
- * @property {readonly string[]} [tests] Test files (or folders) that must fail when the swarm does not find it: for what it can not see.
- * @property {string} [reason] Why it can not be planted.
- * @property {string} [notes] Why it survives, when it does.
+ * @property {string} key The entry of the bug list, plus a letter for a variant: `A4`, `A4b`.
+ * @property {string} title The bug.
+ * @property {readonly Patch[]} patches Empty if the design rules the bug out; see `reason`.
+ * @property {readonly string[]} [swarm] The simulator profiles to run, in rotation.
+ * @property {number} [budget] The number of simulator runs, if not the default.
+ * @property {readonly string[]} [tests] Test files or folders that must fail if the simulator does not catch the bug.
+ * @property {string} [reason] Why the mutant has no patch.
+ * @property {string} [notes] Why the mutant survives, if it does.
  */
 
 /** @type {readonly Mutant[]} */
@@ -66,11 +66,11 @@ export const catalogue = [
   ...storage,
 ]
 
-/** Entries in the list: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */
+/** The number of entries in sections A to H: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */
 export const ENTRIES = 130
-/** What the list wants first: found within 200 runs each. */
+/** The twenty most important Raft bugs. Each must be caught within 200 runs. */
 export const FIRST_TWENTY = 'A1 A2 A4 A6 B1 B2 B3 B7 B10 B17 C1 C4 C9 D1 D3 D5 E2 E3 F4 F13'.split(' ')
-/** And what it wants next: these have as many runs. */
+/** The mutants that always get the full default budget of runs. */
 export const FIRST = [...FIRST_TWENTY, ...'G1 G2 G3 G4 F3 F8 A15 D9'.split(' ')]
 
 /** @param {Mutant} mutant */
@@ -92,8 +92,8 @@ export function builtUrl(name) {
 }
 
 /**
- * The patched text of each built file, by its URL. Throws when a text to be replaced is not there exactly once: the code has moved on, and
- * the mutant must follow.
+ * Returns the patched text of each built file, by URL. Throws unless each pattern occurs exactly once, which means that the mutant needs
+ * updating.
  * @param {Mutant} mutant
  * @returns {Map<string, string>}
  */

@@ -1,5 +1,5 @@
 // @ts-check
-/** Module-loader hook: gives the patched text of the built files that a mutant names, and every other file as it is. */
+/** A module loader hook that substitutes the patched text for the built files that a mutant names. */
 
 /** @type {Readonly<Record<string, string>>} */
 let files = {}

@@ -1,5 +1,5 @@
 // @ts-check
-/** What is known of each mutant on one build: kept in a file per build, so that a run that was cut off goes on where it was. */
+/** Caches mutant results in one file per build, so that an interrupted run can resume. */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -12,12 +12,12 @@ import { checkProvedBy } from './proofs.mjs'
 
 const root = new URL('../../', import.meta.url)
 const folder = new URL('node_modules/.cache/balsa-mutants/', root)
-/** The record that the table is made from; part of the repository. */
+/** The committed results, from which the table is generated. */
 const RECORD = new URL('results.json', import.meta.url)
 
 const short = (/** @type {import('node:crypto').Hash} */ hash) => hash.digest('hex').slice(0, 12)
 
-/** Of everything that a run of the swarm executes: the built engine, store and simulator. */
+/** Hashes the built raft, kv, client, service and sim packages. */
 export function buildHash() {
   const hash = createHash('sha256')
   for (const name of ['raft', 'kv', 'client', 'service', 'sim']) {
@@ -28,7 +28,7 @@ export function buildHash() {
   return short(hash)
 }
 
-/** Of what is planted and where it is looked for. @param {import('./catalogue.mjs').Mutant} mutant */
+/** Hashes a mutant's patches, profiles and tests. @param {import('./catalogue.mjs').Mutant} mutant */
 const planOf = ({ patches, swarm, tests }) => short(createHash('sha256').update(JSON.stringify([patches, swarm, tests])))
 
 /** The committed results, possibly of earlier builds. @returns {Map<string, Recorded>} */
@@ -38,7 +38,10 @@ export function readRecord() {
   return new Map(results.map((result) => [result.key, result]))
 }
 
-/** Whether the committed results settle the mutant as it is now. @param {import('./catalogue.mjs').Mutant} mutant */
+/**
+ * Whether the committed results hold a valid catch for the mutant's current definition.
+ * @param {import('./catalogue.mjs').Mutant} mutant
+ */
 export function isRecorded(mutant) {
   const result = readRecord().get(mutant.key)
   return result?.plan === planOf(mutant) && result.caught !== 'survivor' && result.by === (checkProvedBy(mutant.key) ?? result.by)
@@ -59,7 +62,7 @@ export class Ledger {
   }
 
   /**
-   * What was found before, unless the mutant is another one by now, or it survived fewer runs than there may be now.
+   * Returns the cached result, unless the mutant has changed or it survived fewer runs than `budget`.
    * @param {import('./catalogue.mjs').Mutant} mutant @param {number} budget
    */
   get(mutant, budget) {

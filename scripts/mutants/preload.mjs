@@ -1,5 +1,5 @@
 // @ts-check
-/** `node --import` this with BALSA_MUTANT=A4: the process runs with that bug planted. Without the variable nothing happens. */
+/** With `node --import` and BALSA_MUTANT=A4, applies that mutant to the process. Does nothing if the variable is unset. */
 import { register } from 'node:module'
 import { mutantOf, patchedFiles } from './catalogue.mjs'
 

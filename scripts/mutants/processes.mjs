@@ -1,5 +1,5 @@
 // @ts-check
-/** Processes of the mutation runner: one that runs seeds, and the tests under a planted bug. */
+/** The child processes of the mutation runner: a simulator worker, and Vitest with a mutant applied. */
 import { fork, spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,18 +11,18 @@ const here = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.
 
 /** @typedef {{ invariant: string | null, message: string, tail: readonly string[], traceHash?: string, cpuMs?: number }} Outcome */
 
-/** A run that computes for longer, of usually a second or two, will not end. */
+/** A run usually takes a second or two. One that exceeds this CPU time counts as hung. */
 const RUN_LIMIT_CPU_MS = 60_000
-/** Where nobody tells how long a process has computed, this decides. */
+/** The wall-clock limit, for systems that do not report a process's CPU time. */
 const RUN_LIMIT_MS = 600_000
 const LOOK_EVERY_MS = 2000
 const CLOCK_TICK_MS = 10
-/** Tests of a whole package take longer. */
+/** The limit for one Vitest run, which may cover a whole package. */
 const TESTS_LIMIT_MS = 600_000
 /** A larger young generation saves copying. Most processes run only a few seeds, which does not repay the compile time of inlining. */
 const NODE_FLAGS = ['--max-old-space-size=1500', '--max-semi-space-size=64', '--min-semi-space-size=32', '--no-turbo-inlining']
 
-/** How long a process has computed; null where the system does not tell. @param {number | undefined} pid */
+/** Returns a process's CPU time, or null if the system does not report it. @param {number | undefined} pid */
 function computedMs(pid) {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
@@ -33,13 +33,13 @@ function computedMs(pid) {
   }
 }
 
-/** A process with a planted bug (or none), which runs one seed after the other. */
+/** A worker process that runs seeds one at a time, with or without a mutant. */
 export class SeedRunner {
   #mutant
   /** @type {import('node:child_process').ChildProcess | null} */
   #child = null
 
-  /** @param {string} mutant Empty: the code as it is. */
+  /** @param {string} mutant Empty for the clean build. */
   constructor(mutant) {
     this.#mutant = mutant
   }
@@ -94,7 +94,7 @@ export class SeedRunner {
 }
 
 /**
- * The tests in these files (or folders) under a planted bug. Answers the first that failed, or null when all passed.
+ * Runs these test files or folders with a mutant applied. Returns the first failing test, or null if all pass.
  * @param {string} mutant @param {readonly string[]} files
  * @returns {Promise<string | null>}
  */
@@ -136,7 +136,7 @@ function nameOfFailure(report, files) {
       if (failed !== undefined) return `${String(name).replace(root, '')}: ${failed.fullName}`
     }
   } catch {
-    // It ended before it could write one: it hung, or the bug broke the loading of a file.
+    // Vitest wrote no report: it hung, or the mutant broke the loading of a file.
   }
   return `${files[0]}: does not end or does not load`
 }

@@ -1,5 +1,5 @@
 // @ts-check
-/** What the mutation runner prints: one paragraph per mutant, and on a terminal a last line that says what goes on. */
+/** The mutation runner's output: one paragraph per mutant, and a live status line on a terminal. */
 
 /** @typedef {import('./runner.mjs').Result} Result */
 
@@ -8,7 +8,7 @@ export class Progress {
   #done = 0
   #found = 0
   #startedMs = performance.now()
-  /** What runs, how many runs so far, since when. @type {Map<string, { runs: number, sinceMs: number }>} */
+  /** The mutants in progress, with their run counts and start times. @type {Map<string, { runs: number, sinceMs: number }>} */
   #running = new Map()
   #live = process.stdout.isTTY === true
 

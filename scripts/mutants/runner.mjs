@@ -1,5 +1,5 @@
 // @ts-check
-/** Runs mutants until something finds them, or the budget is spent. */
+/** Runs a mutant until a check or test catches it, or its budget is spent. */
 import { FIRST } from './catalogue.mjs'
 import { readRecord } from './ledger.mjs'
 import { failingTest, SeedRunner } from './processes.mjs'
@@ -9,29 +9,28 @@ import { checkProvedBy } from './proofs.mjs'
  * @typedef {object} Result
  * @property {string} key
  * @property {'swarm' | 'test' | 'survivor' | 'unplantable'} caught
- * @property {string} by Invariant, or test.
+ * @property {string} by The check or test that caught the mutant.
  * @property {string} message
- * @property {number} runs Runs of the swarm until it was found, or that found nothing.
+ * @property {number} runs The number of simulator runs made.
  * @property {string} profile
  * @property {number} seed
- * @property {boolean} [timedOut] The time for this mutant was over before the number of runs was.
+ * @property {boolean} [timedOut] The time limit was reached before the run budget.
  */
 
 /**
  * @typedef {object} Limits
- * @property {number | null} seeds At most so many runs of the swarm for each mutant; null: as the mutant says.
- * @property {number} seconds At most so many seconds of the processor's time on the swarm for each mutant: what else the machine does is
- * left out.
- * @property {boolean} tests Whether tests may find what the swarm does not.
+ * @property {number | null} seeds The maximum number of simulator runs per mutant; null uses the mutant's own budget.
+ * @property {number} seconds The maximum CPU seconds of simulation per mutant.
+ * @property {boolean} tests Whether to run the mutant's tests as well as the simulator.
  */
 
 export const DEFAULT_BUDGET = 200
 
-/** Says nothing about the code: the search for an order was cut off. */
+/** The linearizability checker gave up, which is not a catch. */
 const UNDECIDED = 'linearizability-undecided'
 
 /**
- * The run with this number (from 0): the profiles in turn, each with seeds from 1 on.
+ * Returns the profile and seed of run `at` (0-based). The profiles rotate, and each starts at seed 1.
  * @param {readonly string[]} profiles @param {number} at
  */
 function taskAt(profiles, at) {
@@ -51,7 +50,7 @@ function tasksOf({ key, swarm: profiles = [] }, budget) {
   return [last, ...tasks.filter(({ profile, seed }) => profile !== last.profile || seed !== last.seed)].slice(0, budget)
 }
 
-/** Knows which runs and tests pass on the clean build: what fails there as well proves nothing. */
+/** Checks that a run or test passes on the clean build. A failure that also occurs there is not a catch. */
 export class Control {
   /** @type {Map<string, Promise<boolean>>} */
   #known = new Map()
@@ -89,7 +88,7 @@ export class Control {
   }
 }
 
-/** Runs of the swarm that a mutant gets. @param {import('./catalogue.mjs').Mutant} mutant @param {number | null} seeds */
+/** Returns the number of simulator runs for a mutant. @param {import('./catalogue.mjs').Mutant} mutant @param {number | null} seeds */
 export function budgetOf(mutant, seeds) {
   if ((mutant.swarm ?? []).length === 0) return 0
   const most = FIRST.includes(mutant.key) ? DEFAULT_BUDGET : (mutant.budget ?? DEFAULT_BUDGET)
@@ -100,7 +99,7 @@ export function budgetOf(mutant, seeds) {
  * @param {import('./catalogue.mjs').Mutant} mutant
  * @param {Control} control
  * @param {Limits} limits
- * @param {(runs: number) => void} [onRun] Told before each run of the swarm.
+ * @param {(runs: number) => void} [onRun] Called before each simulator run.
  * @returns {Promise<Result>}
  */
 export async function hunt(mutant, control, limits, onRun = () => undefined) {

@@ -9,7 +9,7 @@ const cell = (/** @type {string} */ text) => text.replaceAll('|', '\\|').replace
 
 const OTHER = '*'
 
-/** By the first letter of a mutant's key. */
+/** Section titles, by the first letter of a mutant's key. */
 const SECTIONS = {
   A: 'Elections and votes',
   B: 'Commitment and log matching',
@@ -27,7 +27,7 @@ const SECTIONS = {
   [OTHER]: 'Repair, lifecycle, expiry, jobs and replicate()',
 }
 
-/** A test is named by its file: the record has its whole title. @param {Recorded | undefined} result */
+/** Formats what caught a mutant. For a test it shows only the file name. @param {Recorded | undefined} result */
 function finder(result) {
   if (result?.caught === 'swarm') return `\`${result.by}\` | ${result.profile} ${result.seed}`
   return `${/^[^:]+/.exec(result?.by ?? '')?.[0]} | `

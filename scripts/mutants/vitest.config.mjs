@@ -1,5 +1,5 @@
 // @ts-check
-/** The tests of the sources, with the patched built file in the place of each source that a mutant changes. */
+/** A Vitest configuration that replaces each source file that a mutant changes with the patched built file. */
 import { fileURLToPath } from 'node:url'
 import { mergeConfig } from 'vitest/config'
 // @ts-expect-error Vitest loads it, whatever its ending.

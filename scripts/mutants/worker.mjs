@@ -1,5 +1,5 @@
 // @ts-check
-/** A process of the mutation runner: runs the seeds that it is sent, with or without a planted bug (see preload.mjs). */
+/** A worker of the mutation runner. It runs the seeds that it is sent; preload.mjs applies the mutant. */
 import { runProfile } from '../sim/profiles.mjs'
 
 /** @typedef {{ profile: string, seed: number, quiet: boolean }} Task */
@@ -7,7 +7,7 @@ import { runProfile } from '../sim/profiles.mjs'
 const { runSeed } = await import(new URL('../../packages/sim/dist/index.js', import.meta.url).href)
 const usualFrames = Error.stackTraceLimit
 
-/** What escapes from the code under test ends the run: a crash, and a catch. @param {unknown} error */
+/** Reports an uncaught error as a crash, which counts as a catch. @param {unknown} error */
 const crashed = (error) => {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
   process.send?.({ invariant: 'crash', message: text, tail: [] }, () => process.exit(1))
@@ -16,7 +16,7 @@ process.on('uncaughtException', crashed)
 
 /** @param {Task} task */
 async function hunt({ profile, seed, quiet }) {
-  // Where each of thousands of errors was made costs more than the rest of a run.
+  // Capturing stack traces for thousands of errors would cost more than the rest of the run.
   Error.stackTraceLimit = quiet ? 0 : usualFrames
   const before = process.cpuUsage()
   const { violation, traceHash } = await runProfile(runSeed, seed, profile)

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * npm run sim -- --measure transfer | failover | idle: what the end of a leadership costs those who write, and that nobody ends one without
- * need. Default settings of production, in virtual time; see packages/sim/src/measure.
+ * npm run sim -- --measure transfer | failover | idle: measures the write outage of a leader change, and counts unnecessary elections. It
+ * uses production defaults in virtual time; see packages/sim/src/measure.
  */
 import { DEFAULT_HEARTBEAT_INTERVAL_MS } from '@balsa/raft'
 import { measureGap, measureIdle } from '../../packages/sim/dist/index.js'
@@ -32,7 +32,7 @@ async function printGap(how, title, seeds, from) {
   return median
 }
 
-/** @param {number} seeds @param {number} from @returns {Promise<boolean>} within the goal */
+/** @param {number} seeds @param {number} from @returns {Promise<boolean>} whether the goal was met */
 export async function printTransfer(seeds, from) {
   const limit = 2 * DEFAULT_HEARTBEAT_INTERVAL_MS
   const medians = [
@@ -48,7 +48,7 @@ export async function printFailover(seeds, from) {
   return (await printGap('kill', 'death of the leader', seeds, from)) <= 400
 }
 
-/** @param {number} seeds @param {number} from @returns {Promise<boolean>} no election at all */
+/** @param {number} seeds @param {number} from @returns {Promise<boolean>} whether no election occurred */
 export async function printIdle(seeds, from) {
   let elections = 0
   let preVotes = 0

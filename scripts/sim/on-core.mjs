@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
-/** The cores that this process may use, where one of them can be chosen for another process: on Linux, with `taskset`. Empty elsewhere. */
+/** Returns the cores that this process may use. Empty unless processes can be pinned, which needs Linux and `taskset`. */
 function cores() {
   if (process.platform !== 'linux' || spawnSync('taskset', ['--version']).status !== 0) return []
   const [, list] = /^Cpus_allowed_list:\s*(.+)$/m.exec(readFileSync('/proc/self/status', 'utf8')) ?? []
@@ -16,8 +16,8 @@ function cores() {
 const CORES = cores()
 
 /**
- * How to start Node.js with `flags` so that it stays on one core, the `number`th: to wander about costs a process that computes all the
- * time about a tenth of its speed. Wherever it likes where none can be chosen.
+ * Returns the command that starts Node.js with `flags`, pinned to the `number`th core if the system supports it. Migrating between cores
+ * costs a CPU-bound process about a tenth of its speed.
  * @param {number} number @param {readonly string[]} flags
  */
 export function onCore(number, flags) {

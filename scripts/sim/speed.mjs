@@ -1,19 +1,15 @@
 // @ts-check
 /**
- * npm run sim -- --measure speed: how much faster than real time a five-member cluster runs on one core, under several loads. Default
- * settings of production, a good network and good disks, every invariant on and the histories of the clients checked; see steady-load.ts.
- * Each load runs until about the given real time has passed, and as long before that to warm up: a batch of seeds goes on for longer. The
- * clock is that of the processor: what else the machine does is left out.
+ * npm run sim -- --measure speed: measures how much faster than real time a five-member cluster runs on one core, under several loads. It
+ * uses production defaults without faults, and checks all invariants and client histories; see steady-load.ts. Each load runs for the given
+ * CPU time, after a warm-up of the same length.
  */
 import { makeWhole } from './whole.mjs'
 
 /** @type {typeof import('@balsa/sim')} */
 const { runSeed, steadyLoad, USUAL_LOAD } = await import(await makeWhole())
 
-/**
- * Calls of all clients together per virtual second. Each in a process of its own: the engine makes other code of a program for another
- * load.
- */
+/** Total client calls per virtual second. Each load gets its own process, because V8 optimizes differently for each. */
 export const LOADS = [0.1, 10, 50, 200]
 /** Virtual seconds in one run. */
 const SECONDS = 60
@@ -26,7 +22,7 @@ async function measure(callsPerSecond, realSeconds) {
 
 /** @param {number} callsPerSecond @param {number} realSeconds */
 async function runFor(callsPerSecond, realSeconds) {
-  // As in a batch of seeds: nobody reads where an error of a client was made.
+  // Skip stack traces, as a batch of seeds does.
   Error.stackTraceLimit = 0
   const totals = { virtualMs: 0, events: 0, calls: 0, cpuSeconds: 0 }
   for (let seed = 1; totals.cpuSeconds < realSeconds; seed++) {

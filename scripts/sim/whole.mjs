@@ -1,12 +1,12 @@
 // @ts-check
 /**
- * The built simulator with all that it runs, as one file: five members at work take 5 % less time by it. Whoever reads where an error was
- * made runs the seed again with the modules as they are.
+ * Bundles the built simulator into one file, which runs a five-member cluster in 5% less time. The worker replays a failing seed on the
+ * unbundled modules to get readable stack traces.
  */
 import { fileURLToPath } from 'node:url'
 import { joinModules } from '../join-modules.mjs'
 
-/** Writes it, and gives its address. */
+/** Writes the bundle, and returns its URL. */
 export async function makeWhole() {
   const built = new URL('../../packages/sim/dist/index.js', import.meta.url)
   const whole = new URL('../../node_modules/.cache/balsa/sim.mjs', import.meta.url)

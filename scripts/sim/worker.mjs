@@ -1,5 +1,5 @@
 // @ts-check
-/** One process of `npm run sim`: runs the seeds that it is given, one at a time, with the simulator at the address that it is given. */
+/** A worker of `npm run sim`. It loads the simulator from the URL in its argument, and runs the seeds that it is sent. */
 import { runProfile } from './profiles.mjs'
 
 /** @type {typeof import('@balsa/sim')} */
@@ -9,7 +9,7 @@ const usualFrames = Error.stackTraceLimit
 
 /** @param {number} seed @param {string} profile */
 async function run(seed, profile) {
-  // Clients under faults make thousands of errors, and where each was made costs more than the rest of it.
+  // Clients under faults create thousands of errors, and capturing their stack traces is expensive.
   Error.stackTraceLimit = 0
   const report = await runProfile(runSeed, seed, profile)
   if (report.violation === null) return report

@@ -34,13 +34,13 @@ export const clients = [
   },
   {
     key: 'G3b',
-    title: 'cluster time keeps that of an entry that was truncated',
+    title: 'cluster time keeps the timestamp of a truncated entry',
     patches: [['raft/core/follower', 'state.timeMs = entry.timeMs;', 'state.timeMs = Math.max(state.timeMs, entry.timeMs);']],
     swarm: ['deposed', 'elections', 'default'],
   },
   {
     key: 'G4',
-    title: 'a write of an unknown session begins that session again',
+    title: 'a write with an unknown session recreates that session',
     patches: [
       [
         'kv/machine/sessions',
@@ -53,7 +53,7 @@ export const clients = [
   },
   {
     key: 'G5',
-    title: 'a session keeps its newest answer only, for everything up to it',
+    title: 'a session keeps only its newest response, and returns it for earlier requests too',
     patches: [
       [
         'kv/machine/sessions',
@@ -83,7 +83,7 @@ export const clients = [
   },
   {
     key: 'G8',
-    title: 'the leader answers when its own disk is done',
+    title: 'the leader commits an entry once its own disk has it',
     patches: [
       [
         'raft/core/leader',
@@ -124,7 +124,7 @@ export const clients = [
   },
   {
     key: 'G11b',
-    title: 'a client follows every hint at once and without end',
+    title: 'a client follows every leader hint at once and without a limit',
     patches: [
       ['client/leader-finder', 'if (hint !== null && !this.#tried.has(hint) && this.#hops < MAX_HOPS) {', 'if (hint !== null) {'],
       ['client/leader-finder', "hint === undefined || hint === '' || hint === endpoint ||", "hint === undefined || hint === '' ||"],
@@ -142,7 +142,7 @@ export const clients = [
   },
   {
     key: 'H1',
-    title: 'no heartbeat leaves while appends are in flight',
+    title: 'no heartbeat is sent while appends are in flight',
     patches: [
       [
         'raft/core/leader',
@@ -164,7 +164,7 @@ export const clients = [
   },
   {
     key: 'H3',
-    title: 'a leader takes commands without limit',
+    title: 'a leader accepts commands without a limit',
     patches: [['raft/core/leader', 'isDiskBehind || (bytes > 0 &&', 'isDiskBehind || (false &&']],
     swarm: ['default', 'elections', 'network'],
     budget: 10,
@@ -186,14 +186,14 @@ export const clients = [
   },
   {
     key: 'H5',
-    title: 'reads wait without limit',
+    title: 'the number of pending reads has no limit',
     patches: [['raft/replica/reads', 'if (this.#pending >= this.#maxPending) {', 'if (false) {']],
     swarm: ['default', 'elections', 'network'],
     tests: ['packages/raft/src/replica'],
   },
   {
     key: 'H6',
-    title: 'a snapshot is made in one piece of work',
+    title: 'a snapshot is built without yielding to the event loop',
     patches: [['kv/scheduling/pacing', 'if (nowMs - sliceStartMs < sliceMs)', 'if (true)']],
     swarm: [],
     tests: ['packages/kv/src/machine/kv-state-machine.test.ts'],

@@ -40,7 +40,7 @@ export const durability = [
   },
   {
     key: 'F4',
-    title: 'the log is cut at the first bad record, wherever it is',
+    title: 'the log is truncated at the first bad record, wherever it is',
     patches: [
       ['raft/log/recovery', 'if (later !== null) {', 'if (false) {'],
       [
@@ -54,7 +54,7 @@ export const durability = [
   },
   {
     key: 'F5',
-    title: 'a member that cut damage out of its log votes, leads and forgets',
+    title: 'a member that truncated a corrupt log keeps voting and leading without the lost entries',
     patches: [
       ['raft/log/recovery', 'if (later !== null) {', 'if (false) {'],
       [
@@ -80,7 +80,7 @@ export const durability = [
   },
   {
     key: 'F7',
-    title: 'the file of term and vote is torn',
+    title: 'a write of the term and vote file is torn',
     patches: [],
     reason: 'There is no such file: term and vote are records of the log, in batches with a checksum, never overwritten in place.',
   },
@@ -116,7 +116,7 @@ export const durability = [
   },
   {
     key: 'F10',
-    title: 'a retired segment is used again before its old name is gone for good',
+    title: 'a retired segment is reused before its rename is durable',
     patches: [
       [
         'raft/log/spare-pool',
@@ -155,7 +155,7 @@ export const durability = [
   },
   {
     key: 'F13',
-    title: 'a snapshot says that it holds more than is applied',
+    title: 'a snapshot claims a higher index than is applied',
     patches: [
       [
         'raft/replica/apply-loop',
@@ -167,7 +167,7 @@ export const durability = [
   },
   {
     key: 'F14',
-    title: 'a compare that fails has written already',
+    title: 'a write takes effect although its compare fails',
     patches: [
       [
         'kv/mvcc/mvcc-store',
@@ -179,7 +179,7 @@ export const durability = [
   },
   {
     key: 'F15',
-    title: 'the time to live of a session is drawn during apply',
+    title: 'a session’s TTL is randomized during apply',
     patches: [
       [
         'kv/machine/sessions',

@@ -27,7 +27,7 @@ export const elections = [
   },
   {
     key: 'A2',
-    title: 'the vote leaves before it is on disk',
+    title: 'a vote is sent before it is on disk',
     patches: [
       [
         'raft/core/state',
@@ -39,7 +39,7 @@ export const elections = [
   },
   {
     key: 'A3',
-    title: 'a candidate asks for votes and counts its own before its own is on disk',
+    title: 'a candidate requests votes and counts its own before its own vote is on disk',
     patches: [
       [
         'raft/core/state',
@@ -94,7 +94,7 @@ export const elections = [
   },
   {
     key: 'A5',
-    title: 'a candidate that was refused counts as the one that got the vote when it asks again; no pre-vote, and the last answer counts',
+    title: 'a rejected candidate is recorded as voted for, and wins the vote when it retries (without pre-vote)',
     patches: [
       [
         'raft/core/election',
@@ -227,7 +227,7 @@ export const elections = [
   },
   {
     key: 'A13',
-    title: 'granting a pre-vote counts as hearing of a leader',
+    title: 'granting a pre-vote counts as contact with a leader',
     patches: [
       [
         'raft/core/election',
@@ -241,7 +241,7 @@ export const elections = [
   },
   {
     key: 'A14',
-    title: 'a member that knows a leader refuses every pre-vote, also the leader’s own and however long ago it was heard',
+    title: 'a member that knows a leader rejects every pre-vote, however long ago it heard from that leader',
     patches: [
       ['raft/core/election', 'if (state.promisedTo === message.from)\n        return false;', ''],
       ['raft/core/election', 'return state.nowMs < state.promisedUntilMs;', 'return state.leaderId !== null;'],
@@ -284,7 +284,7 @@ export const elections = [
   },
   {
     key: 'A17',
-    title: 'appends and heartbeats of an older term are dropped in silence',
+    title: 'appends and heartbeats of an older term are dropped without a response',
     patches: [
       [
         'raft/core/core',
@@ -298,20 +298,20 @@ export const elections = [
   },
   {
     key: 'A18',
-    title: 'no check-quorum: a leader that hears nobody stays leader',
+    title: 'no check-quorum: an isolated leader stays leader',
     patches: [['raft/core/leader', 'if (!state.options.checkQuorum)\n        return Infinity;', 'if (true)\n        return Infinity;']],
     swarm: ['drills'],
     tests: ['packages/raft/src/core/paper-elections.test.ts'],
   },
   {
     key: 'A19',
-    title: 'campaign while committed changes are unapplied',
+    title: 'a member campaigns while committed configuration changes are unapplied',
     patches: [],
     reason: 'A configuration holds from its entry on, not from its application: there is no guard that could be removed.',
   },
   {
     key: 'A20',
-    title: 'a candidate whose log a snapshot replaces goes on, and a leader installs too',
+    title: 'a candidate keeps campaigning after a snapshot replaces its log, and a leader installs snapshots too',
     patches: [
       [
         'raft/core/snapshot-receiving',

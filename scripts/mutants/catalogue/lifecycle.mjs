@@ -1,5 +1,5 @@
 // @ts-check
-/** Growth, files that are touched while a member runs, passing errors, wrong wall clocks, and interrupted repairs. */
+/** Bugs in cluster growth, and in the handling of externally changed files, transient errors, wrong wall clocks and interrupted repairs. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const lifecycle = [
   {
@@ -40,7 +40,7 @@ export const lifecycle = [
   },
   {
     key: 'LF3',
-    title: 'the member takes its own removal of a file for that of another program',
+    title: 'the member mistakes its own removal of a file for another program’s',
     patches: [['raft/member/file-watch', 'this.#forget(file);\n        try {', 'try {']],
     swarm: ['touched'],
   },

@@ -29,7 +29,7 @@ export const membership = [
   },
   {
     key: 'D3',
-    title: 'the peers are the new configuration’s at once, the size of the quorum only when it is committed',
+    title: 'a new configuration’s peers apply at once, but its quorum size only when it is committed',
     patches: [
       [
         'raft/core/leader',
@@ -78,7 +78,7 @@ export const membership = [
   },
   {
     key: 'D8',
-    title: 'neither pre-vote nor stickiness: a removed member disturbs',
+    title: 'without pre-vote and leader stickiness, a removed member disrupts the cluster',
     patches: [
       ['raft/core/election', 'if (state.options.preVote)\n        becomePreCandidate', 'if (false)\n        becomePreCandidate'],
       ['raft/core/election', 'export function isSticky(state, message) {', 'export function isSticky(state, message) {\n    return false;'],
@@ -87,7 +87,7 @@ export const membership = [
   },
   {
     key: 'D9',
-    title: 'learners, and voters that do not know that they are, refuse to vote',
+    title: 'learners, and voters that have not yet seen their promotion, refuse to vote',
     patches: [
       [
         'raft/core/election',
@@ -181,7 +181,7 @@ export const membership = [
   },
   {
     key: 'D15',
-    title: 'a configuration may list voters that are no members',
+    title: 'a configuration may list voters that are not members',
     patches: [
       ['raft/log/configuration-codec', 'if (!known.has(id))\n            reader.fail(field', 'if (false)\n            reader.fail(field'],
     ],
@@ -190,14 +190,14 @@ export const membership = [
   },
   {
     key: 'D15b',
-    title: 'a change may leave nobody to vote, or only witnesses',
+    title: 'a change may leave no voters, or only witnesses',
     patches: [['raft/core/membership-change', 'return draft.votersRefusal() ?? {', 'return {']],
     swarm: [],
     tests: ['packages/raft/src/core'],
   },
   {
     key: 'D15c',
-    title: 'a change may leave a quorum of members that are not there',
+    title: 'a change may leave the cluster without a reachable quorum',
     patches: [['raft/core/change', 'if (force || live.length * 2 > voters.length)', 'if (true)']],
     swarm: [],
     tests: ['packages/raft/src/core'],
@@ -229,7 +229,7 @@ export const membership = [
   },
   {
     key: 'D18',
-    title: 'two stores of the configuration: heads of segments keep the initial one',
+    title: 'segment headers keep the initial configuration instead of the snapshot’s',
     patches: [
       [
         'raft/log/durable-storage',

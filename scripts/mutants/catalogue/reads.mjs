@@ -1,6 +1,6 @@
 // @ts-check
 /** E. Reads and leases. */
-/** When a lease ends. */
+/** The patch target that decides when the leader's lease expires. */
 const leaseEnd = ['raft/core/lease', 'return nowMs < record.startedMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift);']
 const noCheckQuorum = [
   'raft/core/leader',
@@ -37,7 +37,7 @@ export const reads = [
   },
   {
     key: 'E2',
-    title: 'a read index before an entry of the own term is committed',
+    title: 'a leader serves ReadIndex before it has committed an entry in its term',
     patches: [['raft/core/read-index', 'if (state.log.termAt(state.commitIndex) !== state.term)\n        return;', '']],
     swarm: ['deposed', 'churn', 'elections', 'default', 'network'],
   },
@@ -50,7 +50,7 @@ export const reads = [
   },
   {
     key: 'E3',
-    title: 'every read round has the same number: late responses of an earlier one confirm it',
+    title: 'every ReadIndex round has the same number, so late responses confirm a newer round',
     patches: [['raft/core/reads', 'number: ++this.#round,', 'number: (this.#round = 1),']],
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
   },
@@ -75,7 +75,7 @@ export const reads = [
   },
   {
     key: 'E6',
-    title: 'a member alone serves reads before it has committed anything since its start',
+    title: 'a single member serves reads before it has committed anything since its start',
     patches: [
       [
         'raft/core/read-index',
@@ -87,7 +87,7 @@ export const reads = [
   },
   {
     key: 'E7',
-    title: 'the lease lasts two election timeouts, and no check-quorum ends it before',
+    title: 'the lease lasts two election timeouts, without check-quorum',
     patches: [[...leaseEnd, 'return nowMs < record.startedMs + 2 * electionTimeoutMs;'], noCheckQuorum],
     swarm: ['leases'],
   },
@@ -102,7 +102,7 @@ export const reads = [
   },
   {
     key: 'E7c',
-    title: 'the lease takes all clocks for equally fast',
+    title: 'the lease ignores clock drift',
     patches: [[...leaseEnd, 'return nowMs < record.startedMs + electionTimeoutMs;']],
     swarm: ['leases'],
   },
@@ -115,7 +115,7 @@ export const reads = [
   },
   {
     key: 'E8',
-    title: 'leases by the wall clock',
+    title: 'the lease is measured on the wall clock',
     patches: [
       [...leaseEnd, 'return Date.now() < record.wallMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift);'],
       ['raft/core/lease', 'startedMs: state.nowMs, index, stamps', 'startedMs: state.nowMs, wallMs: Date.now(), index, stamps'],
@@ -132,14 +132,14 @@ export const reads = [
   },
   {
     key: 'E9b',
-    title: 'after a transfer that failed, the lease of before goes on',
+    title: 'the earlier lease stays valid after a failed leadership transfer',
     patches: [['raft/core/lease', 'record.number <= leadership.leaseAboveRound', 'false']],
     swarm: ['leases'],
     tests: ['packages/raft/src/core'],
   },
   {
     key: 'E10',
-    title: 'lease reads without check-quorum: nobody waits for the lease to end, and the leader does not step down',
+    title: 'lease reads run without leader stickiness and check-quorum',
     patches: [
       ['raft/core/election', 'export function isSticky(state, message) {', 'export function isSticky(state, message) {\n    return false;'],
       noCheckQuorum,
@@ -155,7 +155,7 @@ export const reads = [
   },
   {
     key: 'E12',
-    title: 'the lease is checked by the tick, and reads believe what it said: a pause fits in between',
+    title: 'the lease is checked only at each tick, so a pause can outlast it',
     patches: [
       ['raft/core/read-index', 'if (leaseHolds(state, leadership, state.nowMs)) {', 'if (leadership.leased === true) {'],
       [

@@ -16,7 +16,7 @@ export const repair = [
   },
   {
     key: 'R3',
-    title: 'a damaged state costs the intact log',
+    title: 'a member with a damaged state also discards its intact log',
     patches: [['raft/repair/self-repair', 'isLost ? null : await findIntactLog(files)', 'null']],
     swarm: ['refetch'],
   },

@@ -1,8 +1,8 @@
 // @ts-check
 /** B. Commitment and log matching. */
 /**
- * Leaders find the last entry that agrees exactly, and the first append that agrees carries the first entry that may differ: so it cuts off
- * whatever does not agree, and what stands behind an append never matters. This takes that away, as leaders may that go back in steps.
+ * Makes the leader back up further than necessary, which Raft allows. Balsa's leader finds the exact last matching entry, so its first
+ * accepted append truncates any conflict. That would hide the bugs that use this patch.
  */
 const furtherBack = [
   'raft/core/replication',
@@ -27,7 +27,7 @@ export const replication = [
   },
   {
     key: 'B2b',
-    title: 'the median of an unsorted list',
+    title: 'the median is taken from an unsorted list',
     patches: [['raft/core/quorum', 'descending(ids, valueOf);', 'ids.map(valueOf);']],
     swarm: ['default', 'elections'],
   },
@@ -55,7 +55,7 @@ export const replication = [
   },
   {
     key: 'B4',
-    title: 'what peers acknowledged in an earlier leadership counts in the next one',
+    title: 'acknowledgements from a leader’s earlier term count in its next one',
     patches: [
       ['raft/core/leader', 'progress: new Map(),', 'progress: state.oldProgress ?? new Map(),'],
       [
@@ -89,7 +89,7 @@ export const replication = [
   },
   {
     key: 'B6',
-    title: 'an accepted append is answered with the follower’s last index, by leaders that go back further than they must',
+    title: 'a follower acknowledges its own last index instead of the append’s',
     patches: [
       ['raft/core/follower', 'respond(state, message, lastNew, null);', 'respond(state, message, state.log.lastIndex, null);'],
       furtherBack,
@@ -122,7 +122,7 @@ export const replication = [
   },
   {
     key: 'B9',
-    title: 'an old append truncates what is committed, and nothing objects',
+    title: 'a stale append truncates committed entries',
     patches: [
       [
         'raft/core/follower',
@@ -139,7 +139,7 @@ export const replication = [
   },
   {
     key: 'B10',
-    title: 'the commit index of an append is limited by the follower’s last index, by leaders that go back further than they must',
+    title: 'a follower caps the commit index at its own last index instead of the append’s',
     patches: [
       ['raft/core/follower', 'Math.min(message.leaderCommit, lastNew)', 'Math.min(message.leaderCommit, state.log.lastIndex)'],
       furtherBack,
@@ -148,7 +148,7 @@ export const replication = [
   },
   {
     key: 'B11',
-    title: 'a heartbeat carries the leader’s commit index as it is',
+    title: 'a heartbeat carries the leader’s commit index, not capped at the follower’s match index',
     patches: [
       [
         'raft/core/leader',
@@ -160,7 +160,7 @@ export const replication = [
   },
   {
     key: 'B12',
-    title: 'every refusal moves nextIndex, also a late one and below what is known to match',
+    title: 'every rejection moves nextIndex, even a stale one below the match index',
     patches: [
       ['raft/core/replication', "if (progress.state === 'snapshot' || prevLogIndex <= progress.matchIndex)\n        return false;", ''],
       ['raft/core/replication', "if (progress.state === 'probe' && prevLogIndex !== progress.nextIndex - 1)\n        return false;", ''],
@@ -172,7 +172,7 @@ export const replication = [
   },
   {
     key: 'B13',
-    title: 'appends name nextIndex as the entry before them',
+    title: 'appends use nextIndex as prevLogIndex',
     patches: [
       [
         'raft/core/replication',
@@ -184,7 +184,7 @@ export const replication = [
   },
   {
     key: 'B14',
-    title: 'an entry that is too large for a message is left out in its middle',
+    title: 'an append that exceeds the size limit omits an entry in its middle',
     patches: [
       [
         'raft/core/log-view',
@@ -196,7 +196,7 @@ export const replication = [
   },
   {
     key: 'B15',
-    title: 'the cache of entries keeps what was truncated',
+    title: 'the entry cache keeps truncated entries',
     patches: [
       ['raft/log/log-state', 'this.cache.truncateFrom(index);', ''],
       [
@@ -210,7 +210,7 @@ export const replication = [
   },
   {
     key: 'B16',
-    title: 'a write that ends late proves entries that have replaced its own',
+    title: 'a late disk write marks the entries that replaced its own as durable',
     patches: [
       ['raft/core/log-view', 'for (const write of this.#writes)\n            write.lastIndex = Math.min(write.lastIndex, index);', ''],
     ],
@@ -219,7 +219,7 @@ export const replication = [
   },
   {
     key: 'B17',
-    title: 'the leader counts itself before its own disk is done',
+    title: 'the leader counts itself before its own disk has the entry',
     patches: [
       ['raft/core/leader', 'id === state.id ? state.log.stableIndex :', 'id === state.id ? state.log.lastIndex :'],
       [
@@ -232,13 +232,13 @@ export const replication = [
   },
   {
     key: 'B18',
-    title: 'answered heartbeats repair nothing',
+    title: 'a heartbeat response does not restart stalled replication',
     patches: [['raft/core/replication', 'probeAgain(state, progress);\n    }', '}\n    else if (true) return;']],
     swarm: ['network', 'default'],
   },
   {
     key: 'B19',
-    title: 'a snapshot chunk that could not be read ends the feeding of that peer',
+    title: 'a failed read of a snapshot chunk stops replication to that peer',
     patches: [
       [
         'raft/core/snapshot-sending',

@@ -94,7 +94,7 @@ export const service = [
   },
   {
     key: 'S15',
-    title: "every history passes for the client's own",
+    title: 'a client accepts every cluster history as its own',
     patches: [['kv/protocol/history', "verdict === 'same' || verdict === 'unknown'", 'true']],
     swarm: ['recreated'],
   },

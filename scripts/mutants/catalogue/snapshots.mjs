@@ -18,7 +18,7 @@ export const snapshots = [
   },
   {
     key: 'C2',
-    title: 'the snapshot’s bytes are not synced before it gets its name',
+    title: 'a snapshot is renamed before it is fsynced',
     patches: [['raft/log/snapshot-file', 'this.#write(footer);\n        await syncOrFail(this.#handle);', 'this.#write(footer);']],
     swarm: ['snapshots', 'disk', 'default'],
   },
@@ -51,7 +51,7 @@ export const snapshots = [
   },
   {
     key: 'C4',
-    title: 'a log that begins behind the snapshot is accepted at the start',
+    title: 'a gap between the snapshot and the log is accepted at startup',
     patches: [
       ['raft/log/recovery', 'this.#missing = isCovered ?', 'this.#missing = true ?'],
       ['raft/core/state', 'invariant(recovered.firstIndex <= snapshotIndex + 1,', 'invariant(true,'],
@@ -123,7 +123,7 @@ export const snapshots = [
   },
   {
     key: 'C10',
-    title: 'an installed snapshot throws a longer agreeing log away',
+    title: 'installing a snapshot discards a longer matching log',
     patches: [
       [
         'raft/core/snapshot-receiving',
@@ -137,7 +137,7 @@ export const snapshots = [
   },
   {
     key: 'C10b',
-    title: 'at the start the log behind the snapshot is thrown away',
+    title: 'the log after the snapshot is discarded at startup',
     patches: [['raft/log/recovery', 'snapshot !== null && !this.#holds(state, snapshot);', 'snapshot !== null;']],
     swarm: ['snapshots', 'default'],
   },
@@ -150,7 +150,7 @@ export const snapshots = [
   },
   {
     key: 'C12',
-    title: 'entries behind an installed snapshot are kept, whether they agree or not',
+    title: 'entries after an installed snapshot are kept even if they conflict',
     patches: [
       [
         'raft/core/log-view',
@@ -188,7 +188,7 @@ export const snapshots = [
   },
   {
     key: 'C14',
-    title: 'chunks of a snapshot are joined whatever their offset says, and nobody checks the whole',
+    title: 'snapshot chunks are joined regardless of their offset, without a final checksum',
     patches: [
       ['raft/log/snapshot-store', 'if (offset === receiving.size && data.length > 0)', 'if (data.length > 0)'],
       ['raft/log/snapshot-store', 'if (offset === receiving.size && overlong)', 'if (false && overlong)'],
@@ -214,7 +214,7 @@ export const snapshots = [
   },
   {
     key: 'C16',
-    title: 'callers whose entry went into a snapshot wait for ever',
+    title: 'proposals whose entries a snapshot replaced never settle',
     patches: [['raft/replica/driver', 'this.proposals.replacedBySnapshot(effects.restore.index);', '']],
     swarm: ['snapshots', 'default'],
     budget: 10,
@@ -257,7 +257,7 @@ export const snapshots = [
   },
   {
     key: 'C20',
-    title: 'a member that lost what it acknowledged goes on as if nothing had happened',
+    title: 'a member that has lost acknowledged entries keeps running',
     patches: [
       [
         'raft/core/follower',

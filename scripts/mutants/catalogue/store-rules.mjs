@@ -34,7 +34,7 @@ export const storeRules = [
   },
   {
     key: 'O6',
-    title: 'a read takes the time of the last log entry for the present',
+    title: 'a read treats the last log entry’s timestamp as the current time',
     patches: [['service/store/read-clock', 'read({ startMs, onUndecided: abandonRead })', 'read()']],
     tests: ['packages/service/src/store/read-clock.test.ts'],
   },
