@@ -65,8 +65,6 @@ export const mirrors = [
     key: 'MI8',
     title: 'a mirror keeps deleted keys when it reloads after compaction',
     patches: [[CONTENTS, 'of missing.values()', 'of []']],
-    swarm: ['store'],
-    budget: 30,
     tests: TESTS,
   },
   {
