@@ -30,7 +30,7 @@ const KEYS = Number(flags.keys ?? 1)
 const SECONDS = Number(process.env['BENCH_SECONDS'] ?? 3)
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3)
 /** Sequential calls get this many times the rounds, because disk and core wake-up latencies vary for seconds at a time. */
-const LONE_ROUNDS = 3
+const SEQUENTIAL_ROUNDS = 3
 const WARM_UP_SECONDS = Number(process.env['BENCH_WARM_UP'] ?? 30)
 /** Connections x streams. */
 const SHAPES = /** @type {const} */ ([[1, 1], [10, 1], [10, 10], [100, 10]]) // biome-ignore format: pairs
@@ -163,7 +163,7 @@ async function main() {
       for (const [connections, streams] of SHAPES) {
         /** @type {Map<string, Figures[]>} */
         const figures = new Map(contenders.map(({ name }) => [name, []]))
-        const rounds = connections * streams === 1 ? LONE_ROUNDS * ROUNDS : ROUNDS
+        const rounds = connections * streams === 1 ? SEQUENTIAL_ROUNDS * ROUNDS : ROUNDS
         for (let round = 0; round < rounds; round++)
           for (const { name, leader } of contenders)
             figures.get(name)?.push(await measure(await leader(), call, connections, streams, directory))

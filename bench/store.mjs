@@ -286,7 +286,7 @@ const rangeAt = (member) => (/** @type {number} */ at) => {
 
 /** The number of major page faults so far. */
 const pagesFromDisk = () => process.resourceUsage().majorPageFault
-const MOST_WARMING_ROUNDS = 6
+const MAX_WARMING_ROUNDS = 6
 const FEW_PAGES = 500
 
 /**
@@ -294,7 +294,7 @@ const FEW_PAGES = 500
  * @param {Member} member @param {string} directory
  */
 async function warm(member, directory) {
-  for (let round = 0; round < MOST_WARMING_ROUNDS; round++) {
+  for (let round = 0; round < MAX_WARMING_ROUNDS; round++) {
     readIntoPageCache(directory)
     const before = pagesFromDisk()
     await readRandomly(5, keyAt(member))
@@ -428,7 +428,7 @@ async function runFollower({ directory, ports, join: leader, id }) {
 }
 
 /** Runs another benchmark in a separate process, so that its memory does not count as the member's. @param {string} name */
-async function tellOf(name) {
+async function runBenchmark(name) {
   const { exitCode } = await run([process.execPath, join(root, 'bench', `${name}.mjs`)], { show: true })
   if (exitCode !== 0) process.exitCode = 1
 }
@@ -448,7 +448,7 @@ async function place(kept) {
 
 async function main() {
   // Run this first, because a virtual disk may stall after the other parts have written gigabytes.
-  if (parts.has('watchers')) await tellOf('watch-server')
+  if (parts.has('watchers')) await runBenchmark('watch-server')
   const { directory, ports, isLoaded, loaded } = await place(flags.directory)
   const options = memberOptions(directory, ports, 'leader', [`--initial-cluster=leader=${HOST}:${ports.peer}`])
   process.env.BENCH_STORE_CLUSTER = String(options.clusterId)
@@ -458,7 +458,7 @@ async function main() {
     await member.whenReady()
     if (!isLoaded) await load(member)
     loaded()
-    if (parts.has('machine')) await tellOf('machine')
+    if (parts.has('machine')) await runBenchmark('machine')
     await warm(member, directory)
     if (parts.has('reads')) await read(member, 10)
     if (parts.has('popular')) await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
@@ -470,7 +470,7 @@ async function main() {
     if (parts.has('follower')) await follow(member, directory, ports, rate)
     await member.close()
     if (parts.has('restart')) await (await restart(options)).close()
-    if (parts.has('machine')) await tellOf('machine')
+    if (parts.has('machine')) await runBenchmark('machine')
   } finally {
     if (flags.directory === undefined) rmSync(directory, { recursive: true, force: true })
   }

@@ -134,11 +134,11 @@ class Store {
   async compact() {
     const { revision, compactedRevision } = this.machine.query({ type: 'stats' })
     if (compactedRevision < revision) await this.apply([{ type: 'compact', stamp: null, revision }])
-    await this.upkeep()
+    await this.maintain()
   }
 
   /** Applies `advance` commands while the state machine has maintenance left, as a leader does. */
-  async upkeep() {
+  async maintain() {
     while (this.machine.advanceAtMs === 0) await this.apply([{ type: 'advance' }])
   }
 }
@@ -214,11 +214,11 @@ async function measure(name, backend) {
 
   await store.apply([{ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 }])
   await store.fill(LEASE)
-  await store.upkeep()
+  await store.maintain()
   store.timeMs += 2000
   probe = new Probe()
   await store.apply([{ type: 'advance' }])
-  await store.upkeep()
+  await store.maintain()
   await probe.report('the end of a lease with all keys')
 
   await openSessions(store)
@@ -289,7 +289,7 @@ async function measureLarge(valueBytes, backend) {
   await fill(LEASE)
   await backend.flush()
   store.timeMs += 2000
-  await store.probed('the end of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.upkeep()))
+  await store.probed('the end of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.maintain()))
   console.log(`  left: ${machine.query({ type: 'stats' }).keys} keys`)
 }
 

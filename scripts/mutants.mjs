@@ -139,7 +139,7 @@ function conclude(fresh, ledger, failures) {
   const found = fresh.filter(({ caught }) => caught === 'swarm' || caught === 'test').length
   const planted = fresh.filter(({ caught }) => caught !== 'unplantable').length
   console.log(`\nbuild ${ledger.build}: ${found} of ${planted} found${survivors.length === 0 ? '' : `; survivors: ${survivors.join(' ')}`}`)
-  for (const failure of failures) console.log(`the clean build fails as well, which proves nothing: ${failure}`)
+  for (const failure of failures) console.log(`not counted, because the clean build fails too: ${failure}`)
   if (survivors.length > 0) process.exitCode = 1
   if (values.quick || values['no-table']) return
   updateRecord(ledger.build, ledger.results())

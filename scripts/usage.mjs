@@ -29,7 +29,7 @@ export function readFlags(url, options) {
 
 /** Prints a usage error, and exits with 2. @param {string} message @returns {never} */
 export function refuse(message) {
-  console.error(`${message}\n--help tells what there is.`)
+  console.error(`${message}\nSee --help for the flags.`)
   process.exit(2)
 }
 

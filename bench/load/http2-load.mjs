@@ -56,7 +56,7 @@ function callOnOne({ endpoint, path, streams, message }, { fromMs, untilMs }, ti
   const [host = '', port = ''] = endpoint.split(':')
   const headers = callHeaders(path, endpoint)
   /** The start time of each call in flight, by stream ID. @type {Map<number, number>} */
-  const underWay = new Map()
+  const inFlight = new Map()
   let nextStream = 1
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port: Number(port), noDelay: true })
@@ -67,7 +67,7 @@ function callOnOne({ endpoint, path, streams, message }, { fromMs, untilMs }, ti
     const call = () => {
       const stream = nextStream
       nextStream += 2
-      underWay.set(stream, performance.now())
+      inFlight.set(stream, performance.now())
       socket.write(
         Buffer.concat([
           frame(FrameType.HEADERS, Flag.END_HEADERS, stream, headers),
@@ -77,11 +77,11 @@ function callOnOne({ endpoint, path, streams, message }, { fromMs, untilMs }, ti
     }
     const answered = (/** @type {number} */ stream) => {
       const nowMs = performance.now()
-      const beganMs = underWay.get(stream) ?? nowMs
-      underWay.delete(stream)
+      const beganMs = inFlight.get(stream) ?? nowMs
+      inFlight.delete(stream)
       if (nowMs >= fromMs && nowMs < untilMs) times.push(nowMs - beganMs)
       if (nowMs < untilMs) call()
-      else if (underWay.size === 0) socket.destroy()
+      else if (inFlight.size === 0) socket.destroy()
     }
     const onFrame = (/** @type {number} */ type, /** @type {number} */ flags, /** @type {number} */ stream, /** @type {Buffer} */ body) => {
       if (type === FrameType.RST_STREAM || type === FrameType.GOAWAY) fail(`frame of type ${type} (${body.toString('hex')})`)
@@ -102,7 +102,7 @@ function callOnOne({ endpoint, path, streams, message }, { fromMs, untilMs }, ti
       rest = rest.subarray(at)
     })
     socket.on('error', (error) => fail(error.message))
-    socket.on('close', () => (underWay.size === 0 ? resolve() : fail('the connection has ended')))
+    socket.on('close', () => (inFlight.size === 0 ? resolve() : fail('the connection has ended')))
     const window = Buffer.alloc(4)
     window.writeUInt32BE(WINDOW)
     socket.write(Buffer.concat([PREFACE, frame(FrameType.SETTINGS, 0, 0, Buffer.alloc(0)), frame(FrameType.WINDOW_UPDATE, 0, 0, window)]))

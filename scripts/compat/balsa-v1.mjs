@@ -101,7 +101,7 @@ def _():
     assert all(state.ready and len(state.members) == 3 for state in states)
     assert len({state.leader_id for state in states}) == 1
 
-@check('events: how it is, then what happens')
+@check('events: the current state first, then changes')
 def _():
     stream = channels[0].unary_stream('/balsa.v1.Node/Events', balsa.EventsRequest.SerializeToString, balsa.Event.FromString)
     events = stream(balsa.EventsRequest(commits=True))

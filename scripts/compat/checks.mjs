@@ -104,7 +104,7 @@ export class Running {
   /** @type {Promise<number | null>} */
   ended
   /** @type {Set<() => void>} */
-  #looks = new Set()
+  #waiters = new Set()
 
   /** @param {string} program @param {readonly string[]} args @param {{ env?: Record<string, string>, cwd?: string }} [options] */
   constructor(program, args, { env = {}, cwd } = {}) {
@@ -134,14 +134,14 @@ export class Running {
       const look = () => {
         if (!has()) return
         clearTimeout(timer)
-        this.#looks.delete(look)
+        this.#waiters.delete(look)
         resolve(undefined)
       }
       const timer = setTimeout(() => {
-        this.#looks.delete(look)
-        reject(new Error(`waited ${timeoutMs} ms for ${part}; there is:\n${this.out}\n${this.err}`))
+        this.#waiters.delete(look)
+        reject(new Error(`waited ${timeoutMs} ms for ${part}; output so far:\n${this.out}\n${this.err}`))
       }, timeoutMs)
-      this.#looks.add(look)
+      this.#waiters.add(look)
       void this.ended.then((code) => {
         clearTimeout(timer)
         reject(new Error(`exited with ${code} before printing ${part}:\n${this.out}\n${this.err}`))
@@ -158,6 +158,6 @@ export class Running {
   /** @param {() => void} add */
   #add(add) {
     add()
-    for (const look of this.#looks) look()
+    for (const look of this.#waiters) look()
   }
 }

@@ -25,16 +25,16 @@ export async function run({ cluster, checks, directory }) {
   const folder = () => join(directory, `etcd-${number++}`)
   for (const { name, run: runCase } of [...storeConformance(), ...dailyCallConformance()])
     await checks.check(`etcd: ${name}`, () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, runCase)))
-  await checks.check('etcd: appends from several sides at once', () =>
-    onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, appends)),
-  )
+  await checks.check('etcd: concurrent appends', () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, appends)))
   await checks.check('etcd: locks, fences, elections', () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, coordination)))
-  await checks.check('etcd: what it has not is refused', () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, refusals)))
+  await checks.check('etcd: unsupported features are refused', () => onEtcd(folder(), 1, ({ endpoints }) => withStore(endpoints, refusals)))
   await checks.check('etcd: a non-root user, a restart and a re-creation', () => restrictedUser(folder()))
   await checks.check('etcd: with certificates on both sides', () => certificates(folder()))
   await checks.check('etcd, three members: a watch misses nothing when its member is killed', () => onEtcd(folder(), 3, failover))
-  await checks.check('etcd, three members: what is said of writes is true, while members are killed', () => onEtcd(folder(), 3, truth))
-  await checks.check('Balsa, three members: what is said of writes is true, while members are killed', () => truth(balsaServers(cluster)))
+  await checks.check('etcd, three members: reported write outcomes are correct while members are killed', () => onEtcd(folder(), 3, truth))
+  await checks.check('Balsa, three members: reported write outcomes are correct while members are killed', () =>
+    truth(balsaServers(cluster)),
+  )
   await checks.check('Balsa, three members: a watch misses nothing when its member is killed', () => failover(balsaServers(cluster)))
 }
 

@@ -21,7 +21,7 @@ export async function run({ cluster, checks, directory }) {
     await typedTexts({ cluster, checks, directory }, browser)
     await linkedKeys({ cluster, checks, directory }, browser)
     await deletions({ cluster, checks, directory }, browser)
-    await checks.check('nothing in the page broke its own rules', () => equal(browser.complaints, []))
+    await checks.check('the page logged no errors or policy violations', () => equal(browser.complaints, []))
     await logIn({ cluster, checks, directory }, browser)
     await failures({ cluster, checks, directory }, browser)
   } finally {
@@ -112,7 +112,7 @@ async function watches({ cluster, checks }, browser) {
     await browser.reads('Watching shop/.')
     equal(await browser.page.getByRole('columnheader').allInnerTexts(), ['Time', 'Revision', 'Event', 'Key', 'Value'])
   })
-  await checks.check('a watch that nobody sees holds no connection, and brings what has happened meanwhile', async () => {
+  await checks.check('a hidden tab closes its watch, and catches up when it is shown again', async () => {
     const hide = (/** @type {boolean} */ isHidden) =>
       browser.evaluate(
         `Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }), document.dispatchEvent(new Event('visibilitychange'))`,
@@ -131,7 +131,7 @@ async function watches({ cluster, checks }, browser) {
 /** @param {Context} context @param {Browser} browser */
 async function changes({ cluster, checks, directory }, browser) {
   const [first = '', second = ''] = cluster.endpoints
-  await checks.check('nothing can be changed before somebody allows it', async () => {
+  await checks.check('the console is read-only until the user allows changes', async () => {
     await browser.open('about:blank')
     await browser.open(`http://${second}/console#keys`)
     await browser.reads('251 keys')
@@ -149,7 +149,7 @@ async function changes({ cluster, checks, directory }, browser) {
     await browser.reads('Saved.')
     equal(await valueOf(first, 'shop/name'), 'one')
   })
-  await checks.check('a change that was overtaken shows both values and loses none', async () => {
+  await checks.check('a conflicting change shows both values and loses neither', async () => {
     await call(first, 'kv/put', { key: b('shop/name'), value: b('theirs') })
     await browser.type('Value', 'mine')
     await browser.click('Save')
@@ -160,7 +160,7 @@ async function changes({ cluster, checks, directory }, browser) {
     await browser.reads('Saved.')
     equal(await valueOf(first, 'shop/name'), 'mine')
   })
-  await checks.check('what a key held before can be seen, one change after the other, and brought back', async () => {
+  await checks.check('earlier values of a key can be viewed one by one, and restored', async () => {
     await browser.click('Previous value')
     await browser.reads('version 2')
     await browser.click('Previous value')
@@ -202,7 +202,7 @@ async function saveNew(browser, key, value) {
 /** Checks that the editor reads and writes the key that it names. @param {Context} context @param {Browser} browser */
 async function rightKeys({ cluster, checks }, browser) {
   const [first = ''] = cluster.endpoints
-  await checks.check('a new key that exists already is written over where it stands', async () => {
+  await checks.check('creating an existing key offers to overwrite that key', async () => {
     await saveNew(browser, 'many/000', 'mine')
     await browser.reads('This key exists already')
     await browser.click('Overwrite')
@@ -230,7 +230,7 @@ async function oddKeys({ cluster, checks }, browser) {
     await browser.reads('10 keys below many/00.')
     await browser.click('Folders (at each /)')
   })
-  await checks.check('an error is told of the key that it is about, though another one was opened', async () => {
+  await checks.check('an error names its key, even after another key was opened', async () => {
     await browser.click('1')
     await browser.until(`document.querySelector('textarea').value === 'x'`)
     await browser.type('Value', 'lost')
@@ -280,7 +280,7 @@ async function typedTexts({ cluster, checks }, browser) {
     await browser.reads('Saved.')
     equal(await valueOf(first, 'many/003'), 'one and two')
   })
-  await checks.check('what was typed is not dropped without a question, also when changes are not allowed any more', async () => {
+  await checks.check('unsaved text is not discarded without confirmation, even in read-only mode', async () => {
     await browser.type('Value', 'three')
     await browser.click('Allow changes')
     await browser.click('004')
@@ -290,7 +290,7 @@ async function typedTexts({ cluster, checks }, browser) {
     equal(await browser.evaluate(`dispatchEvent(new Event('beforeunload', { cancelable: true }))`), false)
   })
   await browser.click('Allow changes')
-  await checks.check('who deletes a key with the keyboard is still where it was', async () => {
+  await checks.check('keyboard focus stays at a key after it is deleted', async () => {
     await browser.click('005')
     await browser.click('Discard')
     await browser.until(`${typed} === 'x'`)
@@ -328,7 +328,7 @@ async function linkedKeys({ cluster, checks }, browser) {
 /** @param {Context} context @param {Browser} browser */
 async function leases({ cluster, checks }, browser) {
   const [first = ''] = cluster.endpoints
-  await checks.check('leases with what they hold come and go; one is revoked, its keys end with it', async () => {
+  await checks.check('leases are listed with their keys, and revoking one deletes its keys', async () => {
     await browser.click('Leases')
     await browser.reads('No leases.')
     const { ID } = await call(first, 'lease/grant', { TTL: 600 })
@@ -369,7 +369,7 @@ async function deletions({ cluster, checks }, browser) {
     await browser.reads('250 keys deleted.')
     equal((await call(first, 'kv/range', { key: b('many/'), range_end: b('many0'), count_only: true })).count, undefined)
   })
-  await checks.check('a deletion without an answer shows what is there now', async () => {
+  await checks.check('a deletion whose response is lost shows the current keys', async () => {
     for (const key of ['lost/1', 'lost/2']) await call(first, 'kv/put', { key: b(key), value: b('x') })
     await browser.type('Prefix', 'lost/')
     await browser.click('Show')
@@ -386,7 +386,7 @@ async function deletions({ cluster, checks }, browser) {
     await browser.reads('The member does not respond. No keys below lost/.')
     await browser.evaluate('globalThis.fetch = answering, undefined')
   })
-  await checks.check('what is deleted is what the question named, also after Back behind it', async () => {
+  await checks.check('deletes the prefix that the dialog named, even after Back while it is open', async () => {
     for (const key of ['gone/1', 'lost/stays']) await call(first, 'kv/put', { key: b(key), value: b('x') })
     await browser.type('Prefix', 'gone/')
     await browser.click('Show')
@@ -400,7 +400,7 @@ async function deletions({ cluster, checks }, browser) {
     await browser.reads('1 key deleted.')
     equal([await valueOf(first, 'gone/1'), await valueOf(first, 'lost/stays')], ['', 'x'])
   })
-  await checks.check('the beginning of a long value is not written over it after a conflict', async () => {
+  await checks.check('a conflict does not overwrite a long value with its truncated preview', async () => {
     const put = (/** @type {string} */ letter) => call(first, 'kv/put', { key: b('lost/stays'), value: b(letter.repeat(300_000)) })
     await put('a')
     await browser.click('stays')
@@ -434,7 +434,7 @@ async function logIn({ cluster, checks }, browser) {
     ['enable', {}],
   ]))
     await call(first, `auth/${path}`, message)
-  await checks.check('a cluster that asks for names gets one, and the page keeps nothing', async () => {
+  await checks.check('login works, and the page stores no credentials', async () => {
     await browser.open('about:blank')
     await browser.open(`http://${first}/console#keys`)
     await browser.reads('Authentication required: log in first.')
@@ -448,7 +448,7 @@ async function logIn({ cluster, checks }, browser) {
     await browser.reads('Log out root')
     equal(await browser.evaluate('localStorage.length + sessionStorage.length + document.cookie.length'), 0)
   })
-  await checks.check('a watch whose log-in has ended goes on with the next one, and misses nothing', async () => {
+  await checks.check('a watch resumes after a new login, and misses nothing', async () => {
     await browser.click('Watch')
     await browser.evaluate(`document.querySelector('main > div:not([hidden]) form').requestSubmit()`)
     await browser.reads('Watching every key.')
@@ -461,7 +461,7 @@ async function logIn({ cluster, checks }, browser) {
     await browser.click('Log in')
     await browser.reads('meanwhile')
   })
-  await checks.check('who has logged out is a stranger again, and nothing of what he saw is left', async () => {
+  await checks.check('logout requires a new login, and clears the data from the page', async () => {
     await browser.click('Keys')
     await browser.reads('2 keys in the store.')
     await browser.click('Log out root')
@@ -474,7 +474,7 @@ async function logIn({ cluster, checks }, browser) {
 async function failures({ cluster, checks }, browser) {
   const [asked, ...others] = cluster.members
   if (asked === undefined) throw new Error('no members')
-  await checks.check('members that fail are named, and what follows is said', async () => {
+  await checks.check('names failed members, and shows the effect on availability', async () => {
     await browser.open(`http://${asked.endpoint}/console#cluster`)
     for (const [at, member] of others.entries()) {
       await cluster.kill(member)

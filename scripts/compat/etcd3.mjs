@@ -36,7 +36,7 @@ const until = async (probe) => {
     if (await probe()) return
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
-  throw new Error('it did not become so')
+  throw new Error('timed out waiting for the condition')
 }
 
 await check('put, get as string, number, JSON, buffer, exists', async () => {
@@ -109,7 +109,7 @@ await check('lease: put, keep-alive, revoke', async () => {
   await lease.revoke()
   assert.equal(await client.get('leased').string(), null)
 })
-await check('lease: lost when it is revoked behind its back', async () => {
+await check('lease: a keep-alive fails after another call has revoked it', async () => {
   const lease = client.lease(5)
   const id = await lease.grant()
   await client.leaseClient.leaseRevoke({ ID: id })
@@ -161,11 +161,11 @@ await check('users and roles', async () => {
   assert.equal(await root.get('mine/1').string(), 'yes')
   await assert.rejects(ann.put('other').value('no').exec(), /permission denied/)
   await assert.rejects(client.get('mine/1').string(), /user name is empty/)
-  // Of a stream that was refused it would open another one, for ever.
-  const stranger = new Etcd3({ hosts })
-  await assert.rejects(stranger.watch().key('mine/1').create(), /user name is empty/)
+  // etcd3 reopens a refused stream forever, so use a separate client and close it.
+  const anonymous = new Etcd3({ hosts })
+  await assert.rejects(anonymous.watch().key('mine/1').create(), /user name is empty/)
   await assert.rejects(ann.watch().key('other').create(), /permission denied/)
-  stranger.close()
+  anonymous.close()
   await root.auth.authDisable()
   for (const one of [root, ann]) one.close()
 })

@@ -115,7 +115,7 @@ async function keys({ checks, cluster }, ctl) {
         equal(await ctl.run(['--endpoints', other, 'get', 'via', '--print-value-only']), `${endpoint}\n`)
     }
   })
-  await checks.check('errors in the words of etcd', async () => {
+  await checks.check('error messages match those of etcd', async () => {
     await ctl.refused(['put', '', 'x'], 'etcdserver: key is not provided')
     await ctl.refused(['get', 'foo', '--rev=100000'], 'etcdserver: mvcc: required revision is a future revision')
     await ctl.refused(['put', 'x', 'y', '--lease=1234'], 'etcdserver: requested lease not found')
@@ -155,7 +155,7 @@ async function watches({ checks }, ctl) {
     await watch.until('PUT\nw/a\none\nw/a\ntwo\nDELETE\nw/a\ntwo\nw/a\n')
     await watch.end()
   }) // biome-ignore format: one call
-  await checks.check('watch --rev: the past first', async () => {
+  await checks.check('watch --rev replays the history first', async () => {
     const { header } = await ctl.json('put', 'past', '1')
     await ctl.run(['put', 'past', '2'])
     const watch = ctl.start('watch', 'past', `--rev=${header.revision}`)
@@ -202,7 +202,7 @@ async function leases({ checks }, ctl) {
     includes(await ctl.run(['lease', 'timetolive', id]), 'already expired')
     await ctl.refused(['lease', 'revoke', id], 'etcdserver: requested lease not found')
   })
-  await checks.check('keys vanish with a lease that nobody keeps alive, and live while somebody does', async () => {
+  await checks.check('keys expire with their lease, unless it is kept alive', async () => {
     const grant = async () => /lease (\S+) granted/.exec(await ctl.run(['lease', 'grant', '5']))?.[1] ?? ''
     const [kept, lost] = [await grant(), await grant()]
     const keeping = ctl.start('lease', 'keep-alive', kept)
@@ -281,7 +281,7 @@ async function maintenance({ checks, cluster, directory }, ctl) {
   await checks.check('defrag, --cluster', async () => {
     includes(await ctl.run(['defrag', '--cluster']), 'Finished defragmenting')
   })
-  await checks.check('snapshot save: whole blocks with their hash behind', async () => {
+  await checks.check('snapshot save: whole blocks, followed by their SHA-256', async () => {
     const file = join(directory, 'saved')
     includes(await ctl.run(['--endpoints', cluster.endpoints[0] ?? '', 'snapshot', 'save', file]), 'Snapshot saved')
     equal((await stat(file)).size % 512, 32)

@@ -148,7 +148,7 @@ async function errors({ cluster, checks }) {
     })
     includes(out, '429')
   })
-  await checks.check('OPTIONS is answered, and web pages of other places are not let in', async () => {
+  await checks.check('OPTIONS succeeds, and cross-origin requests are refused', async () => {
     equal((await curl(`${url}/v3/kv/put`, undefined, ['-X', 'OPTIONS'])).status, 200)
     equal((await curl(`${url}/v3/kv/put`, { key: b('x') }, ['-H', 'Origin: http://evil.example'])).status, 403)
   })
@@ -159,7 +159,7 @@ async function users({ cluster, checks }) {
   const [first, second] = cluster.endpoints
   const post = (/** @type {string} */ path, /** @type {unknown} */ body, token = '') =>
     curl(`http://${second}/v3/${path}`, body, token === '' ? [] : ['-H', `Authorization: ${token}`])
-  await checks.check('auth: users, a token of one member that another takes, and nothing without', async () => {
+  await checks.check('auth: a token works on another member, and requests without one are refused', async () => {
     await post('auth/user/add', { name: 'root', password: 'r00t' })
     await post('auth/user/grant', { user: 'root', role: 'root' })
     equal((await post('auth/enable', {})).status, 200)

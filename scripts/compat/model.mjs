@@ -231,11 +231,11 @@ export async function run({ cluster, checks, directory }) {
   const stores = /** @type {const} */ ([open([etcd]), open(cluster.endpoints)])
   try {
     const [theirs, ours] = await Promise.all(stores)
-    await checks.check(`${STEPS} random questions are answered the same (BALSA_MODEL_SEED=${SEED})`, () =>
+    await checks.check(`${STEPS} random requests get equal responses (BALSA_MODEL_SEED=${SEED})`, () =>
       compareAnswers(etcd, cluster.endpoints),
     )
-    await checks.check(`${WATCHES} random watches see the same`, () => compareWatches(etcd, cluster.endpoints))
-    await checks.check('watches see the same of the history that is left', async () => {
+    await checks.check(`${WATCHES} random watches receive equal events`, () => compareWatches(etcd, cluster.endpoints))
+    await checks.check('watches replay the same retained history', async () => {
       const [wanted, found] = [await history(theirs), await history(ours)]
       if (wanted.length === 0 || !isDeepStrictEqual(found, wanted)) throw new Error(differing(wanted, found))
     })

@@ -21,7 +21,7 @@ def until(probe):
         if probe():
             return
         time.sleep(0.1)
-    raise Exception('it did not become so')
+    raise Exception('timed out waiting for the condition')
 
 @check('put, get, previous value, metadata, on any member')
 def _():

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { etcdserverpb } from '../../packages/proto/dist/index.js'
 
 const PREFIX_BYTES = 5
-const PATIENCE_MS = 20_000
+const TIMEOUT_MS = 20_000
 
 /** One stream of etcdserverpb.Watch, over gRPC. */
 class WatchStream {
@@ -15,7 +15,7 @@ class WatchStream {
   #stream
   #bytes = Buffer.alloc(0)
   /** @type {Set<() => void>} */
-  #looks = new Set()
+  #waiters = new Set()
 
   /** @param {string} endpoint */
   constructor(endpoint) {
@@ -42,12 +42,12 @@ class WatchStream {
     return new Promise((resolve, reject) => {
       const end = (/** @type {() => void} */ settle) => {
         clearTimeout(timer)
-        this.#looks.delete(look)
+        this.#waiters.delete(look)
         settle()
       }
       const look = () => isSo() && end(resolve)
-      const timer = setTimeout(() => end(() => reject(new Error(`waited ${PATIENCE_MS} ms for ${what}`))), PATIENCE_MS)
-      this.#looks.add(look)
+      const timer = setTimeout(() => end(() => reject(new Error(`waited ${TIMEOUT_MS} ms for ${what}`))), TIMEOUT_MS)
+      this.#waiters.add(look)
       look()
     })
   }
@@ -62,14 +62,14 @@ class WatchStream {
     while (this.#bytes.length >= PREFIX_BYTES) {
       const end = PREFIX_BYTES + this.#bytes.readUInt32BE(1)
       if (this.#bytes.length < end) break
-      this.#told(etcdserverpb.decodeWatchResponse(this.#bytes.subarray(PREFIX_BYTES, end)))
+      this.#record(etcdserverpb.decodeWatchResponse(this.#bytes.subarray(PREFIX_BYTES, end)))
       this.#bytes = this.#bytes.subarray(end)
     }
-    for (const look of this.#looks) look()
+    for (const look of this.#waiters) look()
   }
 
   /** Records a response. How events are grouped into messages is not compared. @param {etcdserverpb.WatchResponse} response */
-  #told({ header, watchId, events, created, canceled, cancelReason, compactRevision }) {
+  #record({ header, watchId, events, created, canceled, cancelReason, compactRevision }) {
     const seen = this.seen.get(watchId) ?? []
     this.seen.set(watchId, seen)
     if (created || canceled) seen.push({ created, canceled, cancelReason, compactRevision })

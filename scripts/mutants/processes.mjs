@@ -15,7 +15,7 @@ const here = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.
 const RUN_LIMIT_CPU_MS = 60_000
 /** The wall-clock limit, for systems that do not report a process's CPU time. */
 const RUN_LIMIT_MS = 600_000
-const LOOK_EVERY_MS = 2000
+const POLL_INTERVAL_MS = 2000
 const CLOCK_TICK_MS = 10
 /** The limit for one Vitest run, which may cover a whole package. */
 const TESTS_LIMIT_MS = 600_000
@@ -59,9 +59,9 @@ export class SeedRunner {
       const before = computedMs(child.pid)
       const timer = setInterval(() => {
         const computed = before === null ? null : (computedMs(child.pid) ?? 0) - before
-        const tooLong = ++ticks * LOOK_EVERY_MS > RUN_LIMIT_MS || (computed !== null && computed > RUN_LIMIT_CPU_MS)
+        const tooLong = ++ticks * POLL_INTERVAL_MS > RUN_LIMIT_MS || (computed !== null && computed > RUN_LIMIT_CPU_MS)
         if (tooLong) end({ invariant: 'never-ends', message: `the run computed for more than ${RUN_LIMIT_CPU_MS / 1000} s`, tail: [] })
-      }, LOOK_EVERY_MS)
+      }, POLL_INTERVAL_MS)
       child.once('message', (message) => end(/** @type {Outcome} */ (message)))
       child.once('exit', (code, signal) => end({ invariant: 'crash', message: `the process ended with ${code ?? signal}`, tail: [] }))
       child.send({ profile, seed, quiet })

@@ -39,7 +39,7 @@ export async function printTransfer(seeds, from) {
     await printGap('transfer', 'transfer by command', seeds, from),
     await printGap('stop', 'graceful stop of the leader', seeds, from),
   ]
-  console.log(`goal: a median of at most two heart-beats, ${limit} ms`)
+  console.log(`goal: a median of at most two heartbeats, ${limit} ms`)
   return medians.every((median) => median <= limit)
 }
 

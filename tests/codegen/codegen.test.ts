@@ -18,15 +18,15 @@ describe('the generator reports the file and line when it rejects', () => {
     ['syntax errors', 'message A { int32 = 1; }', 'in/test.proto:3:'],
     ['a number that is used twice', 'message A { int32 a = 1;\n int32 b = 1; }', 'in/test.proto:4:'],
     ['maps', 'message A {\n map<string, string> a = 1; }', '3: maps and message options are not supported'],
-    ['floating numbers', 'message A { double a = 1; }', '3: the type double'],
+    ['floating-point fields', 'message A { double a = 1; }', '3: the type double'],
     ['options of fields', 'message A { int32 a = 1 [deprecated = true]; }', '3: field options'],
     ['a oneof with the property of a field', 'message A { int32 aB = 1; oneof a_b { int32 c = 2; } }', '3: two members are named aB'],
-    ['names that are one in TypeScript', 'message A { message B {} }\nmessage A_B {}', '4: A_B is declared twice'],
+    ['names that collide in TypeScript', 'message A { message B {} }\nmessage A_B {}', '4: A_B is declared twice'],
     ['directives that it does not know', 'message A {\n int64 a = 1; // @big\n}', '4: @big is not known here'],
     ['directives within a sentence', 'message A { int64 a = 1; // as @bigint\n}', 'a directive stands on a line of its own'],
     ['directives where they mean nothing', 'message A { int32 a = 1; // @bigint\n}', '@bigint is for int64 and uint64 only'],
-    ['directives against each other', 'message A {\n// @clamp\nint64 a = 1; // @bigint\n}', 'exclude each other'],
-    ['paths that are none', 'message A {}\nservice S {\n// @http v3/x\nrpc M(A) returns (A); }', '@http: v3/x is no path'],
+    ['conflicting directives', 'message A {\n// @clamp\nint64 a = 1; // @bigint\n}', 'exclude each other'],
+    ['invalid HTTP paths', 'message A {}\nservice S {\n// @http v3/x\nrpc M(A) returns (A); }', '@http: v3/x is no path'],
   ])('%s', (_name, body, message) => expect(() => files(body)).toThrow(message))
 
   it('types of files that are not imported', () => {

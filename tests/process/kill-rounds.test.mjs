@@ -29,7 +29,7 @@ const faults = {
     const spared = random.pick(cluster.members)
     await Promise.all(cluster.members.filter((member) => member !== spared).map((member) => cluster.kill(member)))
   },
-  'kill everybody': async (cluster) => {
+  'kill all members': async (cluster) => {
     await Promise.all(cluster.members.map((member) => cluster.kill(member)))
   },
   'kill the leader, and its successor': async (cluster) => {

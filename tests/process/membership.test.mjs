@@ -65,10 +65,10 @@ const faults = {
     const leader = await cluster.leader()
     if (leader !== null) await cluster.kill(leader)
   },
-  'kill everybody': async (cluster) => {
+  'kill all members': async (cluster) => {
     await Promise.all(cluster.members.map((member) => cluster.kill(member)))
   },
-  'kill who joins or leaves': async (cluster, changing) => cluster.kill(changing),
+  'kill the joining or leaving member': async (cluster, changing) => cluster.kill(changing),
   'pause the leader': async (cluster) => {
     const leader = await cluster.leader()
     if (leader === null) return

@@ -11,7 +11,7 @@ import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 /** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
 
 const KEYS = 12
-const PATIENCE_MS = 90_000
+const TIMEOUT_MS = 90_000
 const SMALL_LOG = ['--max-log-bytes', '1000000']
 /** @param {number} at */
 const valueOf = (at) => `<the value of key ${at}>`
@@ -20,7 +20,7 @@ const valueOf = (at) => `<the value of key ${at}>`
 async function started(context, flags = []) {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-repair-'))
   const cluster = await LocalCluster.start({ directory, flags })
-  const store = await connect({ endpoints: cluster.endpoints, deadlineMs: PATIENCE_MS })
+  const store = await connect({ endpoints: cluster.endpoints, deadlineMs: TIMEOUT_MS })
   context.after(async () => {
     await store.close()
     await cluster.close()
@@ -35,7 +35,7 @@ async function started(context, flags = []) {
       cluster.members.every(
         ({ child, dataDir }) => child === null || !readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.')),
       )
-    await until(() => store.put('large', Buffer.alloc(512 * 1024)).then(isCompacted), { what: 'log compaction', timeoutMs: PATIENCE_MS })
+    await until(() => store.put('large', Buffer.alloc(512 * 1024)).then(isCompacted), { what: 'log compaction', timeoutMs: TIMEOUT_MS })
   }
   return { cluster, store, write, churn }
 }
@@ -55,7 +55,7 @@ function damage(directory, ending, text) {
 /** Each member serves every key from its own state. @param {LocalCluster} cluster */
 async function checkAll(cluster) {
   for (const member of cluster.members) {
-    await cluster.ready(member, PATIENCE_MS)
+    await cluster.ready(member, TIMEOUT_MS)
     for (let at = 0; at < KEYS; at++) {
       const request = { method: 'POST', body: JSON.stringify({ key: btoa(`key${at}`) }) }
       const read = () =>
@@ -71,7 +71,7 @@ async function checkAll(cluster) {
 /** @param {LocalCluster} cluster @param {LocalMember} member @param {string} method */
 async function checkRepaired(cluster, member, method) {
   const metrics = () => fetch(`http://${member.endpoint}/metrics`).then((answer) => answer.text(), String)
-  const wait = { what: `a ${method} of ${member.name}`, timeoutMs: PATIENCE_MS, intervalMs: 200 }
+  const wait = { what: `a ${method} of ${member.name}`, timeoutMs: TIMEOUT_MS, intervalMs: 200 }
   await until(async () => (await metrics()).match(`balsa_repairs_total{method="${method}"} 1`), wait)
   assert.match(JSON.stringify(await until(() => cluster.status(member), wait)), /"corruptions":1,"lastCorruption":"/)
   assert.match(readFileSync(member.logFile, 'utf8'), /storage is corrupt[^]*repair: /)
@@ -80,7 +80,7 @@ async function checkRepaired(cluster, member, method) {
 }
 
 /** @param {LocalCluster} cluster */
-const stopAll = (cluster) => Promise.all(cluster.members.map((member) => cluster.stop(member, PATIENCE_MS)))
+const stopAll = (cluster) => Promise.all(cluster.members.map((member) => cluster.stop(member, TIMEOUT_MS)))
 
 for (const { what, folder, ending, method, isCompacted = false } of [
   { what: 'log entry', folder: '', ending: '.wal', method: 'patch' },
@@ -127,13 +127,13 @@ test('an older copy of a directory is detected after all members have restarted'
   const { cluster, write } = await started(context)
   const member = cluster.member('n3')
   const copy = `${member.dataDir}.copy`
-  await cluster.stop(member, PATIENCE_MS)
+  await cluster.stop(member, TIMEOUT_MS)
   cpSync(member.dataDir, copy, { recursive: true })
   await cluster.start(member)
   await cluster.ready(member)
   await write()
   await checkAll(cluster)
-  await cluster.stop(member, PATIENCE_MS)
+  await cluster.stop(member, TIMEOUT_MS)
   await stopAll(cluster)
   rmSync(member.dataDir, { recursive: true })
   cpSync(copy, member.dataDir, { recursive: true })
@@ -154,7 +154,7 @@ test('two members that are beyond repair stop, and recover keeps the third', asy
   for (const { dataDir } of lost) damage(dataDir, '.wal', 'BALW')
   for (const member of cluster.members) await cluster.start(member)
   for (const member of lost) {
-    await until(() => member.child === null, { what: `${member.name} to stop`, timeoutMs: PATIENCE_MS })
+    await until(() => member.child === null, { what: `${member.name} to stop`, timeoutMs: TIMEOUT_MS })
     await until(async () => /CORRUPT.*balsactl recover/.test(await cluster.lastWords(member, 1)), { what: 'its advice' })
   }
   await stopAll(cluster)

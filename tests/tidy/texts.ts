@@ -31,7 +31,11 @@ const MOCKED_MODULE = /\bvi\.(?:mock|doMock)\(/
 
 /** Test files share a module cache, so `vi.mock` silently has no effect on a module that is already loaded. */
 export const mockedModules = (source: Source): Finding[] =>
-  matchingLines(source, MOCKED_MODULE, () => 'a mocked module holds only by chance: hand in what is to be replaced, or use vi.spyOn')
+  matchingLines(
+    source,
+    MOCKED_MODULE,
+    () => 'vi.mock has no effect on a module that is already loaded: inject the dependency, or use vi.spyOn',
+  )
 
 const HOOK_OF_MODULE = /^(?:before|after)(?:Each|All)\(/
 
@@ -39,7 +43,7 @@ const HOOK_OF_MODULE = /^(?:before|after)(?:Each|All)\(/
 export const sharedHooks = (source: Source): Finding[] =>
   hasTests(source.path)
     ? []
-    : matchingLines(source, HOOK_OF_MODULE, () => 'a hook of a shared module holds for one test file only: use onTestFinished')
+    : matchingLines(source, HOOK_OF_MODULE, () => 'a hook in a shared module applies to one test file only: use onTestFinished')
 
 const LINK = /(?<!`)!?\[(?:[^\]\\]|\\.)*\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\s{0,3}\[[^\]]+\]:\s*<?([^\s>]+)>?/g
 
