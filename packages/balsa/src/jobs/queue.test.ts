@@ -275,6 +275,29 @@ describe('transactions', () => {
   })
 })
 
+it('claims a token once when it has moved since a lost race for the limit', async () => {
+  const queue = store.queue('q', { limit: 2 })
+  const seen: unknown[] = []
+  queue.work((job) => seen.push(job.data), { concurrency: 2, onError: (error) => seen.push(error) })
+  await store.advance()
+  const { id } = await queue.add('job', { delayMs: 1000 })
+  const transaction = store.transaction.bind(store)
+  // Just before the claim, other workers move the token and use up the limit.
+  store.transaction = async (claim) => {
+    store.transaction = transaction
+    const puts = [`todo/now/1/${id}`, 'working/a', 'working/b'].map(
+      (path) => ({ type: 'put', key: `_jobs/1/q/${path}`, value: '{}' }) as const,
+    )
+    await transaction({ success: [{ type: 'delete', key: { prefix: '_jobs/1/q/todo/at/' } }, ...puts] })
+    return transaction(claim)
+  }
+  await store.advance(1000)
+  expect(seen).toEqual([])
+  await store.delete({ prefix: '_jobs/1/q/working/' })
+  await store.advance()
+  expect(seen).toEqual(['job'])
+})
+
 it('reports the age of the oldest job that could start', async () => {
   const queue = store.queue('q')
   await queue.add(1, { delayMs: 1000 })

@@ -394,20 +394,3 @@ it('keeps a limit across instances', async () => {
   await site.until(() => done === 60)
   expect(most).toBe(5)
 })
-
-it('claims a group once when its token has moved since a lost race for the limit', async () => {
-  const site = new Deployment(undefined, 1)
-  const instances = [site.start(), site.start(), site.start()]
-  const queues = instances.map(({ store }) => store.queue('q', { limit: 5 }))
-  await site.pass(3000)
-  await site.done(Promise.all(Array.from({ length: 90 }, async (_, n) => queues[0]?.add(n, { group: `g${n % 3}` }))))
-  let done = 0
-  for (const [at, instance] of instances.entries()) {
-    const transaction = instance.store.transaction.bind(instance.store)
-    // The watch overtakes the response.
-    if (at === 0) instance.store.transaction = (request) => transaction(request).finally(() => instance.sleep(100))
-    queues[at]?.work(() => instance.sleep(10 + (done % 5)).then(() => ++done), { concurrency: 3 })
-  }
-  await site.until(() => done === 90)
-  expect(site.warnings).toEqual([])
-})

@@ -263,6 +263,8 @@ export class JobWorkload {
     if (run.line !== 'tick' && others.filter(({ line }) => line !== 'tick').length >= this.#limit)
       this.#world.fail(new Violation('job-exclusive', `more than ${this.#limit} jobs run at once`))
     this.#running.add(run)
+    // A handler that blocks the event loop for longer than the lease lasts.
+    if (this.#isRunning && this.#random.bool(0.02)) run.instance.freeze(3 * TTL_MS)
     try {
       await run.instance.sleep(this.#random.next() ** 2 * 400, this.#random.bool() ? run.signal : undefined)
     } finally {
