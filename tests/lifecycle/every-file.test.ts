@@ -1,4 +1,4 @@
-/** Removes, cuts or makes stale each file of a single node in turn, while it runs and while it is stopped. */
+/** Removes, truncates or rolls back each file of a single node in turn, while the node runs and while it is stopped. */
 import { crc32 } from '@balsa/host'
 import { withSalvage } from '@balsa/host/internal'
 import { type Command, keyFromString, keyToString, MemoryBackend, type TableReader } from '@balsa/kv'
@@ -78,7 +78,7 @@ async function damage(files: TrackedFiles, { path, touch }: Case, earlier: Memor
   await handle.truncate(stale.length)
 }
 
-/** What no other file of a single node repeats: the end of its log, and data that the log no longer holds. */
+/** Whether the case can destroy data that has no second copy on a single node: the log's tail, or data that the log no longer holds. */
 function mayBeFatal({ path, touch, moment }: Case): boolean {
   if (moment === 'running') return touch !== 'removed' && path.endsWith('.seg')
   return /wal-\d|\.seg$/.test(path)
@@ -116,7 +116,7 @@ async function failureOf(work: () => Promise<unknown>): Promise<BalsaError | nul
   }
 }
 
-/** Returns the repairs that it has seen. */
+/** Runs one case, and returns the names of the repairs that ran. */
 async function runCase(used: Awaited<ReturnType<typeof usedNode>>, each: Case, random: SeededRandom): Promise<string[]> {
   const model: Model = new Map(used.model)
   const first = new MemoryNode(used.files.fork())
@@ -174,7 +174,7 @@ it.each(SEEDS)('keeps every acknowledged write, or advises a salvage that does (
   expect([...repairs]).toEqual(expect.arrayContaining(['trim', 'rewind']))
 })
 
-it('replays the log up to its snapshot if only a checkpoint from before that is intact', async () => {
+it('replays the log up to its snapshot if the only intact checkpoint is older than the snapshot', async () => {
   const random = new SeededRandom(1)
   const { files, model } = await usedNode(random)
   const node = new MemoryNode(files)
@@ -202,7 +202,7 @@ it('replays the log up to its snapshot if only a checkpoint from before that is 
   await repaired.close()
 })
 
-it('reopens once for damage that intact files do not explain, and advises no replacement', async () => {
+it('reopens once after a corruption error although its files are intact, and does not advise a replacement', async () => {
   const { files } = await usedNode(new SeededRandom(1))
   files.beforeOperation = ({ operation, path }) => {
     if (operation === 'write' && path.includes('wal-')) throw new BalsaError('CORRUPT', 'injected')
@@ -214,7 +214,7 @@ it('reopens once for damage that intact files do not explain, and advises no rep
   expect(error?.hint).not.toContain('member replace')
 })
 
-it('takes over the copies that a crash has left while files were being put back', async () => {
+it('adopts the .restored copies that a crash left while files were being rewritten', async () => {
   const { files, model } = await usedNode(new SeededRandom(1))
   const paths = await pathsOf(files)
   for (const path of paths) if (/\.(?:wal|seg)$/.test(path)) await files.rename(path, `${path}.restored`)

@@ -20,7 +20,7 @@ function sizeOf(handle: FileHandle): number {
   return size
 }
 
-/** Follows which file each path leads to, as the inode numbers of a real file system do. */
+/** Tracks which file each path refers to, as the inode numbers of a real file system do. */
 export class TrackedFiles implements FileSystem {
   readonly memory: MemoryFileSystem
   readonly #files = new Map<string, FileHandle>()

@@ -1,4 +1,4 @@
-/** A single node whose log no longer reaches back to its first entry tries everything before it gives up. */
+/** Repairs of a single node whose log is compacted, so that it cannot replay from the first entry. */
 import { cp, mkdtemp, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -40,7 +40,7 @@ async function copyOfSource() {
   return { dataDir, warnings, start }
 }
 
-/** The data file that holds `text`, and where. */
+/** Returns the data file that contains `text`, and the offset. */
 async function find(dataDir: string, text: string) {
   for (const name of (await readdir(join(dataDir, 'tables'))).filter((each) => each.endsWith('.seg'))) {
     const path = join(dataDir, 'tables', name)
@@ -139,7 +139,7 @@ describe('with 3,000 keys', () => {
     for (const name of await readdir(copy.dataDir)) if (name.endsWith('.wal')) await rm(join(copy.dataDir, name))
     const left = (await readFile(copy.index, 'latin1')).match(/value \d+;/g) ?? []
     const { keys, lostKeys } = await salvaged(copy.dataDir)
-    // All but those in the leaf that was cut.
+    // Only the keys in the truncated leaf are lost.
     expect(keys).toBeGreaterThan(new Set(left).size - 40)
     expect(keys + lostKeys.reduce((sum, lost) => sum + lost.keys, 0)).toBe(KEYS + 2)
   })

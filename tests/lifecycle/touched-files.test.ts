@@ -1,4 +1,4 @@
-/** Another program removes, replaces or cuts the files of running members. The simulator's `touched` profile adds power losses. */
+/** Another program removes, replaces or truncates the files of running members. The simulator's `touched` profile adds power losses. */
 import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { SILENT_LOGGER } from '@balsa/server'
 import { openStore, Replica, replicate } from 'balsa'
@@ -19,7 +19,7 @@ const TOUCHES = {
   cut: (path: string) => truncate(path, 0),
 }
 
-/** The member has a log and a snapshot, and has renamed them if it ever will. */
+/** Starts a single member and restarts it, so that its log and snapshot files have their final names. */
 async function startSingle(entryPoint: EntryPoint) {
   const site = await nodeSite(entryPoint)
   const options = entryPoint === 'openStore' || entryPoint === 'replicate' ? { single: true } : { alone: true }
@@ -27,7 +27,7 @@ async function startSingle(entryPoint: EntryPoint) {
   const first = await start()
   await first.add()
   await first.close()
-  // A `Replica` has no cluster version that would end the rollback to earlier releases.
+  // A `Replica` has no cluster version, so it keeps the file names that earlier releases read.
   if (entryPoint !== 'Replica') expect(await namesOf(site, 'm1', /\.(?:log|snap)$/)).toEqual([])
   const node = await start()
   await node.add()
@@ -69,7 +69,7 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
     expect(site.log()).not.toContain('storage is corrupt')
   })
 
-  it('replaces a cut log by a snapshot, and rewrites cut small files', async () => {
+  it('replaces a truncated log with a snapshot, and rewrites truncated small files', async () => {
     const { site, node, start } = await startSingle(entryPoint)
     for (const name of await namesOf(site, 'm1', /^(?:identity|kind|applied|wal-.*)$/)) await TOUCHES.cut(site.path('m1', name))
     await reported(site, site.path('m1', 'wal-')).toBe(true)
@@ -90,7 +90,7 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
       await site.loseLog(name)
     }
     await nodes[0].add()
-    // They have had no time to notice.
+    // Close the members before they can detect the loss.
     await Promise.all(nodes.map((node) => node.close()))
     expect(await (await startAll())[1].add()).toBe(5)
     expect(site.log()).not.toContain('storage is corrupt')
@@ -109,7 +109,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(await (await start()).add()).toBe(4)
   })
 
-  it('takes a new snapshot when a large one is cut, although nothing is written', async () => {
+  it('takes a new snapshot when a large one is truncated, even without writes', async () => {
     const site = await nodeSite('replicate')
     const warnings: string[] = []
     const ignore = () => undefined
@@ -132,7 +132,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(warnings.join()).not.toContain('repaired by')
   })
 
-  it('replaces a log segment that was cut while it was a spare', async () => {
+  it('replaces a log segment that was truncated while it was a spare', async () => {
     const site = await nodeSite('openStore')
     const lines: string[] = []
     const note = (_: object, message: string) => void lines.push(message)
@@ -161,7 +161,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     await replica.waitFor('caught-up')
     await replica.propose(Uint8Array.of(1))
     for (const name of await namesOf(site, 'm1', /^wal-/)) await TOUCHES.cut(site.path('m1', name))
-    // Without a factory it cannot reopen.
+    // Without a state machine factory the replica cannot reopen itself.
     expect(await replica.closed).toMatchObject({ code: 'IO_ERROR', hint: expect.stringContaining('Open the member again') })
     await rm(site.path('m1', 'applied'))
     await replica.close()
@@ -171,7 +171,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect((await again.propose(Uint8Array.of(1))).result).toBe(2)
   })
 
-  it('repairs a cut file of the storage engine', async () => {
+  it('repairs a truncated file of the storage engine', async () => {
     const site = await nodeSite('balsad')
     const first = await site.start('m1', { alone: true })
     await first.add()

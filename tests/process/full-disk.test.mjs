@@ -12,7 +12,7 @@ import { DiskSpace, waitingFileSystem } from '../../packages/raft/dist/index.js'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 import { releasedBuild } from '../release/released-build.mjs'
 
-/** Programs of the system, not of a package. */
+/** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
 const MIB = 1024 * 1024
 const FULL = { code: 'NO_SPACE', message: /disk .* is full/ }
@@ -47,7 +47,7 @@ async function check(store, count) {
 }
 
 for (const [what, folder = ''] of [['the data directory'], ['the data file', 'tables']]) {
-  test(`a leader with no space for ${what} hands over and resumes`, { skip }, async (context) => {
+  test(`a leader with no space for ${what} transfers leadership and resumes`, { skip }, async (context) => {
     const directory = join(root, `cluster-${folder}`)
     const disk = join(directory, 'n3', folder)
     mount(disk)
@@ -217,7 +217,7 @@ test('balsad waits for space at start, live but not ready, and stops cleanly whi
   assert.ok((await page('/v3/kv/range', { method: 'POST', body: '{"key":"aw=="}' })).includes(btoa(valueOf(1))))
 })
 
-test('history gives way on a small disk, and a store full of live keys can delete them, also after a restart', {
+test('compacts history early on a small disk, and allows deletes on a disk full of live keys, even after a restart', {
   skip,
 }, async (context) => {
   const dataDir = join(root, 'history')
