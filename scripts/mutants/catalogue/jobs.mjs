@@ -15,10 +15,8 @@ export const jobs = [
   },
   {
     key: 'J2',
-    title: 'a job commits without checking its claim',
-    patches: [
-      ['kv/api/jobs/run', 'const compare = [layout.unchanged(held.path, held.revision), isStored(layout, job)]', 'const compare = []'],
-    ],
+    title: 'a fenced commit writes anyway',
+    patches: [['kv/api/jobs/run', '{ compare, success: [', '{ compare, failure: writes, success: [']],
     swarm,
   },
   {
@@ -61,7 +59,7 @@ export const jobs = [
     key: 'J9',
     title: 'a handler is not told that its worker has lost its lease',
     patches: [['kv/api/jobs/presence', 'this.#options.onLost?.(reason)', '']],
-    swarm,
+    tests: SCENARIOS,
   },
   {
     key: 'J10',

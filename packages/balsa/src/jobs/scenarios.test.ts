@@ -394,3 +394,15 @@ it('keeps a limit across instances', async () => {
   await site.until(() => done === 60)
   expect(most).toBe(5)
 })
+
+it('aborts a handler before its lease can expire', async () => {
+  const site = new Deployment(undefined, 1)
+  const instance = site.start()
+  const signals: AbortSignal[] = []
+  instance.store.queue('q').work(({ signal }) => instance.sleep(60_000 * signals.push(signal), signal), FAST)
+  await site.done(instance.store.queue('q').add(1))
+  await site.until(() => signals.length === 1)
+  site.world.crash(site.world.member(1), 'test')
+  await site.pass(FAST.ttlMs)
+  expect(signals[0]?.reason).toMatchObject({ code: 'LEASE_LOST' })
+})
