@@ -23,6 +23,9 @@ const SAMPLES: readonly (readonly [string, string, string | null])[] = [
   ['host/src/*.ts', `export function f() {\n${calls(69)}}`, 'max-lines-per-function'],
   ['server/src/base/*.ts', "export type { A } from '../member/a.js'", 'no-restricted-imports'],
   ['server/src/member/*.ts', "export type { A } from '../base/a.js'", null],
+  ['kv/src/model/*.ts', "import type { A } from '../mvcc/a.js'\nexport type B = A[]", 'no-restricted-imports'],
+  ['kv/src/api/calls/*.ts', "export type { A } from '../../conformance/a.js'", 'no-restricted-imports'],
+  ['kv/src/mvcc/*.ts', "export type { A } from '../model/a.js'", null],
 ]
 
 it('each lint rule reports its sample', () => {

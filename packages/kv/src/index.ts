@@ -70,8 +70,8 @@ export {
 } from './api/key-value-store.js'
 export { MAX_KEY_BYTES, MAX_REQUEST_BYTES } from './model/limits.js'
 export type { KeyMetadata } from './model/result.js'
-export type { AlarmKind, RaisedAlarm } from './mvcc/alarms.js'
-export type { SortTarget } from './mvcc/range.js'
+export type { AlarmKind, RaisedAlarm } from './model/alarms.js'
+export type { SortTarget } from './model/key-range.js'
 export type {
   AlarmDetail,
   AlarmsView,
@@ -96,7 +96,7 @@ export type {
   /** @deprecated Internal. */ WatchAttempt,
   /** @deprecated Internal. */ WatchHandlers,
 } from './api/calls/backend.js'
-export { /** @deprecated Internal. */ refusalError } from './api/calls/refusal.js'
+export { /** @deprecated Internal. */ refusalError } from './model/refusal-error.js'
 export {
   /** @deprecated Internal. */ prefixRange,
   /** @deprecated Internal. */ restOf,
@@ -133,7 +133,7 @@ export {
   /** @deprecated Internal. */ type Role,
   /** @deprecated Internal. */ ROOT,
   /** @deprecated Internal. */ type User,
-} from './auth/auth-state.js'
+} from './model/auth-state.js'
 export type { /** @deprecated Internal. */ Authorizer, /** @deprecated Internal. */ Principal } from './auth/authorizer.js'
 export type { /** @deprecated Internal. */ Guard } from './auth/guard.js'
 export {
@@ -211,7 +211,7 @@ export {
   /** @deprecated Internal. */ clientAnswer,
   /** @deprecated Internal. */ inSlices,
   /** @deprecated Internal. */ outcomeBytes,
-} from './model/client-answers.js'
+} from './protocol/client-answers.js'
 export {
   /** @deprecated Internal. */ featureUnavailable,
   /** @deprecated Internal. */ MAX_CLUSTER_VERSION,
@@ -327,13 +327,13 @@ export {
   /** @deprecated Internal. */ writeMetadata,
   /** @deprecated Internal. */ writeResult,
 } from './model/result.js'
-export { /** @deprecated Internal. */ saysFull } from './mvcc/alarms.js'
+export { /** @deprecated Internal. */ saysFull } from './model/alarms.js'
 export type {
   /** @deprecated Internal. */ Epoch,
   /** @deprecated Internal. */ HistoryPosition,
   /** @deprecated Internal. */ HistoryVerdict,
 } from './mvcc/cluster-state.js'
-export type { /** @deprecated Internal. */ OperationOutcome, /** @deprecated Internal. */ TxnOutcome } from './mvcc/execute-txn.js'
+export { /** @deprecated Internal. */ type OperationOutcome, /** @deprecated Internal. */ type TxnOutcome } from './model/txn.js'
 export { /** @deprecated Internal. */ behindKey, /** @deprecated Internal. */ behindLease } from './mvcc/lease-pages.js'
 export {
   /** @deprecated Internal. */ boundsOf,
@@ -342,8 +342,8 @@ export {
   /** @deprecated Internal. */ type RangeRequest,
   /** @deprecated Internal. */ type RangeResult,
   /** @deprecated Internal. */ SORT_TARGETS,
-} from './mvcc/range.js'
-export type { /** @deprecated Internal. */ KeyEntry, /** @deprecated Internal. */ KeyRecord } from './mvcc/record.js'
+} from './model/key-range.js'
+export { /** @deprecated Internal. */ type KeyEntry, /** @deprecated Internal. */ type KeyRecord } from './model/key-record.js'
 export { /** @deprecated Internal. */ behindPrefix } from './mvcc/table-keys.js'
 export {
   /** @deprecated Internal. */ type AppendOperation,
@@ -361,7 +361,7 @@ export {
   /** @deprecated Internal. */ txnBytes,
   /** @deprecated Internal. */ type TxnOperation,
   /** @deprecated Internal. */ txnRefusal,
-} from './mvcc/txn.js'
+} from './model/txn.js'
 export {
   /** @deprecated Internal. */ type AdminAnswer,
   /** @deprecated Internal. */ type AdminRequest,

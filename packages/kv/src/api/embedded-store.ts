@@ -1,7 +1,7 @@
 import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
 import type { Attempt, StoreAnswer, StoreRequest, WatchAttempt } from './calls/backend.js'
 import { SessionStore, type SessionStoreOptions } from './calls/session-store.js'
-import { clientAnswer, inSlices } from '../model/client-answers.js'
+import { clientAnswer, inSlices } from '../protocol/client-answers.js'
 import type { GetAnswer, KvAnswer, KvQuery, QueryCaller } from '../model/kv-queries.js'
 import { DEFAULT_TXN_OPERATIONS } from '../model/limits.js'
 import type { ClientQuery } from '../protocol/queries.js'

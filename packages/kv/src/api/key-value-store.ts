@@ -1,7 +1,7 @@
 import { BalsaError } from '@balsa/raft'
 import { keyToString } from '../backend/byte-string.js'
 import type { Coordination } from './coordination/types.js'
-import type { SortTarget } from '../mvcc/range.js'
+import type { SortTarget } from '../model/key-range.js'
 import type { Consistency } from '../protocol/read-mode.js'
 import type { KeyMetadata } from '../model/result.js'
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import type { Command } from '../model/command.js'
 import type { KvQuery } from '../model/kv-queries.js'
-import { PLAIN_RANGE } from '../mvcc/range.js'
-import type { Txn, TxnOperation } from '../mvcc/txn.js'
-import { type AuthState, NO_AUTH } from './auth-state.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
+import type { Txn, TxnOperation } from '../model/txn.js'
+import { type AuthState, NO_AUTH } from '../model/auth-state.js'
 import { Authorizer } from './authorizer.js'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

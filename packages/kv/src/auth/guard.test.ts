@@ -5,7 +5,7 @@ import { MemoryBackend } from '../backend/memory-backend.js'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import type { CommandResult } from '../model/result.js'
-import type { AuthChange } from './auth-state.js'
+import type { AuthChange } from '../model/auth-state.js'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const NONE = new Uint8Array(0)

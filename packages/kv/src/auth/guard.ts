@@ -1,10 +1,14 @@
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { Command } from '../model/command.js'
 import type { CommandResult, RefusalCode } from '../model/result.js'
-import type { SessionTable } from '../machine/sessions.js'
-import { addedBytes, readAuth, writeAuth } from './auth-codec.js'
-import { type AuthChange, type AuthState, changed, NO_AUTH } from './auth-state.js'
+import { addedBytes, readAuth, writeAuth } from '../model/auth-codec.js'
+import { type AuthChange, type AuthState, changed, NO_AUTH } from '../model/auth-state.js'
 import { Authorizer, type KeysOfLease } from './authorizer.js'
+
+/** The part of the session table that authorization needs. */
+interface SessionOwners {
+  isOf(session: number, user: string): boolean
+}
 
 /**
  * All of them together: some thousand users and permissions. They are in the memory of every member, and written whole with each change.
@@ -46,7 +50,7 @@ export class Guard {
   }
 
   /** Why a command is not executed for whoever asks, or null. */
-  refusalOf(command: Command, leases: KeysOfLease | TableReader, sessions: SessionTable): RefusalCode | null {
+  refusalOf(command: Command, leases: KeysOfLease | TableReader, sessions: SessionOwners): RefusalCode | null {
     if (!this.#authorizer.enabled) return null
     const refusal = this.#authorizer.ofCommand(command, leases)
     if (refusal !== null) return refusal

@@ -5,7 +5,7 @@ import { featureUnavailable } from '../model/cluster-version.js'
 import { type Command, payloadBytes, refusalOf, requiredVersion } from '../model/command.js'
 import type { MvccStore } from '../mvcc/mvcc-store.js'
 import { MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS } from '../model/limits.js'
-import { operationsIn } from '../mvcc/txn.js'
+import { operationsIn } from '../model/txn.js'
 
 /** Returns why a client's command must not enter the log, or null. */
 export function admissionRefusal(command: Command, store: MvccStore, authorizer: Authorizer): BalsaError | null {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { NO_AUTH } from '../auth/auth-state.js'
+import { NO_AUTH } from '../model/auth-state.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { LARGE_REQUEST_BYTES } from '../model/limits.js'
 import { DrivenMachine } from './driven-machine.test-support.js'

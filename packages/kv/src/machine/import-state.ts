@@ -1,7 +1,7 @@
 /** Builds a state from the contents of another store, keeping its revision numbers. */
 import { BalsaError } from '@balsa/raft'
-import { encodeAuth, writeAuth } from '../auth/auth-codec.js'
-import type { AuthState } from '../auth/auth-state.js'
+import { encodeAuth, writeAuth } from '../model/auth-codec.js'
+import type { AuthState } from '../model/auth-state.js'
 import { MAX_AUTH_BYTES } from '../auth/guard.js'
 import type { Backend, WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
@@ -9,11 +9,11 @@ import { MAX_KEY_BYTES, MAX_LEASE_TTL_MS, LARGE_REQUEST_BYTES } from '../model/l
 import { newCounters, writeCounters } from '../mvcc/counters.js'
 import { HistoryEnd } from '../mvcc/history.js'
 import { setLease } from '../mvcc/leases.js'
-import type { KeyRecord } from '../mvcc/record.js'
+import type { KeyRecord } from '../model/key-record.js'
 import { VersionWriter } from '../mvcc/writer.js'
 import { SessionTable } from './sessions.js'
 import { encodeSnapshot } from './snapshot-codec.js'
-import { StateHash } from './state-hash.js'
+import { StateHash } from '../model/state-hash.js'
 import { INITIAL_CLUSTER, writeCluster } from '../mvcc/cluster-state.js'
 
 export interface ImportedChange {

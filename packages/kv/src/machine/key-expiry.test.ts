@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest'
-import type { AuthChange } from '../auth/auth-state.js'
+import type { AuthChange } from '../model/auth-state.js'
 import { keyFromString as bytes } from '../backend/byte-string.js'
 import { type Command, decodeCommand, encodeCommand } from '../model/command.js'
 import { keyLeaseId } from '../model/lease-ids.js'
-import type { TxnOperation } from '../mvcc/txn.js'
+import type { TxnOperation } from '../model/txn.js'
 import { DrivenMachine, epoch, machineAfter, put } from './driven-machine.test-support.js'
 import { rebaseSnapshot } from './rebase.js'
 import { allOf } from '../backend/all-of.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { StateExport } from '../mvcc/state-export.js'
+import { StateExport } from './state-export.js'
 import { Salvage } from '../salvage/salvage.js'
 
 const WALL = 1_800_000_000_000

@@ -17,7 +17,7 @@ import { CLIENT_NONCE_BYTES } from '../model/limits.js'
 import { u64At, u64Key } from '../mvcc/table-keys.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type PlacedSession, SessionTable } from './sessions.js'
-import { StateHash } from './state-hash.js'
+import { StateHash } from '../model/state-hash.js'
 import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
 import { readCluster } from '../mvcc/cluster-state.js'
 

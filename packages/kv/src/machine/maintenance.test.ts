@@ -1,7 +1,7 @@
 import { type AppliedCommand, asIndex, asTerm, BalsaError, ManualClock } from '@balsa/raft'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { type Command, decodeCommand, encodeCommand } from '../model/command.js'
-import type { TxnOperation } from '../mvcc/txn.js'
+import type { TxnOperation } from '../model/txn.js'
 import { KvStateMachine } from './kv-state-machine.js'
 import { LEASES_ENDED_PER_COMMAND } from '../model/limits.js'
 import { Upkeep } from './maintenance.js'

@@ -1,6 +1,6 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { type AdvanceCommand, type AlarmCommand, encodeCommand, type SpaceCommand } from '../model/command.js'
-import type { RaisedAlarm } from '../mvcc/alarms.js'
+import type { RaisedAlarm } from '../model/alarms.js'
 
 /** What upkeep needs of the state machine of this member; `KvStateMachine` offers it. */
 export interface UpkeepMachine {

@@ -1,6 +1,6 @@
 import { SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
-import { PLAIN_RANGE } from '../mvcc/range.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
 import { DrivenMachine, epoch, machineAfter, put } from './driven-machine.test-support.js'
 import { type RebaseOptions, rebaseSnapshot, recoveryCommands } from './rebase.js'
 

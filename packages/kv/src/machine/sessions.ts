@@ -2,7 +2,7 @@ import type { WriteStamp } from '../model/command.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'
 import { type CommandResult, type RefusalCode, responseBytesOf } from '../model/result.js'
 import { type Steps, toEnd } from '../scheduling/steps.js'
-import { StateHash } from './state-hash.js'
+import { StateHash } from '../model/state-hash.js'
 
 /**
  * Who asked what, and what was answered (thesis, section 6.3): a repeated write finds its first answer here instead of being applied again.

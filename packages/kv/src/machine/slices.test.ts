@@ -2,7 +2,7 @@ import { asIndex, asTerm, type Clock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { encodeCommand } from '../model/command.js'
 import { KvStateMachine } from './kv-state-machine.js'
-import { PLAIN_RANGE } from '../mvcc/range.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
 
 /** Every look at it is some ms later; turns are taken by hand. */
 class SlowClock implements Clock {

@@ -5,7 +5,7 @@
  *              in format 4: bytes cluster (mvcc/cluster-state.ts) | bytes counters (mvcc/counters.ts)
  *     sessions per session: varint id | 16 bytes nonce | varint ttlMs | varint lastActiveMs | varint firstUnanswered |
  *              varint count | count x (varint sequence | result), ascending; longest idle session first
- *     guard    when there are users: bytes users and roles (auth/auth-codec.ts) | per session of a user: varint id | string user
+ *     guard    when there are users: bytes users and roles (model/auth-codec.ts) | per session of a user: varint id | string user
  *     table    u8 table | per entry, in key order: bytes key | bytes value (mvcc/table-keys.ts); tables in the order of SNAPSHOT_TABLES
  *     end      varint number of sessions | varint number of entries in all tables
  *
@@ -17,7 +17,7 @@
  * stream; only its completeness and shape are checked here.
  */
 import { BalsaError, ByteReader, ByteWriter, invariant } from '@balsa/raft'
-import { decodeAuth, encodeAuth, readAuth, writeAuth } from '../auth/auth-codec.js'
+import { decodeAuth, encodeAuth, readAuth, writeAuth } from '../model/auth-codec.js'
 import { allOf } from '../backend/all-of.js'
 import {
   type Backend,
@@ -34,7 +34,7 @@ import { checkEntry } from '../mvcc/check-entry.js'
 import { readCounters, writeCounters } from '../mvcc/counters.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type SessionState, type SessionsCut, SessionTable } from './sessions.js'
-import { StateHash } from './state-hash.js'
+import { StateHash } from '../model/state-hash.js'
 import { requireSupported } from '../model/cluster-version.js'
 import { writeCluster } from '../mvcc/cluster-state.js'
 import { encodeHeaderBlock, HEADER_KIND, readHeader } from './snapshot-head.js'

@@ -4,7 +4,7 @@ import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
 import { decodeCluster, encodeCluster, INITIAL_CLUSTER } from '../mvcc/cluster-state.js'
 import { type Counters, decodeCounters, writeCounterBytes } from '../mvcc/counters.js'
-import { StateHash } from './state-hash.js'
+import { StateHash } from '../model/state-hash.js'
 
 /** What a snapshot of the state machine says of itself at its beginning. */
 export interface SnapshotHead {

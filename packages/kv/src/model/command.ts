@@ -15,7 +15,7 @@
  *     advance       nothing: cluster time goes on, leases end, compaction goes on
  *     space         u8 full: while it is, what would add is refused
  *     alarm         u8 raise | u8 alarm (1 noSpace, 2 corrupt) | 8 bytes member
- *     auth          change of users and roles (auth/auth-codec.ts); format 12 for raiseRevision
+ *     auth          change of users and roles (model/auth-codec.ts); format 12 for raiseRevision
  *     epoch         (10) varint clusterVersion | varint id | varint maxHistoryBytes | u8 restarted
  *     increment     (10) stamp | bytes key | signed by | varint ttlMs
  *     bumpRevision  (10) stamp | varint by | varint atLeast | u8 markCompacted
@@ -31,12 +31,12 @@
  */
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { RULE_VERSIONS } from '@balsa/raft/internal'
-import { readAuthChange, writeAuthChange } from '../auth/auth-codec.js'
-import type { AuthChange } from '../auth/auth-state.js'
+import { readAuthChange, writeAuthChange } from './auth-codec.js'
+import type { AuthChange } from './auth-state.js'
 import { CLIENT_NONCE_BYTES } from './limits.js'
-import { type RaisedAlarm, readAlarm, writeAlarm } from '../mvcc/alarms.js'
-import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from '../mvcc/txn-codec.js'
-import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, type Txn, txnRefusal, txnBytes } from '../mvcc/txn.js'
+import { type RaisedAlarm, readAlarm, writeAlarm } from './alarms.js'
+import { readLease, readSigned, readTxn, writeLease, writeSigned, writeTxn } from './txn-codec.js'
+import { hasTtl, keyRefusal, type Refusal, sizeRefusal, ttlRefusal, type Txn, txnRefusal, txnBytes } from './txn.js'
 import { MAX_CLUSTER_VERSION, newerVersion, requireSupported } from './cluster-version.js'
 import { isKeyLease, queueKey } from './lease-ids.js'
 

@@ -1,10 +1,9 @@
 /** What can be asked of the state machine, and what it answers. */
 import type { ByteString } from '../backend/byte-string.js'
-import type { RaisedAlarm } from '../mvcc/alarms.js'
-import type { TxnOutcome } from '../mvcc/execute-txn.js'
-import type { RangeRequest, RangeResult } from '../mvcc/range.js'
-import type { KeyEntry, KeyRecord } from '../mvcc/record.js'
-import type { Txn } from '../mvcc/txn.js'
+import type { RaisedAlarm } from './alarms.js'
+import type { Txn, TxnOutcome } from './txn.js'
+import type { RangeRequest, RangeResult } from './key-range.js'
+import type { KeyEntry, KeyRecord } from './key-record.js'
 import type { RefusalCode } from './result.js'
 
 /** The state knows only the time of the last log entry. This tells a query that the present may be later. */

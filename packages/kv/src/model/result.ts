@@ -1,9 +1,9 @@
 /** What the state machine answers, and its bytes on the wire and in snapshots. */
 import { type ByteReader, ByteWriter, type ErrorCode, unreachable } from '@balsa/raft'
 import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES } from './limits.js'
-import type { OperationOutcome } from '../mvcc/execute-txn.js'
-import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from '../mvcc/txn-codec.js'
-import type { StateHash } from '../machine/state-hash.js'
+import type { OperationOutcome } from './txn.js'
+import { readLease, readOutcome, readSigned, writeLease, writeOutcome, writeSigned } from './txn-codec.js'
+import type { StateHash } from './state-hash.js'
 
 /** A key's revisions and version. */
 export interface KeyMetadata {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
-import { alarmsWith, type RaisedAlarm, readAlarm, writeAlarm } from './alarms.js'
+import { alarmsWith, type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 import { readCounters } from './counters.js'
 
 const full: RaisedAlarm = { kind: 'noSpace', member: 1n }

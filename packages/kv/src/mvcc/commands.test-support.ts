@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import type { Command } from '../model/command.js'
-import { type RangeRequest, SORT_TARGETS } from './range.js'
-import { type Compare, COMPARE_RESULTS, type Txn, type TxnOperation } from './txn.js'
+import { type RangeRequest, SORT_TARGETS } from '../model/key-range.js'
+import { type Compare, COMPARE_RESULTS, type Txn, type TxnOperation } from '../model/txn.js'
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
 

@@ -7,7 +7,7 @@ import { type Command, encodeCommand, type KeyWriteCommand, type ModelCommand } 
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { MAX_HISTORY_BYTES } from '../model/limits.js'
 import { MvccStore, type StoreWrites } from './mvcc-store.js'
-import { PLAIN_RANGE } from './range.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 

@@ -1,9 +1,8 @@
 /** What the store knows about itself beside its tables. Kept in the table `meta`, so that it changes with the data. */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
-import type { ByteString } from '../backend/byte-string.js'
-import { keyFromString, keyToString } from '../backend/byte-string.js'
-import { type RaisedAlarm, readAlarm, writeAlarm } from './alarms.js'
+import { type ByteString, keyFromString, keyToString } from '../backend/byte-string.js'
+import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 import { type ClusterState, INITIAL_CLUSTER, readCluster } from './cluster-state.js'
 
 /** An empty store is at revision 1 and its first write makes 2, as etcd's. */

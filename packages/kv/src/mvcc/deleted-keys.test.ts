@@ -7,7 +7,8 @@ import { MemoryBackend } from '../backend/memory-backend.js'
 import { ReadThrough } from '../backend/read-through.js'
 import { DrivenMachine, epoch, put } from '../machine/driven-machine.test-support.js'
 import type { Command } from '../model/command.js'
-import { PLAIN_RANGE, type RangeRequest, RangeScan } from './range.js'
+import { RangeScan } from './range.js'
+import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 
 /** Counts the descents into the tables, and the keys that they list. */

@@ -10,18 +10,22 @@ import type { Counters } from './counters.js'
 import { Expiry } from './expiry.js'
 import { livingLease } from './leases.js'
 import { MAX_READ_WRITE_OVERLAPS, PlannedWrites } from './planned-writes.js'
-import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult, RangeScan, revisionToScan } from './range.js'
+import { RangeScan, revisionToScan } from './range.js'
+import { boundsOf, ENTRY_BYTES, type KeyRange, type RangeRequest, type RangeResult } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
-import { decodeRecord, type KeyEntry, type KeyRecord } from './record.js'
+import { decodeRecord } from './record.js'
+import type { KeyEntry, KeyRecord } from '../model/key-record.js'
 import {
   type AppendOperation,
   type Compare,
   type DeleteOperation,
+  type OperationOutcome,
   operationsIn,
   type PutOperation,
   type Txn,
   type TxnOperation,
-} from './txn.js'
+  type TxnOutcome,
+} from '../model/txn.js'
 import { isRanged } from './txn-weight.js'
 import { PAGE_KEYS } from './walks.js'
 import type { VersionWriter } from './writer.js'
@@ -43,17 +47,6 @@ import {
 } from '../model/limits.js'
 import type { RefusalCode } from '../model/result.js'
 import type { Steps } from '../scheduling/steps.js'
-
-export interface TxnOutcome {
-  readonly succeeded: boolean
-  readonly responses: readonly OperationOutcome[]
-}
-
-export type OperationOutcome =
-  | ({ readonly type: 'range' } & RangeResult)
-  | { readonly type: 'put'; readonly record: Omit<KeyRecord, 'value'>; readonly valueBytes: number; readonly previous: KeyRecord | null }
-  | { readonly type: 'delete'; readonly deleted: number; readonly previous: readonly KeyEntry[] }
-  | { readonly type: 'txn'; readonly outcome: TxnOutcome }
 
 export interface TxnContext {
   readonly counters: Readonly<Counters>

@@ -3,8 +3,8 @@ import { keyFromString as bytes } from '../backend/byte-string.js'
 import { type DrivenMachine, epoch, machineAfter, put } from '../machine/driven-machine.test-support.js'
 import type { Command } from '../model/command.js'
 import type { KvQuery } from '../model/kv-queries.js'
-import { PLAIN_RANGE, type RangeRequest } from './range.js'
-import type { Compare, TxnOperation } from './txn.js'
+import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
+import type { Compare, TxnOperation } from '../model/txn.js'
 
 const ADVANCE: Command = { type: 'advance' }
 const NONE = new Uint8Array(0)

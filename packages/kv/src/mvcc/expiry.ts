@@ -10,7 +10,8 @@ import type { ByteString } from '../backend/byte-string.js'
 import { isKeyLease } from '../model/lease-ids.js'
 import { type ClusterState, downtimeOf } from './cluster-state.js'
 import { dueMs, hasKeyLeases, keysOfLease, leaseOf, leasesDue, livingLease } from './leases.js'
-import { decodeHead, type KeyEntry } from './record.js'
+import { decodeHead } from './record.js'
+import type { KeyEntry } from '../model/key-record.js'
 
 /** How many leases, and keys of each, `expiresIn` checks before it assumes that one is in the range. */
 const MAX_CHECKED = 16

@@ -6,7 +6,7 @@
  * leader's monotonic clock was running, so no time is missing.
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
-import { readSigned, writeSigned } from './txn-codec.js'
+import { readSigned, writeSigned } from '../model/txn-codec.js'
 
 export interface KeyClock {
   /** The number of the epoch of the last reading. */

@@ -5,9 +5,9 @@ import { keyFromString, keyToString } from '../backend/byte-string.js'
 import { toEnd } from '../scheduling/steps.js'
 import { newCounters } from './counters.js'
 import { planTxn } from './execute-txn.js'
-import { boundsOf, isIn, PLAIN_RANGE } from './range.js'
+import { boundsOf, isIn, PLAIN_RANGE } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
-import { type TxnOperation, txnRefusal } from './txn.js'
+import { type TxnOperation, txnRefusal } from '../model/txn.js'
 
 const range = (key: string, end = '') => ({ key: keyFromString(key), rangeEnd: keyFromString(end) })
 const put = (key: string): TxnOperation => ({ type: 'put', key: keyFromString(key), value: Uint8Array.of(1), lease: 0n, previous: false })

@@ -1,6 +1,6 @@
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
-import type { AuthChange } from '../auth/auth-state.js'
+import type { AuthChange } from '../model/auth-state.js'
 import { keyFromString } from '../backend/byte-string.js'
 import { type DrivenMachine, epoch, machineAfter, put } from '../machine/driven-machine.test-support.js'
 import type { Command } from '../model/command.js'

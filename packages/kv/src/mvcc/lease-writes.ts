@@ -28,7 +28,7 @@ import {
   setLease,
   type Vanished,
 } from './leases.js'
-import { keyRefusal, type Txn } from './txn.js'
+import { keyRefusal, type Txn } from '../model/txn.js'
 import { BYTES_OF_KEY } from './txn-weight.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'

@@ -7,10 +7,10 @@ import { NaiveStore } from '../conformance/naive-store.js'
 import type { CommandResult } from '../model/result.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import { arbitrariesOf } from './commands.test-support.js'
-import { PLAIN_RANGE } from './range.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 import { walkHistory } from './history.js'
-import { listRefusal, type TxnOperation } from './txn.js'
+import { listRefusal, type TxnOperation } from '../model/txn.js'
 
 const entry = (index: number, command: Command, timeMs = 0) => ({
   index: asIndex(index),

@@ -23,7 +23,7 @@ import {
   SWEPT_BLOCKS_PER_COMMAND,
 } from '../model/limits.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
-import { type AlarmKind, alarmsWith, saysFull } from './alarms.js'
+import { type AlarmKind, alarmsWith, saysFull } from '../model/alarms.js'
 import { isOverrun, keepUp, sweep } from './compaction.js'
 import { type Counters, readCounters, writeCounters } from './counters.js'
 import { adds, planTxn, revisionRefusal, runPath, STEP_KEYS } from './execute-txn.js'
@@ -33,7 +33,7 @@ import { hasKeyLeases, keysOfLease, LeaseClock, livingLease, overdueLeases } fro
 import { VersionReader } from './reader.js'
 import type { StoredHead, StoredRecord } from './record.js'
 import { VersionWriter, type Written } from './writer.js'
-import { ChangedKeys, type EventJournal } from '../watch/events.js'
+import { ChangedKeys, type EventJournal } from './event-journal.js'
 import { parseCounter } from '../model/counter.js'
 import { type ClusterState, downtimeOf, isKeyClockSet, withEpoch, writeCluster } from './cluster-state.js'
 import { LeaseWrites } from './lease-writes.js'

@@ -5,9 +5,9 @@ import { MemoryBackend } from '../backend/memory-backend.js'
 import { encodeCommand } from '../model/command.js'
 import type { ScanQuery } from '../model/kv-queries.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
-import { PLAIN_RANGE, type RangeRequest } from './range.js'
+import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
-import type { KeyEntry } from './record.js'
+import type { KeyEntry } from '../model/key-record.js'
 
 const KEYS = 1000
 const PAGE = 100

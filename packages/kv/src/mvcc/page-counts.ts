@@ -1,4 +1,5 @@
-import { boundsOf, type RangeRequest, type RangeScan } from './range.js'
+import type { RangeScan } from './range.js'
+import { boundsOf, type RangeRequest } from '../model/key-range.js'
 
 /** Long keys are rare in ranges, and would take much room here. */
 const LONGEST_KEY = 512

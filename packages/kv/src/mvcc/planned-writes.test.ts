@@ -4,8 +4,9 @@ import { MemoryBackend } from '../backend/memory-backend.js'
 import type { CommandResult } from '../model/result.js'
 import { MvccStore } from './mvcc-store.js'
 import { PlannedWrites } from './planned-writes.js'
-import { ENTRY_BYTES, PLAIN_RANGE, type RangeRequest, RangeScan, SORT_TARGETS } from './range.js'
-import type { TxnOperation } from './txn.js'
+import { RangeScan } from './range.js'
+import { ENTRY_BYTES, PLAIN_RANGE, type RangeRequest, SORT_TARGETS } from '../model/key-range.js'
+import type { TxnOperation } from '../model/txn.js'
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
 const EVERYTHING = { key: bytes('\0'), rangeEnd: bytes('\0') }

@@ -1,9 +1,9 @@
-import { merged } from '../auth/intervals.js'
+import { merged } from '../model/intervals.js'
 import type { CountedKeys, TableEntry, TableRange, TableReader, Table } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { Page } from '../backend/page.js'
 import { DEFAULT_TXN_OPERATIONS, LARGE_TXN_OPERATIONS } from '../model/limits.js'
-import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from './range.js'
+import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 
 /** A replicated limit on `overlaps`. No transaction that is allowed below cluster version 3 can exceed it. */

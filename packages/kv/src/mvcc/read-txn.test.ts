@@ -8,8 +8,8 @@ import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
 import type { CommandResult } from '../model/result.js'
 import { arbitrariesOf } from './commands.test-support.js'
-import { ENTRY_BYTES, PLAIN_RANGE } from './range.js'
-import { canWrite, type Txn, type TxnOperation } from './txn.js'
+import { ENTRY_BYTES, PLAIN_RANGE } from '../model/key-range.js'
+import { canWrite, type Txn, type TxnOperation } from '../model/txn.js'
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
 const EMPTY = bytes('')

@@ -3,12 +3,12 @@ import { invariant } from '@balsa/raft'
 import { MAX_READING_BYTES } from '../model/limits.js'
 import type { RefusalCode } from '../model/result.js'
 import type { Counters } from './counters.js'
-import { choosePath, type OperationOutcome, type Path, revisionRefusal, type TxnOutcome } from './execute-txn.js'
+import { choosePath, type Path, revisionRefusal } from './execute-txn.js'
+import { canWrite, type OperationOutcome, type Txn, type TxnOutcome } from '../model/txn.js'
 import type { Steps } from '../scheduling/steps.js'
 import type { Expiry } from './expiry.js'
 import { RangeScan, revisionToScan } from './range.js'
 import type { VersionReader } from './reader.js'
-import { canWrite, type Txn } from './txn.js'
 
 /**
  * Answers it, or says why it cannot be answered: only what the branches taken ask for can be refused. Yields after about so many keys; the

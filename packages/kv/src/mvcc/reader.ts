@@ -5,7 +5,8 @@ import { PAGE_BYTES } from '../backend/page.js'
 import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { EventFinder } from './history.js'
 import type { HistoryBlock } from './history-block.js'
-import { decodeRecord, type KeyRecord, type StoredRecord } from './record.js'
+import { decodeRecord, type StoredRecord } from './record.js'
+import type { KeyRecord } from '../model/key-record.js'
 import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32At, versionOf } from './table-keys.js'
 
 /** Values after which work in steps lets others have their turn, however few keys they were: about a millisecond on disk. */

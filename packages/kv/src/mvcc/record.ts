@@ -10,26 +10,7 @@
  */
 import { BalsaError, ByteReader, varintLength } from '@balsa/raft'
 import type { WriteBatch } from '../backend/backend.js'
-import type { ByteString } from '../backend/byte-string.js'
-
-export interface KeyRecord {
-  /** Revision of the write that created this generation of the key. */
-  readonly createRevision: number
-  /** Revision of its last write. */
-  readonly modRevision: number
-  /** Writes since it was created: 1 for the first. */
-  readonly version: number
-  /** Id of the lease that it is attached to; 0n = none. */
-  readonly lease: bigint
-  /** Belongs to the store: copy before handing it to a user. */
-  readonly value: Uint8Array
-}
-
-/** What is read of a key. */
-export interface KeyEntry extends KeyRecord {
-  /** Belongs to the receiver. */
-  readonly key: ByteString
-}
+import type { KeyRecord } from '../model/key-record.js'
 
 /** What is known about a version beside its value. */
 export interface RecordHead extends Omit<KeyRecord, 'value'> {

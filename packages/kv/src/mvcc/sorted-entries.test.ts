@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { KeyEntry } from './record.js'
+import type { KeyEntry } from '../model/key-record.js'
 import { HELD_ENTRY_BYTES, SortedEntries } from './sorted-entries.js'
 
 const entry = (key: string, version: number): KeyEntry => ({

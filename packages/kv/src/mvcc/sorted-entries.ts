@@ -1,4 +1,4 @@
-import type { KeyEntry } from './record.js'
+import type { KeyEntry } from '../model/key-record.js'
 
 /** Entries that are sorted at once: some ten microseconds. */
 const RUN_ENTRIES = 256

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { keyToString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { PLAIN_RANGE, type RangeRequest } from './range.js'
-import type { Txn, TxnOperation } from './txn.js'
+import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
+import type { Txn, TxnOperation } from '../model/txn.js'
 import { isHeavy, keysInRanges, mayBeHeavy } from './txn-weight.js'
 
 const MOST_KEYS = 1024

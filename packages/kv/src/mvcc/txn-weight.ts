@@ -4,8 +4,8 @@ import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { valueLengthIn } from '../backend/sharing-batch.js'
 import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
-import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from './range.js'
-import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from './txn.js'
+import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from '../model/key-range.js'
+import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from '../model/txn.js'
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
 
 /** So many bytes of values are as much work as a key. */

@@ -7,7 +7,8 @@ import type { StepTimer } from '../scheduling/step-timer.js'
 import { DeletedKeys } from './deleted-keys.js'
 import type { Expiry } from './expiry.js'
 import type { VersionReader } from './reader.js'
-import { decodeRecord, type KeyEntry, type KeyRecord, type StoredRecord } from './record.js'
+import { decodeRecord, type StoredRecord } from './record.js'
+import type { KeyEntry, KeyRecord } from '../model/key-record.js'
 
 export const PAGE_KEYS = 64
 

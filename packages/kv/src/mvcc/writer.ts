@@ -8,7 +8,7 @@ import { EventFlag } from './history-block.js'
 import { VersionReader } from './reader.js'
 import { decodeHead, decodeRecord, encodePrefix, encodeRecord, type RecordHead, type StoredHead } from './record.js'
 import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
-import { type ChangedKeys, EventJournal } from '../watch/events.js'
+import { type ChangedKeys, EventJournal } from './event-journal.js'
 
 const EMPTY = new Uint8Array(0)
 /** Every so many versions of a key `past` names the event: who looks for an old version goes back no further than that. */

@@ -16,7 +16,7 @@
  *               u8 3 transferred | varint leaderId
  *               u8 4 stateHashes | varint memberId | varint count, marks: varint index, string hash
  *               u8 5 alarms    | varint count, alarms (those that are raised now) | varint count, alarms (those that were cleared)
- *     alarm     as in the state (mvcc/alarms.ts) | u8 by hand
+ *     alarm     as in the state (model/alarms.ts) | u8 by hand
  *     row       member | u8 role | u8 stage | varint replaces (0 = nobody) | varint rounds | varint lag | u8 healthy | varint heardMsAgo
  *               | u8 sending
  *
@@ -24,7 +24,7 @@
  */
 import { asMemberId, type ByteReader, type ByteWriter, type Member, type MembershipChange } from '@balsa/raft'
 import type { HashMark } from '../machine/hash-marks.js'
-import { type RaisedAlarm, readAlarm, writeAlarm } from '../mvcc/alarms.js'
+import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 
 export type AdminRequest =
   | { readonly type: 'members' }

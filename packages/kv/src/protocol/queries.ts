@@ -33,8 +33,8 @@ import {
   writeRangeRequest,
   writeRangeResult,
   writeTxn,
-} from '../mvcc/txn-codec.js'
-import { canWrite, type Txn } from '../mvcc/txn.js'
+} from '../model/txn-codec.js'
+import { canWrite, type Txn } from '../model/txn.js'
 import { REFUSAL_CODES, type RefusalCode } from '../model/result.js'
 
 /** Queries that clients may ask. */

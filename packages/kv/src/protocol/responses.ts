@@ -26,8 +26,8 @@ import {
   type ErrorFamily,
   isErrorCode,
 } from '@balsa/raft'
-import type { KeyRecord } from '../mvcc/record.js'
-import { readRecord, withValue, writeRecord } from '../mvcc/txn-codec.js'
+import type { KeyRecord } from '../model/key-record.js'
+import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
 import { type CommandResult, readResult, writeResult } from '../model/result.js'
 import { type AdminAnswer, readAdminAnswer, writeAdminAnswer } from './admin.js'
 import { type ClusterInfo, readClusterInfo, writeClusterInfo } from './history.js'

@@ -10,9 +10,9 @@
  * nothing was missed.
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
-import type { KeyRecord } from '../mvcc/record.js'
-import { readRecord, withValue, writeRecord } from '../mvcc/txn-codec.js'
-import type { StoreEvent, WatchRequest } from '../watch/types.js'
+import type { KeyRecord, StoreEvent } from '../model/key-record.js'
+import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
+import type { WatchRequest } from '../watch/types.js'
 
 /** A part of what is watched. */
 export interface WatchedEvents {

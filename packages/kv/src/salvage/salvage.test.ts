@@ -8,9 +8,9 @@ import { DrivenMachine, epoch, put } from '../machine/driven-machine.test-suppor
 import type { Command } from '../model/command.js'
 import { readCounters } from '../mvcc/counters.js'
 import { walkHistory } from '../mvcc/history.js'
-import { PLAIN_RANGE } from '../mvcc/range.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
 import { VersionReader } from '../mvcc/reader.js'
-import type { TxnOperation } from '../mvcc/txn.js'
+import type { TxnOperation } from '../model/txn.js'
 import { Salvage } from './salvage.js'
 
 const KEYS = Array.from({ length: 12 }, (_, at) => `k${at}`)

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
-import { refusalError } from '../api/calls/refusal.js'
-import { rangeRefusal } from '../mvcc/txn.js'
+import { refusalError } from '../model/refusal-error.js'
+import { rangeRefusal } from '../model/txn.js'
 import { type ServerResponse, wireError } from '../protocol/responses.js'
 import type { GuardedWatcher, WatchDelivery, Watches, WatchRequest } from '../watch/types.js'
 import { PULL_BYTES, TURN_BYTES, type Turns } from '../scheduling/turns.js'

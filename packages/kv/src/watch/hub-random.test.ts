@@ -3,9 +3,10 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
-import type { TxnOperation } from '../mvcc/txn.js'
+import type { TxnOperation } from '../model/txn.js'
 import { type NaiveEvent, type NaiveRecord, NaiveStore } from '../conformance/naive-store.js'
-import type { StoreEvent, Watcher, WatchRequest } from './types.js'
+import type { Watcher, WatchRequest } from './types.js'
+import type { StoreEvent } from '../model/key-record.js'
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
 const NAMES = ['a', 'a\0', 'ab', 'b', 'b\u00ff', '\u00ff', 'c'].map(bytes)

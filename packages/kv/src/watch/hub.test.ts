@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type Command, encodeCommand } from '../model/command.js'
 import { KvStateMachine } from '../machine/kv-state-machine.js'
 import { countBlocksRead } from '../mvcc/history-reads.test-support.js'
-import type { TxnOperation } from '../mvcc/txn.js'
+import type { TxnOperation } from '../model/txn.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import type { Watcher, WatchRequest } from './types.js'
 

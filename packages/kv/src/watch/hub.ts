@@ -1,12 +1,14 @@
 import { BalsaError, invariant } from '@balsa/raft'
 import type { TableReader } from '../backend/backend.js'
-import { boundsOf } from '../mvcc/range.js'
+import { boundsOf } from '../model/key-range.js'
 import { STEP_BYTES, VersionReader } from '../mvcc/reader.js'
 import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
-import { type ChangedKeys, deliveredBytes, type EventJournal, EventReader, type SharedEvent } from './events.js'
+import { deliveredBytes, EventReader } from './events.js'
+import type { ChangedKeys, EventJournal, SharedEvent } from '../mvcc/event-journal.js'
 import { HistoryPass } from './history-pass.js'
 import { RangeIndex } from './range-index.js'
-import type { StoreEvent, WatchDelivery, Watcher, WatchRequest } from './types.js'
+import type { WatchDelivery, Watcher, WatchRequest } from './types.js'
+import type { StoreEvent } from '../model/key-record.js'
 import { type PendingBudget, type PendingRevision, WatcherState } from './watcher-state.js'
 
 /** The applied state that a hub watches. */

@@ -1,3 +1,5 @@
-export { deliveredBytes, EventJournal } from './events.js'
+export { deliveredBytes } from './events.js'
+export { EventJournal } from '../mvcc/event-journal.js'
 export { WatchHub, type WatchHubOptions, type WatchLimits, type WatchSource } from './hub.js'
-export type { GuardedWatcher, KeyValueRecord, StoreEvent, WatchDelivery, Watcher, Watches, WatchRequest } from './types.js'
+export type { GuardedWatcher, WatchDelivery, Watcher, Watches, WatchRequest } from './types.js'
+export type { KeyValueRecord, StoreEvent } from '../model/key-record.js'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Bounds } from '../mvcc/range.js'
+import type { Bounds } from '../model/key-range.js'
 import { RangeIndex } from './range-index.js'
 
 const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\u00ff'), maxLength: 3 })

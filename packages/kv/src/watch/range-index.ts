@@ -1,5 +1,5 @@
 import type { ByteString } from '../backend/byte-string.js'
-import type { Bounds } from '../mvcc/range.js'
+import type { Bounds } from '../model/key-range.js'
 
 /** Behind every key: no byte is that large. */
 const INFINITE = '\uffff'

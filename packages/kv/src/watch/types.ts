@@ -1,4 +1,4 @@
-import type { KeyRecord } from '../mvcc/record.js'
+import type { StoreEvent } from '../model/key-record.js'
 import type { RefusalCode } from '../model/result.js'
 
 /** What is watched. Keys as {@link KeyRange} names them: `rangeEnd` empty = the single key, one zero byte = every key from `key` on. */
@@ -11,20 +11,6 @@ export interface WatchRequest {
   readonly previous: boolean
   readonly noPut: boolean
   readonly noDelete: boolean
-}
-
-/** A version of a key. The value belongs to the store: copy it before it reaches a user. */
-export type KeyValueRecord = KeyRecord
-
-/** One change of one key. Shared by everybody who watches it: nothing in it may be changed. */
-export interface StoreEvent {
-  readonly type: 'put' | 'delete'
-  readonly key: Uint8Array
-  /** The key as the put made it; null for a deletion. */
-  readonly record: KeyValueRecord | null
-  /** The key as it was before; null when it was absent, when it was not asked for, and when it has been compacted. */
-  readonly previous: KeyValueRecord | null
-  readonly revision: number
 }
 
 export type WatchDelivery =

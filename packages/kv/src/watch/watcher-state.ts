@@ -1,4 +1,4 @@
-import type { Bounds } from '../mvcc/range.js'
+import type { Bounds } from '../model/key-range.js'
 
 /** Events of one revision that a watcher has still to be given: some of those at the places from `first` to `last`. */
 export interface PendingRevision {

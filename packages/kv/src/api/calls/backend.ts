@@ -1,5 +1,5 @@
 import type { BalsaError } from '@balsa/raft'
-import type { KeyRecord } from '../../mvcc/record.js'
+import type { KeyRecord } from '../../model/key-record.js'
 import type { AdminAnswer, LeaderRequest } from '../../protocol/admin.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { ReadMode } from '../../protocol/read-mode.js'

@@ -3,7 +3,7 @@ import type { CommandResult } from '../../model/result.js'
 import type { CallOptions } from '../key-value-store.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { ClientSession } from './client-session.js'
-import { refusalError } from './refusal.js'
+import { refusalError } from '../../model/refusal-error.js'
 
 export interface CallEnvironment {
   readonly clock: Clock

@@ -4,10 +4,10 @@ import type { RangeQuery } from '../../model/kv-queries.js'
 import { MAX_PAGE_BYTES } from '../../model/limits.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import { checkCall } from './call-options.js'
-import { refusalError } from './refusal.js'
+import { refusalError } from '../../model/refusal-error.js'
 import { cutOf, restOf, toKeyRange, toNumber, toRangeRequest } from './selection.js'
 import { toKeyValue } from './transactions.js'
-import { PLAIN_RANGE } from '../../mvcc/range.js'
+import { PLAIN_RANGE } from '../../model/key-range.js'
 
 /** Entries of one page while all are read one after the other. */
 const PAGE_ENTRIES = 1000

@@ -11,7 +11,7 @@ import {
 } from '../key-value-store.js'
 import type { CommandResult } from '../../model/result.js'
 import type { StoreAnswer } from './backend.js'
-import { refusalError } from './refusal.js'
+import { refusalError } from '../../model/refusal-error.js'
 import { unfitting } from './transactions.js'
 
 export function resultOf(answer: StoreAnswer): CommandResult {

@@ -2,9 +2,9 @@
 import { BalsaError } from '@balsa/raft'
 import { keyFromString, keyToString } from '../../backend/byte-string.js'
 import type { BytesLike, Cut, ReadOptions, RangeSelection, Selection, WatchOptions } from '../key-value-store.js'
-import { type KeyRange, PLAIN_RANGE, type RangeRequest, SORT_TARGETS } from '../../mvcc/range.js'
+import { type KeyRange, PLAIN_RANGE, type RangeRequest, SORT_TARGETS } from '../../model/key-range.js'
 import { behindPrefix } from '../../mvcc/table-keys.js'
-import { keyRefusal, rangeRefusal } from '../../mvcc/txn.js'
+import { keyRefusal, rangeRefusal } from '../../model/txn.js'
 import type { WatchRequest } from '../../watch/types.js'
 import { CONSISTENCIES, type ReadMode } from '../../protocol/read-mode.js'
 

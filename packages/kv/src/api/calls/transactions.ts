@@ -19,14 +19,13 @@ import {
   type TransactionResult,
 } from '../key-value-store.js'
 import { MAX_TXN_ANSWER_BYTES } from '../../model/limits.js'
-import type { OperationOutcome, TxnOutcome } from '../../mvcc/execute-txn.js'
-import { PLAIN_RANGE } from '../../mvcc/range.js'
-import type { KeyEntry } from '../../mvcc/record.js'
-import { type Compare, type CompareResult, type PutOperation, type Txn, type TxnOperation } from '../../mvcc/txn.js'
+import type { Compare, CompareResult, OperationOutcome, PutOperation, Txn, TxnOperation, TxnOutcome } from '../../model/txn.js'
+import { PLAIN_RANGE } from '../../model/key-range.js'
+import type { KeyEntry } from '../../model/key-record.js'
 import type { ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult, KeyMetadata } from '../../model/result.js'
 import { checkCall, checkOperation, checkTransaction } from './call-options.js'
-import { refusalError } from './refusal.js'
+import { refusalError } from '../../model/refusal-error.js'
 import { invalid, isSingle, toBytes, toKey, toKeyRange, toLease, toNumber, toRangeRequest } from './selection.js'
 
 const OPERATORS: ReadonlyMap<string, CompareResult> = new Map([

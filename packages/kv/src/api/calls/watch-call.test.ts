@@ -1,7 +1,7 @@
 /** Watches over connections that break are in watching.test.ts of @balsa/client; conformance/key-value-store.ts has all else. */
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
-import type { StoreEvent } from '../../watch/types.js'
+import type { StoreEvent } from '../../model/key-record.js'
 import type { StoreBackend, WatchHandlers } from './backend.js'
 import { toWatchRequest } from './selection.js'
 import { WatchCall } from './watch-call.js'

@@ -2,7 +2,8 @@ import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/ra
 import { KeyValue, type WatchEvent } from '../key-value-store.js'
 import type { WatchedEvents } from '../../protocol/watching.js'
 import { deliveredBytes } from '../../watch/events.js'
-import type { StoreEvent, WatchRequest } from '../../watch/types.js'
+import type { WatchRequest } from '../../watch/types.js'
+import type { StoreEvent } from '../../model/key-record.js'
 import { atCaller } from './at-caller.js'
 import type { StoreBackend, WatchAttempt } from './backend.js'
 

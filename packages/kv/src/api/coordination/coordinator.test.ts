@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
-import { refusalError } from '../calls/refusal.js'
+import { refusalError } from '../../model/refusal-error.js'
 import { encodeCommand } from '../../model/command.js'
 import { OneLog, Process } from './contenders.test-support.js'
 import { Coordinator } from './coordinator.js'

@@ -2,7 +2,7 @@
 import { BalsaError } from '@balsa/raft'
 import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
 import type { CommandResult } from '../../model/result.js'
-import { type Txn, txnRefusal } from '../../mvcc/txn.js'
+import { type Txn, txnRefusal } from '../../model/txn.js'
 import { checkCall } from '../calls/call-options.js'
 import { type Draft, isUnavailable } from '../calls/commands.js'
 import { putResult } from '../calls/results.js'

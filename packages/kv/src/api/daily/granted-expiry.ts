@@ -2,7 +2,7 @@
 import { BalsaError } from '@balsa/raft'
 import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
 import type { CommandResult } from '../../model/result.js'
-import type { PutOperation, Txn, TxnOperation } from '../../mvcc/txn.js'
+import type { PutOperation, Txn, TxnOperation } from '../../model/txn.js'
 import type { Reservation } from '../calls/commands.js'
 import { type Budget, type DailyEnvironment, hasCode } from './budget.js'
 

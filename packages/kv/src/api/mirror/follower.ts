@@ -1,7 +1,7 @@
 /** Keeps the contents of one mirror current: loads them, follows the watch, reloads after compaction, and measures their age. */
 import { BalsaError, messageOf } from '@balsa/raft'
 import { isKeyLease } from '../../model/lease-ids.js'
-import type { KeyRange } from '../../mvcc/range.js'
+import type { KeyRange } from '../../model/key-range.js'
 import { toKeyRange } from '../calls/selection.js'
 import type { WatchCall } from '../calls/watch-call.js'
 import { Waiting } from '../coordination/waiting.js'

@@ -1,7 +1,7 @@
 /** The reads of a mirror, as bytes and as JSON. */
 import { BalsaError, type Clock } from '@balsa/raft'
 import { keyToString } from '../../backend/byte-string.js'
-import { type Bounds, boundsOf, isIn } from '../../mvcc/range.js'
+import { type Bounds, boundsOf, isIn } from '../../model/key-range.js'
 import { checkCall } from '../calls/call-options.js'
 import { invalid, toKey } from '../calls/selection.js'
 import type { JsonEvent } from '../daily/types.js'

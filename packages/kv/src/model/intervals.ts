@@ -1,4 +1,4 @@
-import type { Bounds } from '../mvcc/range.js'
+import type { Bounds } from './key-range.js'
 
 /** Sets of keys as bounds that neither overlap nor touch, in their order. What two permissions cover together is covered. */
 export type Intervals = readonly Bounds[]

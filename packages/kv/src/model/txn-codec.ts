@@ -15,11 +15,10 @@
  */
 import { BalsaError, type ByteReader, type ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
-import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from '../model/limits.js'
-import type { OperationOutcome, TxnOutcome } from './execute-txn.js'
-import { type RangeRequest, type RangeResult, SORT_TARGETS } from './range.js'
-import type { KeyEntry, KeyRecord } from './record.js'
-import { type Compare, COMPARE_RESULTS, type Txn, type TxnOperation } from './txn.js'
+import { LARGE_TXN_OPERATIONS, MAX_TXN_DEPTH } from './limits.js'
+import { type Compare, COMPARE_RESULTS, type OperationOutcome, type Txn, type TxnOperation, type TxnOutcome } from './txn.js'
+import { type RangeRequest, type RangeResult, SORT_TARGETS } from './key-range.js'
+import type { KeyEntry, KeyRecord } from './key-record.js'
 
 const Operation = { range: 1, put: 2, append: 3, delete: 4, txn: 5, expiring: 6 } as const
 const TARGETS = ['version', 'createRevision', 'modRevision', 'lease', 'value'] as const

@@ -10,9 +10,10 @@ import {
   MAX_REQUEST_BYTES,
   MAX_TXN_DEPTH,
   MAX_TXN_OPERATIONS,
-} from '../model/limits.js'
-import { boundsOf, type Bounds, type KeyRange, type RangeRequest } from './range.js'
-import { covers, type Intervals, merged } from '../auth/intervals.js'
+} from './limits.js'
+import { type Bounds, boundsOf, type KeyRange, type RangeRequest, type RangeResult } from './key-range.js'
+import { covers, type Intervals, merged } from './intervals.js'
+import type { KeyEntry, KeyRecord } from './key-record.js'
 
 export const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const
 export type CompareResult = (typeof COMPARE_RESULTS)[number]
@@ -64,6 +65,17 @@ export interface Txn {
   readonly success: readonly TxnOperation[]
   readonly failure: readonly TxnOperation[]
 }
+
+export interface TxnOutcome {
+  readonly succeeded: boolean
+  readonly responses: readonly OperationOutcome[]
+}
+
+export type OperationOutcome =
+  | ({ readonly type: 'range' } & RangeResult)
+  | { readonly type: 'put'; readonly record: Omit<KeyRecord, 'value'>; readonly valueBytes: number; readonly previous: KeyRecord | null }
+  | { readonly type: 'delete'; readonly deleted: number; readonly previous: readonly KeyEntry[] }
+  | { readonly type: 'txn'; readonly outcome: TxnOutcome }
 
 export interface Refusal {
   readonly code: 'INVALID' | 'TOO_LARGE' | 'TOO_MANY_OPERATIONS' | 'DUPLICATE_KEY'

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { clientAnswer, inSlices, outcomeBytes } from './client-answers.js'
-import type { TxnReading } from './kv-queries.js'
-import { MAX_TXN_ANSWER_BYTES } from './limits.js'
-import { PLAIN_RANGE } from '../mvcc/range.js'
+import type { TxnReading } from '../model/kv-queries.js'
+import { MAX_TXN_ANSWER_BYTES } from '../model/limits.js'
+import { PLAIN_RANGE } from '../model/key-range.js'
 
 const entry = (valueBytes: number) => ({
   key: 'k',

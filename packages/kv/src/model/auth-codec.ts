@@ -7,7 +7,7 @@
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
-import type { KeyRange } from '../mvcc/range.js'
+import type { KeyRange } from './key-range.js'
 import { ACCESSES, type AuthChange, type AuthState, NO_AUTH, type Permission, type Role, type User } from './auth-state.js'
 
 /** Position + 1 = number in bytes: only ever append. */

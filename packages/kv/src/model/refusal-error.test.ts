@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { refusalError } from './refusal.js'
+import { refusalError } from './refusal-error.js'
 
 it('says why a command was refused and what to do next; a code without a text of its own is named', () => {
   expect(refusalError('LEASE_NOT_FOUND')).toMatchObject({ code: 'LEASE_NOT_FOUND', hint: expect.stringContaining('Grant') })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Bounds } from '../mvcc/range.js'
+import type { Bounds } from './key-range.js'
 import { covers, merged } from './intervals.js'
 
 const LETTERS = 'abcdefgh'

@@ -4,8 +4,8 @@
  * machine does not know.
  */
 import { compareBytes } from '../backend/byte-string.js'
-import type { KeyRange } from '../mvcc/range.js'
-import type { RefusalCode } from '../model/result.js'
+import type { KeyRange } from './key-range.js'
+import type { RefusalCode } from './result.js'
 
 export const ACCESSES = ['read', 'write', 'readWrite'] as const
 export type Access = (typeof ACCESSES)[number]

@@ -1,10 +1,10 @@
 /** What clients may ask of the state machine, and what it answers them: the same over a network and in this process. */
 import { BalsaError, invariant } from '@balsa/raft'
-import type { KvAnswer, KvQuery, TxnReading } from './kv-queries.js'
-import { MAX_TXN_ANSWER_BYTES } from './limits.js'
-import type { TxnOutcome } from '../mvcc/execute-txn.js'
-import { ENTRY_BYTES } from '../mvcc/range.js'
-import type { ClientQuery, ClientQueryAnswer } from '../protocol/queries.js'
+import type { KvAnswer, KvQuery, TxnReading } from '../model/kv-queries.js'
+import { MAX_TXN_ANSWER_BYTES } from '../model/limits.js'
+import type { TxnOutcome } from '../model/txn.js'
+import { ENTRY_BYTES } from '../model/key-range.js'
+import type { ClientQuery, ClientQueryAnswer } from './queries.js'
 
 /** The query as the state machine answers it without making others wait: ranges in slices. */
 export const inSlices = (query: ClientQuery): KvQuery => (query.type === 'range' ? { ...query, type: 'scan' } : query)

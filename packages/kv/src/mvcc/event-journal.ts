@@ -1,0 +1,123 @@
+/** Records the changes of a write batch for watchers. */
+import { type ByteString, keyFromString } from '../backend/byte-string.js'
+import type { Bounds } from '../model/key-range.js'
+import type { KeyRecord, KeyValueRecord, StoreEvent } from '../model/key-record.js'
+import { decodeRecord } from './record.js'
+
+/** What an event costs beside its bytes. */
+const EVENT_OVERHEAD_BYTES = 200
+
+/** One change of one key, for all watchers that want it; decoded when the first of them does. */
+export class SharedEvent {
+  readonly revision: number
+  readonly place: number
+  readonly name: ByteString
+  readonly isDelete: boolean
+  /** Memory that it may hold. */
+  readonly heldBytes: number
+  readonly #record: Lazy
+  readonly #previous: Lazy
+  readonly #holdsPrevious: boolean
+  #plain: StoreEvent | null = null
+  #full: StoreEvent | null = null
+
+  constructor(place: number, parts: EventParts) {
+    this.revision = parts.revision
+    this.place = place
+    this.name = parts.name
+    this.isDelete = parts.isDelete
+    this.heldBytes = parts.heldBytes + EVENT_OVERHEAD_BYTES
+    this.#record = parts.record
+    this.#previous = parts.previous
+    this.#holdsPrevious = parts.holdsPrevious
+  }
+
+  view(withPrevious: boolean): StoreEvent {
+    this.#plain ??= {
+      type: this.isDelete ? 'delete' : 'put',
+      key: keyFromString(this.name),
+      record: this.#record(),
+      previous: null,
+      revision: this.revision,
+    }
+    if (!withPrevious) return this.#plain
+    if (this.#full !== null) return this.#full
+    const full = { ...this.#plain, previous: this.#previous() }
+    if (this.#holdsPrevious) this.#full = full
+    return full
+  }
+}
+
+interface EventParts {
+  readonly revision: number
+  readonly name: ByteString
+  readonly isDelete: boolean
+  /** Memory that it holds: its key and the versions. */
+  readonly heldBytes: number
+  readonly record: Lazy
+  readonly previous: Lazy
+  /** False = the previous version is read again for everybody who wants it: it is not reckoned in `heldBytes`. */
+  readonly holdsPrevious: boolean
+}
+
+type Lazy = () => KeyValueRecord | null
+
+export const shown = ({ createRevision, modRevision, version, lease, value }: KeyRecord): KeyValueRecord => ({
+  createRevision,
+  modRevision,
+  version,
+  lease,
+  value,
+})
+
+/**
+ * Takes down what a batch writes, so that whoever is caught up need not read it from the tables, and gets it also when the batch compacts
+ * it.
+ */
+export class EventJournal {
+  /** Changes only between batches. */
+  isOpen = false
+  #events: SharedEvent[] = []
+  #revision = 0
+  #place = 0
+
+  /** The bytes of the new version (null = deleted) and of the one before (undefined = there was none), both whole. */
+  record(revision: number, name: ByteString, stored: Uint8Array | null, previous: Uint8Array | undefined): void {
+    this.#place = revision === this.#revision ? this.#place + 1 : 0
+    this.#revision = revision
+    this.#events.push(
+      new SharedEvent(this.#place, {
+        revision,
+        name,
+        isDelete: stored === null,
+        heldBytes: name.length + (stored?.length ?? 0) + (previous?.length ?? 0),
+        record: () => (stored === null ? null : shown(decodeRecord(stored))),
+        previous: () => (previous === undefined ? null : shown(decodeRecord(previous))),
+        holdsPrevious: true,
+      }),
+    )
+  }
+
+  take(): readonly SharedEvent[] {
+    const events = this.#events
+    if (events.length > 0) this.#events = []
+    return events
+  }
+}
+
+/** Between which keys a batch has changed something that is too much to be taken down. */
+export class ChangedKeys {
+  readonly isOpen = true
+  #first: ByteString | null = null
+  #last: ByteString = ''
+
+  record(_revision: number, name: ByteString): void {
+    if (this.#first === null || name < this.#first) this.#first = name
+    if (name > this.#last) this.#last = name
+  }
+
+  /** Whether something in there may have changed. */
+  isIn({ from, to }: Bounds): boolean {
+    return this.#first !== null && from <= this.#last && (to === null || to > this.#first)
+  }
+}
