@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { Io } from './io.js'
-import type { Choose, WithCommon } from './main.js'
+import type { Choose, WithCommon } from './command-types.js'
 
 const withEncoding = (command: Command): Command =>
   command

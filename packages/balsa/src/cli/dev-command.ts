@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { Io } from './io.js'
-import type { Choose } from './main.js'
+import type { Choose } from './command-types.js'
 
 export function addDev(program: Command, io: Io, choose: Choose): void {
   program

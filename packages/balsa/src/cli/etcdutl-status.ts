@@ -1,6 +1,6 @@
 /** `snapshot status --write-out`: the formats of etcdutl, whose field names runbooks and backup scripts rely on. */
 import { jsonLine, table } from './output.js'
-import type { SavedSnapshot } from './saved-snapshot.js'
+import type { SavedSnapshot } from '../restore/saved-snapshot.js'
 import { UsageError } from './text.js'
 
 const FORMATS = ['simple', 'table', 'json', 'fields']

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import type { Io } from './io.js'
-import type { Choose, WithCommon } from './main.js'
+import type { Choose, WithCommon } from './command-types.js'
 
 /** Commands for the queues and schedules of `store.queue` and `store.cron`. */
 export function addJobs(program: Command, io: Io, choose: Choose, withCommon: WithCommon): void {

@@ -1,5 +1,6 @@
 import { Argument, Command, CommanderError, Help, Option } from 'commander'
 import { withPlainSwitches } from './boolean-flags.js'
+import type { Choose, Example, WithCommon } from './command-types.js'
 import { complete, COMPLETE_COMMAND, COMPLETION_SCRIPTS } from './completion.js'
 import { addCoordination } from './coordination-commands.js'
 import { addData } from './data-commands.js'
@@ -18,11 +19,6 @@ import { VERSION } from './version.js'
 /** Mostly one of {@link EXIT}; a command that runs another passes its code through. */
 type Run = () => Promise<number>
 
-export interface Example {
-  readonly does: string
-  readonly line: string
-}
-
 const exitHelp = `\nExit codes:\n${EXIT_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n')}\n`
 /** Breaks a long shell command with backslashes, outside of quotes. */
 function continued(line: string): string {
@@ -37,9 +33,6 @@ function continued(line: string): string {
 
 const exampleHelp = (examples: readonly Example[]): string =>
   `\nExamples:\n${examples.map(({ does, line }) => `  # ${does}\n  ${continued(line)}`).join('\n')}\n`
-
-/** Options that every command takes. */
-export type WithCommon = (command: Command, examples: readonly Example[]) => Command
 
 const COMMON = 'Connection and output:'
 const common = (flags: string, description: string): Option => new Option(flags, description).helpGroup(COMMON)
@@ -111,11 +104,6 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
     .action(choose('version', async () => (await io.out(`balsactl ${VERSION}\n`), EXIT.ok)))
   return program
 }
-
-export type Choose = <Flags extends CommonFlags>(
-  path: string,
-  run: (flags: Flags, args: readonly string[]) => Promise<number>,
-) => (this: Command, ...args: unknown[]) => void
 
 function addCluster(program: Command, io: Io, choose: Choose): void {
   withCommon(program.command('status'), [

@@ -1,7 +1,7 @@
 /** The commands about who belongs to a cluster, as commander sees them. */
 import type { Command } from 'commander'
 import type { Io } from './io.js'
-import type { Choose, WithCommon } from './main.js'
+import type { Choose, WithCommon } from './command-types.js'
 import { DEFAULT_WAIT } from './membership.js'
 
 const load = () => import('./commands/member.js')

@@ -1,8 +1,14 @@
 import type { Login } from '@balsa/client'
 import { isFormat, type OutputFormat, OUTPUT_FORMATS } from './output.js'
 import type { Io } from './io.js'
-import type { TlsFlags } from './tls.js'
 import { UsageError } from './text.js'
+
+/** Names of files in PEM, as etcdctl takes them. */
+export interface TlsFlags {
+  readonly cacert?: string | undefined
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
+}
 
 /** Options that every command takes, as commander gives them. */
 export interface CommonFlags extends TlsFlags {

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import type { Io } from './io.js'
-import type { Choose } from './main.js'
+import type { Choose } from './command-types.js'
 
 const EXAMPLES = `
 Examples:

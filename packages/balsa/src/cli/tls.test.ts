@@ -3,7 +3,8 @@ import { connect } from '../connect.js'
 import { LocalCluster } from '../local-cluster.test-support.js'
 import { pem, pemFile } from '../tls.test-support.js'
 import { run } from './cli.test-support.js'
-import { readTls, type TlsFlags } from './tls.js'
+import type { TlsFlags } from './options.js'
+import { readTls } from './tls.js'
 
 const [CA, CERT, KEY] = [pemFile('ca.pem'), pemFile('client.pem'), pemFile('client.key')]
 const HTTPS = ['https://localhost:1']

@@ -2,15 +2,8 @@ import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import { normalizePem, pemFault, type PemKind, type TlsOptions } from '@balsa/host'
 import { messageOf } from '@balsa/raft'
-import type { CommonOptions } from './options.js'
+import type { CommonOptions, TlsFlags } from './options.js'
 import { UsageError } from './text.js'
-
-/** Names of files in PEM, as etcdctl takes them. */
-export interface TlsFlags {
-  readonly cacert?: string | undefined
-  readonly cert?: string | undefined
-  readonly key?: string | undefined
-}
 
 /**
  * What the flags say of `https://` endpoints; all of it is looked at before anybody is asked. `flag`: how those of these endpoints begin.

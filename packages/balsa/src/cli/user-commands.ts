@@ -1,7 +1,7 @@
 /** The commands about who may do what, as commander sees them. */
 import type { Command } from 'commander'
 import type { Io } from './io.js'
-import type { Choose, WithCommon } from './main.js'
+import type { Choose, WithCommon } from './command-types.js'
 
 const load = () => import('./commands/user.js')
 

@@ -3,13 +3,8 @@ import { resolve } from 'node:path'
 import { formatAddress, parseAddress } from '@balsa/host'
 import type { MemberDetail } from '@balsa/kv'
 import { BalsaError, checkOptions, type OptionKind } from '@balsa/raft'
-import type { ManagedStore, ManagementOptions } from './managed-store.js'
+import type { ManagementOptions, MembershipCalls } from './management-types.js'
 import type { Call, MembershipRequest } from './membership-requests.js'
-
-export type MembershipCalls = Pick<
-  ManagedStore,
-  'members' | 'addMember' | 'promoteMember' | 'removeMember' | 'replaceMember' | 'transferLeadership'
->
 
 export interface BackupRequest extends Call {
   readonly type: 'backup'

@@ -4,8 +4,8 @@ import { dirname } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { writeBackup } from '@balsa/server'
-import { readSaved } from '../cli/saved-snapshot.js'
-import type { BackupInfo } from './managed-store.js'
+import { readSaved } from '../restore/saved-snapshot.js'
+import type { BackupInfo } from './management-types.js'
 
 /** The file gets its name only when it is complete, verified and durable. */
 export async function saveBackup(path: string, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> {

@@ -3,7 +3,7 @@ import { DEFAULT_LIMITS } from '@balsa/host'
 import { BalsaError, type OptionKinds, type ReplicaOptions } from '@balsa/raft'
 import type { Logger } from '@balsa/server'
 import { configError } from '../cluster-options.js'
-import type { MembershipCalls } from '../embedded/membership-calls.js'
+import type { MembershipCalls } from '../embedded/management-types.js'
 import { requireLogger } from '../embedded/store-options.js'
 
 type Tuning = ReplicaOptions<unknown, unknown, unknown>

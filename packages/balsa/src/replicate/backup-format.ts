@@ -1,5 +1,5 @@
 /**
- * The state in a backup of `replicate`. The file around it is that of the store's backups (cli/saved-snapshot.ts).
+ * The state in a backup of `replicate`. The file around it is that of the store's backups (restore/saved-snapshot.ts).
  *
  *   0xff "BALSARB1" | u64be log index | a snapshot of the state machine, without sessions and members
  */

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '@balsa/raft'
-import type { BackupInfo } from '../embedded/managed-store.js'
+import type { BackupInfo } from '../embedded/management-types.js'
 import { backupState } from './backup-format.js'
 import type { MachineHooks } from './command-machine.js'
 import type { InstancePorts } from './member-context.js'

@@ -11,8 +11,8 @@ import {
   type ReplicaStatus,
 } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
-import type { BackupInfo, ManagementOptions } from '../embedded/managed-store.js'
-import { backupRequest, type MembershipCalls } from '../embedded/membership-calls.js'
+import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
+import { backupRequest } from '../embedded/membership-calls.js'
 import { clusterOrSingle } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'

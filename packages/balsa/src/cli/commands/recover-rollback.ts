@@ -8,7 +8,7 @@ import { EXIT, type ExitCode, type Io } from '../io.js'
 import { commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { UsageError } from '../text.js'
-import type { RecoverFlags } from './recover.js'
+import type { RecoverFlags } from './recover-flags.js'
 
 const fileSystem = new NodeFileSystem()
 

@@ -5,21 +5,14 @@ import { BalsaError, type Identity, refoundStore } from '@balsa/raft'
 import { drawId, escapeControl, formatId } from '@balsa/server'
 import { EXIT, type ExitCode, firstLine, type Io } from '../io.js'
 import { insecureWarning, startCommand } from '../membership.js'
-import { type CommonFlags, commonOptions } from '../options.js'
+import { commonOptions } from '../options.js'
 import { json, table } from '../output.js'
 import { nameOf, planRecovery, type RecoveryPlan, roleOf, type Survivor } from '../recovery-plan.js'
 import { findSurvivors } from '../recovery-survivors.js'
 import { UsageError } from '../text.js'
-import { bumpCommands, type BumpFlags } from '../revision-bump.js'
+import { bumpCommands } from '../revision-bump.js'
+import type { RecoverFlags } from './recover-flags.js'
 import { recoverRollback } from './recover-rollback.js'
-
-export interface RecoverFlags extends CommonFlags, BumpFlags {
-  readonly dataDir?: readonly string[]
-  readonly yes?: string
-  readonly dryRun?: boolean
-  readonly acceptRollback?: boolean
-  readonly force?: boolean
-}
 
 const fileSystem = new NodeFileSystem()
 

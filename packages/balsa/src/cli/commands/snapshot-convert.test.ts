@@ -11,7 +11,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { replicate } from '../../replicate/replicate.js'
 import { BoltFile } from '../../restore/bolt-file.js'
 import { run } from '../cli.test-support.js'
-import { readSaved } from '../saved-snapshot.js'
+import { readSaved } from '../../restore/saved-snapshot.js'
 
 const GZIPPED = readFileSync(new URL('../../restore/testdata/etcd.db.gz', import.meta.url))
 const ALL = { ...PLAIN_RANGE, key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }

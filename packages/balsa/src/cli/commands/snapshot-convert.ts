@@ -11,7 +11,7 @@ import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { json } from '../output.js'
-import { readSaved, type SavedSnapshot } from '../saved-snapshot.js'
+import { readSaved, type SavedSnapshot } from '../../restore/saved-snapshot.js'
 import { withStatusLine } from '../status-line.js'
 import { UsageError } from '../text.js'
 

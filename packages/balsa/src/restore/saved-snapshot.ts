@@ -8,7 +8,7 @@ import { open } from 'node:fs/promises'
 import { readSnapshotHead, SNAPSHOT_HEAD_BYTES, type SnapshotHead } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { BACKUP_HEADER_BYTES, backupIndex } from '../replicate/backup-format.js'
-import { isBolt } from '../restore/bolt-file.js'
+import { isBolt } from './bolt-file.js'
 
 export const HASH_BYTES = 32
 const BLOCK_BYTES = 512
@@ -87,7 +87,7 @@ async function readEtcd(path: string, size: number, trailer: Buffer, skipHashChe
     )
   const sha256 = await hashOf(path, size - trailer.length)
   if (!skipHashCheck && !sha256.equals(trailer)) throw refused(path, 'does not match its own SHA-256', DAMAGED_HINT)
-  const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('../restore/etcd-snapshot.js')
+  const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('./etcd-snapshot.js')
   const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
   async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {
     // Not the SHA-256, which is printed. The salts of the password hashes make the file's contents unguessable.
