@@ -19,7 +19,7 @@ const { BUFFER_LIMITS } = await load('host/dist/storage/change-buffer/limits.js'
 const { LmdbFile } = await load('host/dist/storage/lmdb/lmdb-file.js')
 const { Unit } = await load('host/dist/storage/memtable/memtable.js')
 
-const TARGET = join(root, 'packages/host/src/storage/testdata')
+const TARGET = join(root, 'packages/host/src/legacy/testdata')
 const buffer = { ...BUFFER_LIMITS, heavyChanges: 4, scatteredKeys: 1, keysPerChange: 1, runChanges: 12, blockBytes: 200 }
 const keyOf = (/** @type {number} */ at) => `key${String(at).padStart(4, '0')}`
 const longKey = (/** @type {number} */ at) => `${'k'.repeat(1975 + (at % 4) + 1961 * (at >> 2))}${at % 10}`

@@ -53,12 +53,12 @@ export {
   /** @deprecated Internal. */ TcpTransport,
   /** @deprecated Internal. */ type TcpTransportOptions,
 } from './net/tcp-transport.js'
-export { /** @deprecated Internal. */ LmdbBackend } from './storage/lmdb-backend.js'
+export { /** @deprecated Internal. */ DiskBackend as LmdbBackend } from './storage/disk-backend.js'
 export type {
-  /** @deprecated Internal. */ LmdbBackendOptions,
+  /** @deprecated Internal. */ DiskBackendOptions as LmdbBackendOptions,
   /** @deprecated Internal. */ Overgrown,
   /** @deprecated Internal. */ Verification,
-} from './storage/lmdb-options.js'
+} from './storage/disk-options.js'
 export {
   /** @deprecated Internal. */ type DirectoryWithTables,
   /** @deprecated Internal. */ openTables,
@@ -66,7 +66,7 @@ export {
   /** @deprecated Internal. */ type VerifyOptions,
   /** @deprecated Internal. */ verifyTables,
 } from './storage/tables-directory.js'
-export { /** @deprecated Internal. */ ValuePatcher } from './storage/value-patcher.js'
+export { /** @deprecated Internal. */ ValuePatcher } from './legacy/value-patcher.js'
 export {
   /** @deprecated Internal. */ normalizePem,
   /** @deprecated Internal. */ pemFault,

@@ -2,7 +2,7 @@
 /** Bugs in the member lifecycle, the conversion of old data, key expiry and `replicate()`. */
 
 const WATCHES = ['packages/raft/src/member/watches.test.ts']
-const CONVERSION = ['packages/host/src/storage/conversion.test.ts']
+const CONVERSION = ['packages/host/src/legacy/conversion.test.ts']
 const EXPIRY = ['packages/kv/src/machine/key-expiry.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -22,7 +22,7 @@ export const applications = [
   {
     key: 'U3',
     title: 'an older LMDB file replaces the state of the engine',
-    patches: [['host/storage/conversion', 'reader.appliedIndex > (await engineIndex(files))', 'true']],
+    patches: [['host/legacy/conversion', 'reader.appliedIndex > (await engineIndex(files))', 'true']],
     tests: CONVERSION,
   },
   {

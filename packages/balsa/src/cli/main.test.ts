@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
-import { LmdbBackend } from '@balsa/host'
+import { DiskBackend } from '@balsa/host/internal'
 import { type KeyValue, SessionStore } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { freePorts } from 'test-ports'
@@ -237,7 +237,7 @@ describe('endpoint defrag', () => {
 
   it('says what to do about a member that has no room for it', async () => {
     const refusal = new BalsaError('UNAVAILABLE', 'the data file was not copied: no room')
-    const defragment = vi.spyOn(LmdbBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
+    const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
     onTestFinished(() => defragment.mockRestore())
     const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
     expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(/no room\nNext: .*free disk space/)])

@@ -1,7 +1,7 @@
 /** Turns the flags of `balsad` into the lifecycle's bootstrap decision. */
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32, formatAddress, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
+import { crc32, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
 import { emptyJson, OPENING_JSON, probePeer, sameAddress, tryAnsweringProbes, whenUnlocked } from '@balsa/host/internal'
 import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import {
@@ -14,6 +14,7 @@ import {
 } from '@balsa/raft/internal'
 import { formatId, type Logger, type MemberTls, peerPortOf, type ServerConfig } from '@balsa/server'
 import { type HttpAnswer, httpGet } from '../http-get.js'
+import { retryAtClientPort } from '../legacy/client-port-probe.js'
 
 export interface StartingPointOptions {
   readonly logger: Pick<Logger, 'info' | 'warn'>
@@ -147,11 +148,7 @@ const askClientPort = (endpoint: string, { get = httpGet, tls = null }: Starting
 
 async function askPeerPort(address: string, joins: boolean, options: StartingPointOptions): Promise<PeerState> {
   const state = await probePeer(options.getMembers?.(address, PROBE_TIMEOUT_MS) ?? Promise.reject(new Error('socket hang up')))
-  // Release 0.1.0 hangs up on the question. By convention its client port is the one before its peer port.
-  if (!joins || state.type !== 'unreachable' || !/hang up|ECONNRESET/.test(state.reason)) return state
-  const { host, port } = parseAddress(address)
-  const older = await askClientPort(formatAddress({ host, port: port - 1 }), options)
-  return older.type === 'running' ? older : state
+  return joins ? retryAtClientPort(address, state, (endpoint) => askClientPort(endpoint, options)) : state
 }
 
 /** As in etcd, --initial-cluster may name this member's host differently from its advertised URL if both resolve to the same address. */

@@ -9,7 +9,8 @@
  *     authRoles  protobuf: 1 name, 2 authpb.Permission
  */
 import { rm } from 'node:fs/promises'
-import { LmdbBackend, NodeFileSystem } from '@balsa/host'
+import { NodeFileSystem } from '@balsa/host'
+import { DiskBackend } from '@balsa/host/internal'
 import {
   ACCESSES,
   type AuthState,
@@ -134,10 +135,10 @@ export function inspectEtcdSnapshot(path: string): { readonly head: SnapshotHead
 /** Yields the snapshot as a state stream. `scratch` is a directory that is created and removed again; `secret` will sign tokens. */
 export async function* convertEtcdSnapshot(path: string, scratch: string, secret: Uint8Array): AsyncGenerator<Uint8Array> {
   const file = new BoltFile(path)
-  let backend: LmdbBackend | undefined
+  let backend: DiskBackend | undefined
   try {
     await rm(scratch, { recursive: true, force: true })
-    backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory: scratch })
+    backend = await DiskBackend.open({ fileSystem: new NodeFileSystem(), directory: scratch })
     const compactedRevision = compactedRevisionOf(file)
     yield* importState({ changes: changesOf(file), compactedRevision, leases: leasesOf(file), auth: authOf(file, secret) }, backend)
   } finally {

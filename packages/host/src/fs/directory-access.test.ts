@@ -1,7 +1,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { newDirectory } from '../storage/lmdb-backend.test-support.js'
+import { newDirectory } from '../storage/disk-backend.test-support.js'
 import { openDataDirectory } from './data-directory.js'
 
 const IS_WINDOWS = process.platform === 'win32'

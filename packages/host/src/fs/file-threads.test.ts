@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { fileSystemConformance } from '@balsa/raft/conformance'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
-import { newDirectory } from '../storage/lmdb-backend.test-support.js'
+import { newDirectory } from '../storage/disk-backend.test-support.js'
 import { FileThreads } from './file-threads.js'
 import { fileSystemOn } from './node-file-system.js'
 

@@ -2,7 +2,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { FAILED_READ, Retries, type RetryClock } from '@balsa/raft/internal'
 import { expect, it } from 'vitest'
-import { newDirectory } from '../storage/lmdb-backend.test-support.js'
+import { newDirectory } from '../storage/disk-backend.test-support.js'
 import { type FileCalls, POOL_CALLS } from './file-calls.js'
 import { fileSystemOn } from './node-file-system.js'
 

@@ -3,6 +3,7 @@ export { answerProbes, emptyJson, OPENING_JSON, probePeer, tryAnsweringProbes, v
 export { holdFile } from '../member/held-file.js'
 export { nodePorts } from '../member/node-ports.js'
 export { withoutPreloads } from '../runtime/worker-options.js'
+export { DiskBackend } from '../storage/disk-backend.js'
 export { rewindTables } from '../storage/rewind.js'
 export { dropDamagedHistory, withSalvage } from '../storage/salvage.js'
 export { quarantineTables } from '../storage/tables-directory.js'

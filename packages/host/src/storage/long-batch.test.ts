@@ -3,8 +3,8 @@ import { type AppliedCommand, asIndex, asTerm } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { NodeClock } from '../runtime/node-clock.js'
 import { NodeFileSystem } from '../fs/node-file-system.js'
-import { LmdbBackend } from './lmdb-backend.js'
-import { newDirectory } from './lmdb-backend.test-support.js'
+import { DiskBackend } from './disk-backend.js'
+import { newDirectory } from './disk-backend.test-support.js'
 
 const KEYS = 600
 const ROUNDS = 12
@@ -38,13 +38,13 @@ interface End {
 }
 
 class Member {
-  readonly backend: LmdbBackend
+  readonly backend: DiskBackend
   readonly machine: KvStateMachine
   /** The number of times that a command has yielded in this run. */
   turns = 0
   #onTurn: () => void = () => undefined
 
-  private constructor(backend: LmdbBackend) {
+  private constructor(backend: DiskBackend) {
     this.backend = backend
     const isTurnOver = (): boolean => {
       this.turns += 1
@@ -56,7 +56,7 @@ class Member {
 
   static async open(directory: string): Promise<Member> {
     // Write every batch to disk as soon as possible.
-    return new Member(await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, maxDelayMs: 0 }))
+    return new Member(await DiskBackend.open({ fileSystem: new NodeFileSystem(), directory, maxDelayMs: 0 }))
   }
 
   /** Resolves when the whole log is applied, or at the yield that `end` specifies. */

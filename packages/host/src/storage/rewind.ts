@@ -3,7 +3,7 @@ import { Engine, type EngineFiles, firstIntact, listCheckpoints, type Manifest, 
 import { KvStateMachine } from '@balsa/kv'
 import { asIndex, type AppliedCommand, type FileSystem, type StoreOptions, surveyStore } from '@balsa/raft'
 import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
-import { openUnconverted } from './conversion.js'
+import { openUnconverted } from '../legacy/conversion.js'
 import { tablesIn } from './engine-files.js'
 import { thenClose } from './then-close.js'
 

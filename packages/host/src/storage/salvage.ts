@@ -3,7 +3,7 @@ import { Engine, type EngineFiles, listCheckpoints, StoredState } from '@balsa/e
 import { Salvage } from '@balsa/kv/internal'
 import { type FileSystem, isDamage } from '@balsa/raft'
 import { commandsAfter, nullIfDamaged } from '@balsa/raft/internal'
-import { openUnconverted } from './conversion.js'
+import { openUnconverted } from '../legacy/conversion.js'
 import { tablesIn } from './engine-files.js'
 import { planRewind } from './rewind.js'
 import { Slice } from './slice.js'

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import { afterEach, expect, it, vi } from 'vitest'
-import { damage, newDirectory, open } from './lmdb-backend.test-support.js'
+import { damage, newDirectory, open } from './disk-backend.test-support.js'
 import { Scrub } from './scrub.js'
 
 const HOUR_MS = 3_600_000

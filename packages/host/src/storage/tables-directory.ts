@@ -3,11 +3,11 @@ import { storedClusterVersion } from '@balsa/kv'
 import { type FileSystem, removeQuarantined } from '@balsa/raft'
 import type { DataDirectory } from '../fs/data-directory.js'
 import { NodeFileSystem } from '../fs/node-file-system.js'
-import { LmdbBackend } from './lmdb-backend.js'
-import type { LmdbBackendOptions, Verification } from './lmdb-options.js'
-import { openUnconverted } from './conversion.js'
+import { DiskBackend } from './disk-backend.js'
+import type { DiskBackendOptions, Verification } from './disk-options.js'
+import { openUnconverted } from '../legacy/conversion.js'
 import { tablesIn, tablesPath } from './engine-files.js'
-import { LmdbDirectory } from './lmdb/lmdb-directory.js'
+import { LmdbDirectory } from '../legacy/lmdb/lmdb-directory.js'
 import { thenClose } from './then-close.js'
 
 export interface VerifyOptions {
@@ -18,14 +18,14 @@ export interface VerifyOptions {
 }
 
 export interface TablesOptions
-  extends Pick<LmdbBackendOptions, 'clock' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull'> {
+  extends Pick<DiskBackendOptions, 'clock' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull'> {
   readonly fileSystem?: FileSystem | undefined
 }
 
 export interface DirectoryWithTables {
   /** Closes the tables, then frees the lock. */
   readonly directory: DataDirectory
-  readonly backend: LmdbBackend
+  readonly backend: DiskBackend
 }
 
 /**
@@ -38,7 +38,7 @@ export async function openTables(
 ): Promise<DirectoryWithTables> {
   const { path } = directory
   try {
-    const backend = await LmdbBackend.open({ fileSystem, directory: tablesPath(path), ...options })
+    const backend = await DiskBackend.open({ fileSystem, directory: tablesPath(path), ...options })
     const close = async (): Promise<void> => {
       try {
         await backend.close()

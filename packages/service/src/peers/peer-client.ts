@@ -12,7 +12,7 @@ import {
 import { BalsaError, formatId, type MemberId, type Replica } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type { StoreCallOptions } from '../store/member-store.js'
-import type { LegacyLink } from './legacy-link.js'
+import type { LegacyLink } from '../legacy/legacy-link.js'
 import { encodePeerRequest, PEER_METHOD, type PeerRequest } from './peer-protocol.js'
 
 export interface PeerClientOptions {

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { crc32, LmdbBackend, NodeFileSystem, openDataDirectory } from '@balsa/host'
-import { withSalvage } from '@balsa/host/internal'
+import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
+import { DiskBackend, withSalvage } from '@balsa/host/internal'
 import { type Backend, keyFromString, type KvStateMachine, type Table } from '@balsa/kv'
 import type { Salvage } from '@balsa/kv/internal'
 import { BalsaError, isDamage } from '@balsa/raft'
@@ -59,9 +59,9 @@ export async function salvage(path: string, flags: SalvageFlags, io: Io): Promis
 
 async function save(found: Salvage, directory: string, path: string): Promise<Saved> {
   const scratch = await mkdtemp(`${path}.tmp-`)
-  let backend: LmdbBackend | undefined
+  let backend: DiskBackend | undefined
   try {
-    backend = await LmdbBackend.open({ fileSystem, directory: scratch })
+    backend = await DiskBackend.open({ fileSystem, directory: scratch })
     const machine = await found.rebuild(backend)
     const warnings = [
       ...new Set(found.losses.flatMap(({ table }) => CONSEQUENCES[table] ?? [])),

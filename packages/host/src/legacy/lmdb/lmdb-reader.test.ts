@@ -1,7 +1,7 @@
 import { MemoryBackend } from '@balsa/kv'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { digestOf, fixture, OLD_FILE, oldDisk } from '../lmdb-backend.test-support.js'
+import { digestOf, fixture, OLD_FILE, oldDisk } from '../../storage/disk-backend.test-support.js'
 import { withChecksum } from './checksum.js'
 import { LmdbReader } from './lmdb-reader.js'
 import { META_BYTES, NodeKind, PAGE_HEAD, PageKind, RawPage, readTree, type Tree, u64 } from './page-format.js'

@@ -1,7 +1,7 @@
 import { type FileHandle, type IncomingState, isDamage } from '@balsa/raft'
 import type { LmdbDirectory } from './lmdb-directory.js'
 import { LmdbReader } from './lmdb-reader.js'
-import { thenClose } from '../then-close.js'
+import { thenClose } from '../../storage/then-close.js'
 
 /** A larger sync would delay those of the log. */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024

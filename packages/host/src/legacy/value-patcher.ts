@@ -10,13 +10,13 @@ import { type ByteString, type Table, TABLES } from '@balsa/kv'
 import { ByteReader, ByteWriter, type StateDamage, type StatePatcher } from '@balsa/raft'
 import { nullIfDamaged } from '@balsa/raft/internal'
 import { openUnconverted } from './conversion.js'
-import { tablesIn } from './engine-files.js'
+import { tablesIn } from '../storage/engine-files.js'
 import { CHECKSUM_BYTES, fnv1a, murmur3, withChecksum } from './lmdb/checksum.js'
 import { checksumOf } from './lmdb/digests.js'
 import { findDamagedValues, restoredValues, storedValue, writeValues } from './lmdb/file-patcher.js'
 import type { LmdbReader } from './lmdb/lmdb-reader.js'
 import { viewOf } from './lmdb/page-format.js'
-import { thenClose } from './then-close.js'
+import { thenClose } from '../storage/then-close.js'
 
 const MAX_VALUES = 512
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024

@@ -2,7 +2,7 @@ import { ServerConnection } from '@balsa/client'
 import type { StoreAnswer } from '@balsa/kv'
 import { BalsaError, type Clock, type Crc32, type Dialer, formatId, type Timer } from '@balsa/raft'
 import type { Authenticator } from '../ports/authenticator.js'
-import type { PeerRequest } from './peer-protocol.js'
+import type { PeerRequest } from '../peers/peer-protocol.js'
 
 export interface LegacyLinkOptions {
   readonly dialer: Dialer

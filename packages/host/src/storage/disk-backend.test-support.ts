@@ -8,8 +8,8 @@ import { type Backend, TABLES } from '@balsa/kv'
 import { type FileSystem, MemoryFileSystem } from '@balsa/raft'
 import { expect, onTestFinished } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
-import { LmdbBackend } from './lmdb-backend.js'
-import type { LmdbBackendOptions } from './lmdb-options.js'
+import { DiskBackend } from './disk-backend.js'
+import type { DiskBackendOptions } from './disk-options.js'
 
 /** Creates a directory that is removed after the test. */
 export async function newDirectory(): Promise<string> {
@@ -19,8 +19,8 @@ export async function newDirectory(): Promise<string> {
 }
 
 /** Opens a backend that is closed without a flush after the test. */
-export async function open(directory: string, options: Partial<LmdbBackendOptions> = {}): Promise<LmdbBackend> {
-  const backend = await LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, ...options })
+export async function open(directory: string, options: Partial<DiskBackendOptions> = {}): Promise<DiskBackend> {
+  const backend = await DiskBackend.open({ fileSystem: new NodeFileSystem(), directory, ...options })
   onTestFinished(() => backend.close({ flush: false }))
   return backend
 }
@@ -42,7 +42,7 @@ export async function damage(directory: string, text: string): Promise<void> {
  * An LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), with the `digestOf` its contents as that release read them.
  */
 export function fixture(name: string): { readonly bytes: Buffer; readonly digest: string } {
-  const read = (ending: string): Buffer => readFileSync(new URL(`testdata/${name}.${ending}`, import.meta.url))
+  const read = (ending: string): Buffer => readFileSync(new URL(`../legacy/testdata/${name}.${ending}`, import.meta.url))
   return { bytes: brotliDecompressSync(read('mdb.br')), digest: read('txt').toString().trim() }
 }
 

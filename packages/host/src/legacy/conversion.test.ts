@@ -1,17 +1,17 @@
 import { BalsaError, type MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import type { LmdbBackend } from './lmdb-backend.js'
-import { digestOf, fixture, OLD_FILE, oldDisk, open, plant } from './lmdb-backend.test-support.js'
+import type { DiskBackend } from '../storage/disk-backend.js'
+import { digestOf, fixture, OLD_FILE, oldDisk, open, plant } from '../storage/disk-backend.test-support.js'
 import { LmdbDirectory } from './lmdb/lmdb-directory.js'
 import { LmdbReader } from './lmdb/lmdb-reader.js'
-import { quarantineTables } from './tables-directory.js'
+import { quarantineTables } from '../storage/tables-directory.js'
 
 const directory = '/data/tables'
 /** LMDB files at applied indexes 1, 2 and 3. */
 const [first, second, third] = [fixture('staged-uncommitted'), fixture('staged-committed'), fixture('buffered')]
 const start = (fileSystem: MemoryFileSystem) => open(directory, { fileSystem })
 const oldFiles = async (disk: MemoryFileSystem) => (await disk.list(directory)).filter((name) => name.endsWith('.mdb'))
-const raiseVersion = (backend: LmdbBackend) => backend.write(7, (batch) => batch.put('meta', 'machine', Uint8Array.of(4)))
+const raiseVersion = (backend: DiskBackend) => backend.write(7, (batch) => batch.put('meta', 'machine', Uint8Array.of(4)))
 
 async function digestAfterStart(disk: MemoryFileSystem): Promise<string> {
   const backend = await start(disk)
@@ -46,7 +46,7 @@ async function crashesDuring(disk: MemoryFileSystem, work: () => Promise<unknown
   })
 }
 
-async function receive(backend: LmdbBackend, index: number, bytes: Uint8Array): Promise<boolean> {
+async function receive(backend: DiskBackend, index: number, bytes: Uint8Array): Promise<boolean> {
   const incoming = await backend.transfer.receive(index)
   for (const [from, to] of [[0, 3], [3, 5000], [5000]]) await incoming.write(new Uint8Array(bytes.subarray(from, to)))
   return incoming.finish()

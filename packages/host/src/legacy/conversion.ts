@@ -6,7 +6,7 @@
  */
 import { Engine, type EngineFiles, type EngineOptions, quarantineFiles, StoredState } from '@balsa/engine/internal'
 import { isDamage } from '@balsa/raft'
-import type { LmdbBackendOptions } from './lmdb-options.js'
+import type { DiskBackendOptions } from '../storage/disk-options.js'
 import { LmdbDirectory } from './lmdb/lmdb-directory.js'
 import { LmdbReader } from './lmdb/lmdb-reader.js'
 
@@ -47,7 +47,7 @@ async function engineIndex(files: EngineFiles): Promise<number> {
 
 export async function openConverted(
   options: EngineOptions,
-  { onConverting, onVerified }: Pick<LmdbBackendOptions, 'onConverting' | 'onVerified'> = {},
+  { onConverting, onVerified }: Pick<DiskBackendOptions, 'onConverting' | 'onVerified'> = {},
 ): Promise<Engine> {
   const reader = await openUnconverted(options)
   if (reader === null) return Engine.open(options)

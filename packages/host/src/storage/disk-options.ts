@@ -1,5 +1,5 @@
 import type { Clock, FileSystem } from '@balsa/raft'
-import type { FileContents } from './lmdb/file-check.js'
+import type { FileContents } from '../legacy/lmdb/file-check.js'
 
 /** The result of a successful verification of the data files. */
 export interface Verification extends FileContents {
@@ -26,7 +26,7 @@ interface IgnoredOptions {
   readonly onOvergrown?: ((overgrown: Overgrown) => void) | undefined
 }
 
-export interface LmdbBackendOptions extends IgnoredOptions {
+export interface DiskBackendOptions extends IgnoredOptions {
   readonly fileSystem: FileSystem
   /** Created if it is missing. Only one backend may use it at a time. */
   readonly directory: string

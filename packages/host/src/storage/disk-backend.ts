@@ -15,16 +15,16 @@ import {
 import { countOf } from '@balsa/kv/internal'
 import type { BalsaError } from '@balsa/raft'
 import { freeDiskBytes } from '../fs/disk-space.js'
-import { openConverted } from './conversion.js'
+import { openConverted } from '../legacy/conversion.js'
 import { engineFiles } from './engine-files.js'
-import type { LmdbBackendOptions } from './lmdb-options.js'
-import type { Progress } from './lmdb/lmdb-reader.js'
-import { OlderReleases } from './older-releases.js'
+import type { DiskBackendOptions } from './disk-options.js'
+import type { Progress } from '../legacy/lmdb/lmdb-reader.js'
+import { OlderReleases } from '../legacy/older-releases.js'
 import { Scrub } from './scrub.js'
 import { thenClose } from './then-close.js'
 
-/** The store's tables on disk: the storage engine with a background scrub. The name is from releases 0.1.0 and 0.2.0, which used LMDB. */
-export class LmdbBackend extends ReadThrough implements Backend {
+/** The store's tables on disk: the storage engine with a background scrub. Exported under its released name, `LmdbBackend`. */
+export class DiskBackend extends ReadThrough implements Backend {
   readonly persistent = true
   /** Resolves with the error once a read or write has failed, including a background one: DISK_FULL, IO_ERROR or CORRUPT (all fatal). */
   readonly failed: Promise<BalsaError>
@@ -34,9 +34,9 @@ export class LmdbBackend extends ReadThrough implements Backend {
   readonly #engine: Engine
   readonly #older: OlderReleases
   readonly #scrub: Scrub
-  readonly #onVerified: LmdbBackendOptions['onVerified']
+  readonly #onVerified: DiskBackendOptions['onVerified']
 
-  private constructor(engine: Engine, files: EngineFiles, { onVerified }: LmdbBackendOptions) {
+  private constructor(engine: Engine, files: EngineFiles, { onVerified }: DiskBackendOptions) {
     super()
     this.#engine = engine
     this.#onVerified = onVerified
@@ -47,7 +47,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
   }
 
   /** Opens, converts or creates the tables in the directory. @throws IO_ERROR, DISK_FULL, CORRUPT, NEWER_VERSION (fatal). */
-  static async open(options: LmdbBackendOptions): Promise<LmdbBackend> {
+  static async open(options: DiskBackendOptions): Promise<DiskBackend> {
     const { directory, fileSystem, clock, maxDelayMs, retryWhenFull } = options
     const settings: EngineOptions = {
       ...engineFiles(directory, fileSystem, clock),
@@ -56,7 +56,7 @@ export class LmdbBackend extends ReadThrough implements Backend {
       freeBytes: async () => freeDiskBytes(directory),
       onCheckpoint: options.onCommit,
     }
-    return new LmdbBackend(await openConverted(settings, options), settings, options)
+    return new DiskBackend(await openConverted(settings, options), settings, options)
   }
 
   get appliedIndex(): number {

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises'
 import { expect, it } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
-import { damage, digestOf, fixture, newDirectory, open, plant } from './lmdb-backend.test-support.js'
-import { verifyTables } from './tables-directory.js'
+import { damage, digestOf, fixture, newDirectory, open, plant } from '../storage/disk-backend.test-support.js'
+import { verifyTables } from '../storage/tables-directory.js'
 import { ValuePatcher } from './value-patcher.js'
 
 const { bytes, digest } = fixture('buffered')

@@ -5,17 +5,17 @@ import { TABLES } from '@balsa/kv'
 import { backendConformance } from '@balsa/kv/conformance'
 import { describe, expect, it, vi } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
-import { LmdbBackend } from './lmdb-backend.js'
-import type { LmdbBackendOptions } from './lmdb-options.js'
-import { damage, newDirectory, open } from './lmdb-backend.test-support.js'
+import { DiskBackend } from './disk-backend.js'
+import type { DiskBackendOptions } from './disk-options.js'
+import { damage, newDirectory, open } from './disk-backend.test-support.js'
 
 const fileSystem = new NodeFileSystem()
 
-async function fixture(options: Partial<LmdbBackendOptions> = {}) {
+async function fixture(options: Partial<DiskBackendOptions> = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-lmdb-'))
-  const start = (): Promise<LmdbBackend> => LmdbBackend.open({ fileSystem, directory, ...options })
+  const start = (): Promise<DiskBackend> => DiskBackend.open({ fileSystem, directory, ...options })
   let backend = await start()
-  const again = async (flush: boolean): Promise<LmdbBackend> => {
+  const again = async (flush: boolean): Promise<DiskBackend> => {
     await backend.close({ flush })
     backend = await start()
     return backend
@@ -32,7 +32,7 @@ async function fixture(options: Partial<LmdbBackendOptions> = {}) {
   }
 }
 
-describe('LmdbBackend conforms to Backend', () => {
+describe('DiskBackend conforms to Backend', () => {
   for (const { name, run } of backendConformance(fixture, { canReopen: true, canLosePower: true, canTransfer: true })) it(name, run)
 })
 
@@ -53,7 +53,7 @@ describe.each([
   { what: 'large value', key: 'k', value: `${'x'.repeat(100_000)}balance: 100` },
 ])('a $what that is corrupted under an open backend', ({ key, value }) => {
   const CORRUPT = expect.objectContaining({ code: 'CORRUPT' })
-  const reads: Record<string, (backend: LmdbBackend) => unknown> = {
+  const reads: Record<string, (backend: DiskBackend) => unknown> = {
     get: (backend) => backend.get('current', key),
     page: (backend) => backend.page('current', { from: '', to: null }, 10),
     snapshot: (backend) => backend.snapshot().get('current', key),
@@ -73,7 +73,7 @@ describe.each([
   })
 })
 
-describe('LmdbBackend', () => {
+describe('DiskBackend', () => {
   it('persists nothing of a batch that threw, even when the checkpoint timer fires', async () => {
     const { backend, reopen, dispose } = await fixture()
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
@@ -121,7 +121,7 @@ describe('LmdbBackend', () => {
     const sizes = [0, 1, 63, 64, 100, 2000, 4096, 5000, 65_536, 70_000, 1_000_000]
     const bytes = (size: number): Uint8Array => new Uint8Array(size).map((_, at) => (at * 31 + size) & 0xff)
     backend.write(1, (batch) => sizes.forEach((size, at) => batch.put('current', `k${at}`, bytes(size))))
-    const check = (reader: LmdbBackend): void => {
+    const check = (reader: DiskBackend): void => {
       sizes.forEach((size, at) => expect(Buffer.compare(reader.get('current', `k${at}`) ?? Buffer.from('x'), bytes(size))).toBe(0))
       const page = reader.page('current', { from: '', to: null }, 100)
       expect(page.length).toBe(sizes.length)
@@ -177,7 +177,7 @@ describe('LmdbBackend', () => {
     for (let at = 0; at < 20; at++) replacement.put('current', long + String.fromCharCode(at), Uint8Array.of(at))
     for (const table of TABLES) if (table !== 'current') replacement.put(table, 'k', Uint8Array.of(1))
     await replacement.commit(77)
-    const check = (reader: LmdbBackend): void => {
+    const check = (reader: DiskBackend): void => {
       expect(reader.appliedIndex).toBe(77)
       expect(reader.durableIndex).toBe(77)
       expect(reader.keys('current', { from: '', to: null }, 1_000_000).length).toBe(50_020)

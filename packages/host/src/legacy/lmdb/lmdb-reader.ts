@@ -2,7 +2,7 @@
 import { type Backend, type ByteString, type Table, TABLES } from '@balsa/kv'
 import type { ScannedEntry } from '@balsa/kv/internal'
 import type { FileHandle, FileSystem } from '@balsa/raft'
-import { Slice } from '../slice.js'
+import { Slice } from '../../storage/slice.js'
 import { checkedValue } from './checksum.js'
 import { FileCheck, type FileContents } from './file-check.js'
 import { damageIn } from './lmdb-errors.js'

@@ -1,7 +1,7 @@
 /** Restores damaged values of an LMDB file in place, so that it can be converted. The next verification finds a torn write. */
 import { type ByteString, type Table, TABLES } from '@balsa/kv'
 import { type FileSystem, isDamage } from '@balsa/raft'
-import { Slice } from '../slice.js'
+import { Slice } from '../../storage/slice.js'
 import { CHECKSUM_BYTES, checkedValue } from './checksum.js'
 import type { LmdbReader } from './lmdb-reader.js'
 import { NodeKind, PAGE_HEAD, type RawPage, u64 } from './page-format.js'
