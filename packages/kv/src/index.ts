@@ -9,7 +9,8 @@ export type {
   Lease,
   LockOptions,
 } from './api/coordination/index.js'
-export type { GetManyOptions, IncrementOptions, JsonEvent, JsonStore, Namespace, Store, UpdateOptions, Updater } from './api/daily/types.js'
+export type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from './api/convenience/types.js'
+export type { JsonEvent } from './api/store-types.js'
 export type {
   AddedJob,
   CronOptions,
@@ -25,6 +26,7 @@ export type {
   WorkOptions,
 } from './api/jobs/types.js'
 export type { JsonMirror, Mirror, MirrorBase, MirrorChange, MirrorOptions } from './api/mirror/types.js'
+export type { KeyValueStore } from './api/key-value-store.js'
 export {
   type AppendResult,
   type BytesLike,
@@ -46,7 +48,6 @@ export {
   keyText,
   KeyValue,
   type KeyValueJson,
-  type KeyValueStore,
   type LeaseInfo,
   type LeaseInfoOptions,
   type Operation,
@@ -67,7 +68,7 @@ export {
   type WatchEvent,
   type WatchOptions,
   type WriteOptions,
-} from './api/key-value-store.js'
+} from './api/store-types.js'
 export { MAX_KEY_BYTES, MAX_REQUEST_BYTES } from './model/limits.js'
 export type { KeyMetadata } from './model/result.js'
 export type { AlarmKind, RaisedAlarm } from './model/alarms.js'
@@ -117,7 +118,7 @@ export {
   /** @deprecated Internal. */ EmbeddedStore,
   /** @deprecated Internal. */ type EmbeddedStoreOptions,
 } from './api/embedded-store.js'
-export type { /** @deprecated Internal. */ Cut } from './api/key-value-store.js'
+export { /** @deprecated Internal. */ type Cut } from './api/store-types.js'
 export {
   /** @deprecated Internal. */ LocalBackend,
   /** @deprecated Internal. */ type LocalChannel,

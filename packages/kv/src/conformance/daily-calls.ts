@@ -1,5 +1,5 @@
-import type { Store } from '../api/daily/types.js'
-import { keyText } from '../api/key-value-store.js'
+import type { Store } from '../api/convenience/types.js'
+import { keyText } from '../api/store-types.js'
 import { all, equal, refuses } from './store-assertions.js'
 
 /** One requirement on every {@link Store}, checked on an empty one. A case fails by rejecting. */

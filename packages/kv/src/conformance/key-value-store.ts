@@ -1,4 +1,5 @@
-import type { KeyValueStore, Selection, WatchEvent, WatchOptions } from '../api/key-value-store.js'
+import type { KeyValueStore } from '../api/key-value-store.js'
+import type { Selection, WatchEvent, WatchOptions } from '../api/store-types.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'
 import { all, equal, refuses, shown, textOf } from './store-assertions.js'
 

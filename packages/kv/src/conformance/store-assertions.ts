@@ -1,5 +1,5 @@
 import { BalsaError, type ErrorCode } from '@balsa/raft'
-import { KeyValue } from '../api/key-value-store.js'
+import { KeyValue } from '../api/store-types.js'
 
 export const textOf = (key: Uint8Array): string => String.fromCharCode(...key)
 

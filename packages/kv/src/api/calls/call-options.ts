@@ -1,7 +1,7 @@
 /** Which options each call of the store takes: a misspelt one, passed over, would be a write without its condition. */
 import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/raft'
 import type { CampaignOptions, LeadOptions, LockOptions } from '../coordination/types.js'
-import type { GetManyOptions, IncrementOptions, UpdateOptions } from '../daily/types.js'
+import type { GetManyOptions, IncrementOptions, UpdateOptions } from '../convenience/types.js'
 import type {
   CallOptions,
   CompareOptions,
@@ -18,7 +18,7 @@ import type {
   Transaction,
   WatchOptions,
   WriteOptions,
-} from '../key-value-store.js'
+} from '../store-types.js'
 import type { MirrorOptions } from '../mirror/types.js'
 
 const CALL: OptionKinds<CallOptions> = { signal: 'signal', deadlineMs: 'number' }

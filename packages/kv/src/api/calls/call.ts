@@ -1,6 +1,6 @@
 import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/raft'
 import type { CommandResult } from '../../model/result.js'
-import type { CallOptions } from '../key-value-store.js'
+import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
 import type { ClientSession } from './client-session.js'
 import { refusalError } from '../../model/refusal-error.js'

@@ -1,7 +1,7 @@
 import { BalsaError } from '@balsa/raft'
 import type { WriteCommand } from '../../model/command.js'
 import type { CommandResult } from '../../model/result.js'
-import type { CallOptions } from '../key-value-store.js'
+import type { CallOptions } from '../store-types.js'
 import type { CallName } from './call-options.js'
 
 /** A write without its stamp, which it gets when it leaves. */

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import { keyFromString } from '../../backend/byte-string.js'
-import type { LeaseInfo, LeaseInfoOptions } from '../key-value-store.js'
+import type { LeaseInfo, LeaseInfoOptions } from '../store-types.js'
 import type { LeaseAnswer, LeasesAnswer } from '../../model/kv-queries.js'
 import { behindKey, behindLease } from '../../mvcc/lease-pages.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'

@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import type { EntriesOptions, KeyValue, RangePage, RangeSelection, Selection } from '../key-value-store.js'
+import type { EntriesOptions, KeyValue, RangePage, RangeSelection, Selection } from '../store-types.js'
 import type { RangeQuery } from '../../model/kv-queries.js'
 import { MAX_PAGE_BYTES } from '../../model/limits.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'

@@ -8,7 +8,7 @@ import {
   KeyValue,
   type PutResult,
   type RevokedLease,
-} from '../key-value-store.js'
+} from '../store-types.js'
 import type { CommandResult } from '../../model/result.js'
 import type { StoreAnswer } from './backend.js'
 import { refusalError } from '../../model/refusal-error.js'

@@ -1,7 +1,7 @@
 /** What users say about keys, as the model has it. Everything throws INVALID (refused) for what makes no sense. */
 import { BalsaError } from '@balsa/raft'
 import { keyFromString, keyToString } from '../../backend/byte-string.js'
-import type { BytesLike, Cut, ReadOptions, RangeSelection, Selection, WatchOptions } from '../key-value-store.js'
+import type { BytesLike, Cut, ReadOptions, RangeSelection, Selection, WatchOptions } from '../store-types.js'
 import { type KeyRange, PLAIN_RANGE, type RangeRequest, SORT_TARGETS } from '../../model/key-range.js'
 import { behindPrefix } from '../../mvcc/table-keys.js'
 import { keyRefusal, rangeRefusal } from '../../model/txn.js'

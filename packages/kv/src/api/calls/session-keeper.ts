@@ -1,7 +1,7 @@
 import { BalsaError, type Random, type Timer } from '@balsa/raft'
 import { encodeCommand } from '../../model/command.js'
 import { CLIENT_NONCE_BYTES } from '../../model/limits.js'
-import type { CallOptions } from '../key-value-store.js'
+import type { CallOptions } from '../store-types.js'
 import type { CommandResult } from '../../model/result.js'
 import type { StoreAnswer } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'

@@ -31,16 +31,16 @@ import type {
   WatchEvent,
   WatchOptions,
   WriteOptions,
-} from '../key-value-store.js'
+} from '../store-types.js'
 import { Coordinator } from '../coordination/coordinator.js'
 import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../coordination/types.js'
-import type { DailyEnvironment } from '../daily/budget.js'
-import { expiringPut, expiringTransaction, touch } from '../daily/expiring-put.js'
-import { getMany } from '../daily/get-many.js'
-import { jsonStore } from '../daily/json-store.js'
-import { namespaceOf } from '../daily/namespace.js'
-import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../daily/types.js'
-import { Updates } from '../daily/updates.js'
+import type { ConvenienceEnvironment } from '../convenience/budget.js'
+import { expiringPut, expiringTransaction, touch } from '../convenience/expiring-put.js'
+import { getMany } from '../convenience/get-many.js'
+import { jsonStore } from '../convenience/json-store.js'
+import { namespaceOf } from '../convenience/namespace.js'
+import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../convenience/types.js'
+import { Updates } from '../convenience/updates.js'
 import { JobService } from '../jobs/job-service.js'
 import type { Jobs } from '../jobs/types.js'
 import { Mirrors } from '../mirror/mirrors.js'
@@ -130,7 +130,7 @@ export class SessionStore implements Store {
   readonly #writes: WriteQueue
   readonly #watches = new Set<WatchCall>()
   readonly #coordinator: Coordinator
-  readonly #daily: DailyEnvironment
+  readonly #convenience: ConvenienceEnvironment
   readonly #updates: Updates
   readonly #mirrors: Mirrors
   #bytes = 0
@@ -162,15 +162,15 @@ export class SessionStore implements Store {
       reserve: () => this.#writes.reserve(),
       write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
     }
-    this.#daily = { ...this.#environment, store: this, commands, random: options.random }
-    this.#updates = new Updates(this.#daily)
+    this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
+    this.#updates = new Updates(this.#convenience)
     const { mirrorClock = options.clock } = options
-    this.#mirrors = new Mirrors({ ...this.#daily, backend, mirrorClock, watch: (selection, given) => this.#watch(selection, given) })
-    this.#jobs = new JobService(this.#daily, options.jobs)
+    this.#mirrors = new Mirrors({ ...this.#convenience, backend, mirrorClock, watch: (selection, given) => this.#watch(selection, given) })
+    this.#jobs = new JobService(this.#convenience, options.jobs)
     const jobs = this.#jobs.in(null)
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
-    this.#coordinator = new Coordinator(this.#daily)
+    this.#coordinator = new Coordinator(this.#convenience)
     const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
     this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
       onOpen: () => this.#pump(),
@@ -211,7 +211,7 @@ export class SessionStore implements Store {
   put(key: BytesLike, value: BytesLike, options: PutOptions & { readonly previous: true }): Promise<PutResultWithPrevious>
   put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<PutResult>
   put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<PutResult> {
-    if (options?.ttlMs !== undefined) return expiringPut(this.#daily, key, value, options).then(({ result }) => result)
+    if (options?.ttlMs !== undefined) return expiringPut(this.#convenience, key, value, options).then(({ result }) => result)
     if (isPlainPut(options))
       return this.#write('put', options, putResult, () => ({
         type: 'put',
@@ -279,7 +279,7 @@ export class SessionStore implements Store {
   }
 
   touch(key: BytesLike, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
-    return touch(this.#daily, key, ttlMs, options)
+    return touch(this.#convenience, key, ttlMs, options)
   }
 
   increment(key: BytesLike, by = 1, options: IncrementOptions = {}): Promise<number> {
@@ -291,7 +291,7 @@ export class SessionStore implements Store {
   }
 
   getMany(keys: readonly BytesLike[], options: GetManyOptions = {}): Promise<(KeyValue | null)[]> {
-    return getMany(this.#daily, keys, options)
+    return getMany(this.#convenience, keys, options)
   }
 
   namespace(prefix: BytesLike): Namespace {
@@ -306,7 +306,7 @@ export class SessionStore implements Store {
     const txn = toTxn(transaction)
     const refusal = listRefusal(txn, this.#maxTxnOperations)
     if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
-    if (hasTtl(txn)) return expiringTransaction(this.#daily, txn, options)
+    if (hasTtl(txn)) return expiringTransaction(this.#convenience, txn, options)
     const command = { type: 'txn', stamp: null, txn } as const
     if (canWrite(txn))
       return this.#write(

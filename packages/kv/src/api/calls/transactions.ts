@@ -17,7 +17,7 @@ import {
   type Transaction,
   type TransactionOutcome,
   type TransactionResult,
-} from '../key-value-store.js'
+} from '../store-types.js'
 import { MAX_TXN_ANSWER_BYTES } from '../../model/limits.js'
 import type { Compare, CompareResult, OperationOutcome, PutOperation, Txn, TxnOperation, TxnOutcome } from '../../model/txn.js'
 import { PLAIN_RANGE } from '../../model/key-range.js'

@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/raft'
-import { KeyValue, type WatchEvent } from '../key-value-store.js'
+import { KeyValue, type WatchEvent } from '../store-types.js'
 import type { WatchedEvents } from '../../protocol/watching.js'
 import { deliveredBytes } from '../../watch/events.js'
 import type { WatchRequest } from '../../watch/types.js'

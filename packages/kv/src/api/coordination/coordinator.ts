@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import { checkCall } from '../calls/call-options.js'
-import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../key-value-store.js'
+import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, PASSING } from './kept-lease.js'
 import { isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'

@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import type { CallOptions } from '../key-value-store.js'
+import type { CallOptions } from '../store-types.js'
 import type { CoordinationEnvironment, LeaseCalls } from './environment.js'
 import type { Lease } from './types.js'
 import { settledWithin } from './waiting.js'

@@ -5,7 +5,7 @@
 import { BalsaError } from '@balsa/raft'
 import { bytesEqual } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../calls/selection.js'
-import type { BytesLike, CallOptions, KeyValue } from '../key-value-store.js'
+import type { BytesLike, CallOptions, KeyValue } from '../store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from './waiting.js'

@@ -1,4 +1,4 @@
-import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../key-value-store.js'
+import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../store-types.js'
 
 /** A lease that renews itself until it is released or lost. */
 export interface Lease extends AsyncDisposable {

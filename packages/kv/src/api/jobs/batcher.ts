@@ -1,6 +1,7 @@
 import { BalsaError, type Clock } from '@balsa/raft'
-import { hasCode } from '../daily/budget.js'
-import type { Condition, KeyValueStore, Operation, OperationResult, TransactionResult } from '../key-value-store.js'
+import { hasCode } from '../convenience/budget.js'
+import type { KeyValueStore } from '../key-value-store.js'
+import type { Condition, Operation, OperationResult, TransactionResult } from '../store-types.js'
 import { resultsIn, when } from './layout.js'
 
 export interface BatchItem {

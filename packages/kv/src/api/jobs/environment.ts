@@ -1,6 +1,6 @@
 import { BalsaError, type Clock, messageOf, type Random, type Timer } from '@balsa/raft'
 import { Waiting } from '../coordination/waiting.js'
-import { hasCode } from '../daily/budget.js'
+import { hasCode } from '../convenience/budget.js'
 import type { KeyValueStore } from '../key-value-store.js'
 import { Batcher } from './batcher.js'
 import type { JobPorts, WorkOptions } from './types.js'

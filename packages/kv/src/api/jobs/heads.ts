@@ -1,4 +1,4 @@
-import type { KeyValue, Operation } from '../key-value-store.js'
+import type { KeyValue, Operation } from '../store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, entriesIn, groupOf, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
 

@@ -1,8 +1,8 @@
 import { BalsaError } from '@balsa/raft'
 import { settledWithin } from '../coordination/waiting.js'
-import type { DailyEnvironment } from '../daily/budget.js'
-import { absolute, type KeyPrefix } from '../daily/key-prefix.js'
-import type { CallOptions } from '../key-value-store.js'
+import type { ConvenienceEnvironment } from '../convenience/budget.js'
+import { absolute, type KeyPrefix } from '../convenience/key-prefix.js'
+import type { CallOptions } from '../store-types.js'
 import type { BatchResult } from './batcher.js'
 import { JobEnvironment } from './environment.js'
 import { CRON_PREFIX, entriesIn, groupOf, Layout, resultsIn, succeeded } from './layout.js'
@@ -25,7 +25,7 @@ export class JobService {
   #isClosing = false
   #isClosed = false
 
-  constructor(environment: DailyEnvironment, ports: JobPorts = {}) {
+  constructor(environment: ConvenienceEnvironment, ports: JobPorts = {}) {
     this.#environment = new JobEnvironment(environment, ports)
   }
 

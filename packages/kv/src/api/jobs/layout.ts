@@ -20,8 +20,8 @@
  * The one with the lowest name is valid, and workers drop the others.
  */
 import { toBytes } from '../calls/selection.js'
-import type { KeyPrefix } from '../daily/key-prefix.js'
-import type { BytesLike, Condition, KeyValue, Operation, OperationResult, Selection } from '../key-value-store.js'
+import type { KeyPrefix } from '../convenience/key-prefix.js'
+import type { BytesLike, Condition, KeyValue, Operation, OperationResult, Selection } from '../store-types.js'
 
 export const ROOT = '_jobs/1/'
 export const CRON_PREFIX = 'cron:'

@@ -1,7 +1,7 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
 import { invalid } from '../calls/selection.js'
-import type { KeyPrefix } from '../daily/key-prefix.js'
-import type { BytesLike, KeyValue, Operation, OperationResult, Transaction, TransactionOutcome } from '../key-value-store.js'
+import type { KeyPrefix } from '../convenience/key-prefix.js'
+import type { BytesLike, KeyValue, Operation, OperationResult, Transaction, TransactionOutcome } from '../store-types.js'
 import {
   type DeadRecord,
   endOf,

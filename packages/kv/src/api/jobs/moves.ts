@@ -1,5 +1,5 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
-import type { Operation } from '../key-value-store.js'
+import type { Operation } from '../store-types.js'
 import { endOf, firstPlaceOf, groupOf, type JobRecord, type Layout, type Token, type TokenEntry, when } from './layout.js'
 
 export interface NewJob {

@@ -1,7 +1,7 @@
 import { BalsaError, type Timer } from '@balsa/raft'
 import type { Lease } from '../coordination/types.js'
-import { hasCode } from '../daily/budget.js'
-import type { BytesLike, Condition } from '../key-value-store.js'
+import { hasCode } from '../convenience/budget.js'
+import type { BytesLike, Condition } from '../store-types.js'
 import { isFinal, type JobEnvironment, type Reporter } from './environment.js'
 
 export interface PresenceOptions {

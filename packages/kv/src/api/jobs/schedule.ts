@@ -1,7 +1,7 @@
 import { BalsaError, messageOf, type Timer } from '@balsa/raft'
 import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import { invalid } from '../calls/selection.js'
-import type { KeyValue, Operation, Transaction } from '../key-value-store.js'
+import type { KeyValue, Operation, Transaction } from '../store-types.js'
 import { type JobEnvironment, Reporter } from './environment.js'
 import { type Layout, recordOf, type ScheduleState, when } from './layout.js'
 import { enqueue, storeJob } from './moves.js'

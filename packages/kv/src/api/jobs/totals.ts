@@ -1,6 +1,6 @@
 import type { RangeAnswer, RangeQuery } from '../../model/kv-queries.js'
 import { pageOf, rangeQuery } from '../calls/ranges.js'
-import type { RangePage, RangeSelection, Selection } from '../key-value-store.js'
+import type { RangePage, RangeSelection, Selection } from '../store-types.js'
 import { endOf, Layout, queueAt, ROOT, timeOf } from './layout.js'
 import type { QueueCounts } from './types.js'
 

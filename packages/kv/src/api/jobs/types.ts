@@ -1,5 +1,5 @@
 import type { BalsaError } from '@balsa/raft'
-import type { CallOptions, Operation, OperationResult } from '../key-value-store.js'
+import type { CallOptions, Operation, OperationResult } from '../store-types.js'
 
 /** Background jobs and schedules. They are stored in ordinary keys under `_jobs/`. */
 export interface Jobs {

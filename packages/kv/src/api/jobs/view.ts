@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../key-value-store.js'
+import type { WatchEvent } from '../store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, lastPart, type Layout } from './layout.js'
 import { PAGE_TOKENS, Window } from './window.js'

@@ -1,4 +1,4 @@
-import type { RangePage } from '../key-value-store.js'
+import type { RangePage } from '../store-types.js'
 import { endOf, hashOf, type Layout, timeOf, type TokenEntry } from './layout.js'
 
 /** A token that a worker could claim. */

@@ -6,7 +6,7 @@
 import { BalsaError, offAbort, onAbort, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import type { Selection } from '../key-value-store.js'
+import type { Selection } from '../store-types.js'
 import type { Contents } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'
 

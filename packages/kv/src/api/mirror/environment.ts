@@ -1,10 +1,10 @@
 import type { Clock } from '@balsa/raft'
 import type { WatchCall } from '../calls/watch-call.js'
-import type { DailyEnvironment } from '../daily/budget.js'
-import type { Selection, WatchOptions } from '../key-value-store.js'
+import type { ConvenienceEnvironment } from '../convenience/budget.js'
+import type { Selection, WatchOptions } from '../store-types.js'
 
 /** What mirrors need from their store. */
-export interface MirrorEnvironment extends DailyEnvironment {
+export interface MirrorEnvironment extends ConvenienceEnvironment {
   /** Measures ages and TTLs, and times background work. Deadlines of calls run on `clock`. */
   readonly mirrorClock: Clock
   /** The cluster version, if known. etcd counts as version 1. */

@@ -5,7 +5,7 @@
 import type { Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import { hasCode } from '../daily/budget.js'
+import { hasCode } from '../convenience/budget.js'
 import type { MirrorEnvironment } from './environment.js'
 
 /** Leaves the store's limits on pending calls to the application. */

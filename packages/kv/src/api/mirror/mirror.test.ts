@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { Selection } from '../key-value-store.js'
+import type { Selection } from '../store-types.js'
 import { currentLog, LinkedStore } from './linked-store.test-support.js'
 import type { Mirror, MirrorOptions } from './types.js'
 

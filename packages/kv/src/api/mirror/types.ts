@@ -1,6 +1,5 @@
 import type { BalsaError } from '@balsa/raft'
-import type { JsonEvent } from '../daily/types.js'
-import type { BytesLike, CallOptions, KeyValue } from '../key-value-store.js'
+import type { BytesLike, CallOptions, JsonEvent, KeyValue } from '../store-types.js'
 
 /** Options of `store.mirror`. `signal` and `deadlineMs` apply to the first load only. */
 export interface MirrorOptions extends CallOptions {

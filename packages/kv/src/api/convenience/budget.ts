@@ -1,11 +1,12 @@
 import { BalsaError, type Clock, type ErrorCode, type Random } from '@balsa/raft'
 import { positive } from '../calls/selection.js'
 import { Waiting } from '../coordination/waiting.js'
-import type { CallOptions, KeyValueStore } from '../key-value-store.js'
+import type { KeyValueStore } from '../key-value-store.js'
+import type { CallOptions } from '../store-types.js'
 import type { Commands } from '../calls/commands.js'
 
 /** What the calls that take several requests are built on. */
-export interface DailyEnvironment {
+export interface ConvenienceEnvironment {
   readonly store: KeyValueStore
   readonly commands: Commands
   readonly clock: Clock
@@ -21,14 +22,14 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
 
 /** One deadline and one signal for all requests and pauses of a call. */
 export class Budget {
-  readonly #environment: DailyEnvironment
+  readonly #environment: ConvenienceEnvironment
   readonly #call: string
   readonly #signal: AbortSignal | undefined
   readonly #totalMs: number
   readonly #startMs: number
   #retries = 0
 
-  constructor(environment: DailyEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
+  constructor(environment: ConvenienceEnvironment, call: string, { signal, deadlineMs = environment.defaultDeadlineMs }: CallOptions) {
     this.#environment = environment
     this.#call = call
     this.#signal = signal

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { KeyValue } from './key-value-store.js'
+import { KeyValue } from './store-types.js'
 
 const read = (...value: number[]): KeyValue => {
   const metadata = { createRevision: 2, modRevision: 3, version: 2 }

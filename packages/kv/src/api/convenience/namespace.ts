@@ -1,7 +1,7 @@
 import { toTxn } from '../calls/transactions.js'
 import type { Coordination } from '../coordination/types.js'
 import type { Jobs } from '../jobs/types.js'
-import type { BytesLike, PutOptions } from '../key-value-store.js'
+import type { BytesLike, PutOptions } from '../store-types.js'
 import type { Mirrors } from '../mirror/mirrors.js'
 import { toKeys } from './get-many.js'
 import { jsonStore } from './json-store.js'

@@ -1,17 +1,18 @@
 import type { Jobs } from '../jobs/types.js'
+import type { KeyValueStore } from '../key-value-store.js'
 import type {
   BytesLike,
   CallOptions,
   EntriesOptions,
   GetOptions,
+  JsonEvent,
   KeyValue,
-  KeyValueStore,
   PutOptions,
   PutResult,
   Selection,
   WatchOptions,
   WriteOptions,
-} from '../key-value-store.js'
+} from '../store-types.js'
 import type { JsonMirror, Mirror, MirrorOptions } from '../mirror/types.js'
 
 /** Options of {@link Store.increment}. */
@@ -96,11 +97,6 @@ export interface Store extends KeyValueStore, Jobs {
 
 /** The keys under one prefix. Close the store that it came from. */
 export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
-
-/** An event of {@link JsonStore.watch}, with a text key and a parsed value. */
-export type JsonEvent<T> =
-  | { readonly type: 'put'; readonly key: string; readonly value: T; readonly revision: number }
-  | { readonly type: 'delete'; readonly key: string; readonly revision: number }
 
 /**
  * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.

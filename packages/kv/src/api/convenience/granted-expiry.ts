@@ -4,13 +4,13 @@ import { isKeyLease, keyLeaseId } from '../../model/lease-ids.js'
 import type { CommandResult } from '../../model/result.js'
 import type { PutOperation, Txn, TxnOperation } from '../../model/txn.js'
 import type { Reservation } from '../calls/commands.js'
-import { type Budget, type DailyEnvironment, hasCode } from './budget.js'
+import { type Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 
 /** With a longer TTL, the replaced lease is revoked. Otherwise a key that is rewritten often would pile up empty leases. */
 const MAX_ORPHAN_TTL_MS = 60_000
 
 /** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
-export async function writeWithGrantedLeases(environment: DailyEnvironment, txn: Txn, budget: Budget): Promise<CommandResult> {
+export async function writeWithGrantedLeases(environment: ConvenienceEnvironment, txn: Txn, budget: Budget): Promise<CommandResult> {
   const place = environment.commands.reserve()
   try {
     return await grantAndWrite(environment, txn, budget, place)
@@ -19,7 +19,7 @@ export async function writeWithGrantedLeases(environment: DailyEnvironment, txn:
   }
 }
 
-async function grantAndWrite(environment: DailyEnvironment, txn: Txn, budget: Budget, place: Reservation): Promise<CommandResult> {
+async function grantAndWrite(environment: ConvenienceEnvironment, txn: Txn, budget: Budget, place: Reservation): Promise<CommandResult> {
   for (;;) {
     const granted: bigint[] = []
     const unused: bigint[] = []
@@ -66,12 +66,12 @@ async function mapPuts(txn: Txn, map: (put: PutOperation) => Promise<PutOperatio
   return { compares: txn.compares, success, failure }
 }
 
-async function allExist({ store }: DailyEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
+async function allExist({ store }: ConvenienceEnvironment, leases: readonly bigint[], budget: Budget): Promise<boolean> {
   const options = budget.remaining()
   return !(await Promise.all(leases.map((lease) => store.leaseInfo(lease, options)))).includes(null)
 }
 
-async function grant({ store, random }: DailyEnvironment, ttlMs: number, budget: Budget): Promise<bigint> {
+async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, budget: Budget): Promise<bigint> {
   const bits = (): number => Math.floor(random.next() * 2 ** 20)
   for (;;) {
     try {
@@ -87,11 +87,11 @@ async function grant({ store, random }: DailyEnvironment, ttlMs: number, budget:
   }
 }
 
-async function leaseOf({ store }: DailyEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
+async function leaseOf({ store }: ConvenienceEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
   return (await store.range(key, { ...budget.remaining(), keysOnly: true })).entries[0]?.lease ?? 0n
 }
 
-async function revokeIfEmpty({ store }: DailyEnvironment, lease: bigint): Promise<void> {
+async function revokeIfEmpty({ store }: ConvenienceEnvironment, lease: bigint): Promise<void> {
   if (!isKeyLease(lease)) return
   try {
     // The application may have attached other keys to it.

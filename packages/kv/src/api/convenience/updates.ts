@@ -5,8 +5,8 @@ import { checkCall } from '../calls/call-options.js'
 import { refusalError } from '../../model/refusal-error.js'
 import { incrementResult } from '../calls/results.js'
 import { describeValue, invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
-import { type BytesLike, type Fence, KeyValue } from '../key-value-store.js'
-import { Budget, type DailyEnvironment, hasCode } from './budget.js'
+import { type BytesLike, type Fence, KeyValue } from '../store-types.js'
+import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import { expiringPut } from './expiring-put.js'
 import type { IncrementOptions, UpdateOptions, Updater } from './types.js'
 
@@ -22,11 +22,11 @@ const CONFLICT = Symbol('conflict')
 
 /** Read-modify-write calls. */
 export class Updates {
-  readonly #environment: DailyEnvironment
+  readonly #environment: ConvenienceEnvironment
   /** The end of the queue of each contended key. Without it, n concurrent updates of one client take about n * n / 2 attempts. */
   readonly #queues = new Map<string, Promise<unknown>>()
 
-  constructor(environment: DailyEnvironment) {
+  constructor(environment: ConvenienceEnvironment) {
     this.#environment = environment
   }
 

@@ -1,8 +1,8 @@
 import { DEFAULT_TXN_OPERATIONS } from '../../model/limits.js'
 import { checkCall } from '../calls/call-options.js'
 import { invalid, toKey } from '../calls/selection.js'
-import { type BytesLike, KeyValue } from '../key-value-store.js'
-import { Budget, type DailyEnvironment, hasCode } from './budget.js'
+import { type BytesLike, KeyValue } from '../store-types.js'
+import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import type { GetManyOptions } from './types.js'
 
 export function toKeys(keys: readonly BytesLike[]): Uint8Array[] {
@@ -13,7 +13,7 @@ export function toKeys(keys: readonly BytesLike[]): Uint8Array[] {
 
 /** Reads in transactions that are as large as the server allows. The first one fixes the revision for the rest. */
 export async function getMany(
-  environment: DailyEnvironment,
+  environment: ConvenienceEnvironment,
   given: readonly BytesLike[],
   options: GetManyOptions,
 ): Promise<(KeyValue | null)[]> {

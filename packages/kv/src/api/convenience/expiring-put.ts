@@ -8,13 +8,13 @@ import { type Draft, isUnavailable } from '../calls/commands.js'
 import { putResult } from '../calls/results.js'
 import { invalid, toBytes, toKey, toNumber } from '../calls/selection.js'
 import { guardedPut, guardedResult, guardedTxn, isPlainPut, putOperation, toTransactionResult } from '../calls/transactions.js'
-import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, WriteOptions } from '../key-value-store.js'
-import { Budget, type DailyEnvironment, hasCode } from './budget.js'
+import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, WriteOptions } from '../store-types.js'
+import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import { writeWithGrantedLeases } from './granted-expiry.js'
 
 /** `lease` is reported only for a put with a condition. */
 export async function expiringPut(
-  environment: DailyEnvironment,
+  environment: ConvenienceEnvironment,
   givenKey: BytesLike,
   givenValue: BytesLike,
   options: PutOptions,
@@ -32,7 +32,7 @@ export async function expiringPut(
   return { result, lease: guarded.outcome.type === 'put' ? guarded.outcome.record.lease : 0n }
 }
 
-export async function touch(environment: DailyEnvironment, key: BytesLike, ttlMs: number, options: WriteOptions): Promise<boolean> {
+export async function touch(environment: ConvenienceEnvironment, key: BytesLike, ttlMs: number, options: WriteOptions): Promise<boolean> {
   checkCall('touch', options)
   const put = { type: 'put', key: toKey(key), value: null, lease: 0n, previous: false, ttlMs: toNumber(ttlMs, 'ttlMs', 1) } as const
   try {
@@ -44,14 +44,14 @@ export async function touch(environment: DailyEnvironment, key: BytesLike, ttlMs
   }
 }
 
-export async function expiringTransaction(environment: DailyEnvironment, txn: Txn, options: CallOptions): Promise<TransactionResult> {
+export async function expiringTransaction(environment: ConvenienceEnvironment, txn: Txn, options: CallOptions): Promise<TransactionResult> {
   checkCall('transaction', options)
   return toTransactionResult(await write(environment, 'transaction', options, () => txn), txn)
 }
 
 /** `shortcut` is a cheaper command with the same effect as the transaction. */
 async function write(
-  environment: DailyEnvironment,
+  environment: ConvenienceEnvironment,
   call: 'put' | 'touch' | 'transaction',
   options: CallOptions,
   txnOf: () => Txn,

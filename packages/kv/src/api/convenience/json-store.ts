@@ -1,8 +1,8 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import { unfitting } from '../calls/transactions.js'
-import { keyText, type KeyValue, type WatchEvent } from '../key-value-store.js'
+import { type JsonEvent, keyText, type KeyValue, type WatchEvent } from '../store-types.js'
 import { mapIterable } from './map-iterable.js'
-import type { JsonEvent, JsonStore, Namespace } from './types.js'
+import type { JsonStore, Namespace } from './types.js'
 
 const ALL = { prefix: '' }
 

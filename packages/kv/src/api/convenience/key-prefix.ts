@@ -7,7 +7,7 @@ import {
   type Selection,
   type Transaction,
   type WatchEvent,
-} from '../key-value-store.js'
+} from '../store-types.js'
 
 const isOpenEnd = (end: Uint8Array): boolean => end.length === 1 && end[0] === 0
 
