@@ -206,3 +206,42 @@ describe('load', () => {
     expect(stats(cluster).keys).toBe(50)
   })
 })
+
+describe('a full disk', () => {
+  const refuse = new BalsaError('NO_SPACE', 'the disk is full')
+
+  /** The leader refuses puts for `fullMs`, and takes everything else. */
+  async function filled(version: number, fullMs: number) {
+    const cluster = new ScriptedCluster()
+    cluster.raiseVersion(version)
+    const client = cluster.client()
+    await cluster.settle(client.put('old', 'v'))
+    const lease = await cluster.settle(client.grantLease(60_000))
+    const untilMs = cluster.clock.now() + fullMs
+    cluster.member('a:1').script = (request) => (kindOf(request) === 'put' && cluster.clock.now() < untilMs ? { refuse } : 'serve')
+    return { cluster, client, lease }
+  }
+
+  it.each([3, 4])('does not keep deletes and revocations waiting behind refused puts, at cluster version %i', async (version) => {
+    const { cluster, client, lease } = await filled(version, Infinity)
+    const puts = () => Array.from({ length: 50 }, () => client.put('new', 'v').catch((error: BalsaError) => error.code))
+    const first = puts()
+    await cluster.settle(client.get('old'))
+    const [deleted, second, revoked] = [client.delete('old'), puts(), client.revokeLease(lease.id)]
+    await cluster.settle(Promise.all([deleted, revoked]))
+    expect(new Set(await cluster.settle(Promise.all([...first, ...second])))).toEqual(new Set(['NO_SPACE']))
+    expect([cluster.value('old'), cluster.value('new')]).toEqual([null, null])
+  })
+
+  it('fails no put if it lasts only as long as a leadership transfer', async () => {
+    const { cluster, client } = await filled(4, 1000)
+    await cluster.settle(Promise.all([client.put('new', 'v'), client.delete('old')]))
+    expect([cluster.value('old'), cluster.value('new')]).toEqual([null, 'v'])
+  })
+
+  it('is waited out by puts that hold up no delete', async () => {
+    const { cluster, client } = await filled(4, 6000)
+    await cluster.settle(Promise.all([client.put('new', '1'), client.put('new', '2')]))
+    expect(cluster.value('new')).toBe('2')
+  })
+})

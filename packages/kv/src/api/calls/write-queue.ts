@@ -10,11 +10,14 @@
  *
  * After a failure, new writes wait and only the oldest write retries. Each result then lets two more go, so a failure costs a number of
  * attempts that is linear in the writes in flight.
+ *
+ * A full disk refuses only writes that add data. If they kept retrying, the deletes that free space and release locks would never leave.
  */
 import type { BalsaError } from '@balsa/raft'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
 import { isKeyLease } from '../../model/lease-ids.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
+import type { Txn } from '../../mvcc/txn.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
 import { CallMap } from './call-map.js'
@@ -23,6 +26,8 @@ import type { Draft, Reservation } from './commands.js'
 import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESULT = 2
+/** Longer than a full leader needs to hand over to a healthy member, and than any delay between retries. */
+const FULL_DISK_GRACE_MS = 2000
 
 interface Write {
   readonly draft: Draft
@@ -53,6 +58,9 @@ export class WriteQueue {
   readonly #reserved = new Set<number>()
   /** The number for the next write, while a reservation is being filled. */
   #filling: number | null = null
+  /** When the current run of NO_SPACE refusals began, and when the last one arrived. */
+  #fullSinceMs = Number.NEGATIVE_INFINITY
+  #fullHeardMs = Number.NEGATIVE_INFINITY
 
   constructor(environment: CallEnvironment, keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>, maxInFlight: number) {
     this.#environment = environment
@@ -125,7 +133,9 @@ export class WriteQueue {
 
   attemptFailed(call: Call): void {
     const write = this.#inFlight.get(call)
-    if (write !== undefined) this.#setStage(write, 'failed')
+    if (write === undefined) return
+    this.#setStage(write, 'failed')
+    if (call === this.#oldest && call.lastError?.code === 'NO_SPACE') this.#makeWayForDeletes(call.lastError)
   }
 
   retryDue(call: Call): void {
@@ -168,6 +178,21 @@ export class WriteQueue {
     this.#isOrdered = backend.checksOrder === true
     this.#isBatchClosed = false
     if (backend.checksOrder === false) clock.defer(() => (this.#isBatchClosed = !this.#isOrdered))
+  }
+
+  /** If the disk stays full, fails the writes that add data and precede one that does not. */
+  #makeWayForDeletes(refusal: BalsaError): void {
+    const nowMs = this.#environment.clock.now()
+    if (nowMs - this.#fullHeardMs > FULL_DISK_GRACE_MS) this.#fullSinceMs = nowMs
+    this.#fullHeardMs = nowMs
+    if (nowMs - this.#fullSinceMs < FULL_DISK_GRACE_MS) return
+    const ahead: Call[] = []
+    for (const writes of [this.#inFlight, this.#waiting]) {
+      for (const call of writes.keys()) {
+        if (addsData((writes.get(call) as Write).draft)) ahead.push(call)
+        else for (const refused of ahead.splice(0)) refused.fail(refusal)
+      }
+    }
   }
 
   #sortWaiting(): void {
@@ -216,3 +241,9 @@ export class WriteQueue {
 }
 
 const isRetrying = (stage: Write['stage']): boolean => stage === 'failed' || stage === 'held'
+
+const addsData = (draft: Draft): boolean =>
+  draft.type === 'txn' ? hasPut(draft.txn) : draft.type !== 'delete' && draft.type !== 'leaseRevoke' && draft.type !== 'compact'
+
+const hasPut = ({ success, failure }: Txn): boolean =>
+  [...success, ...failure].some((step) => (step.type === 'txn' ? hasPut(step.txn) : step.type === 'put' || step.type === 'append'))
