@@ -7,7 +7,7 @@ export const clients = [
     title: 'a repeated write is executed again',
     patches: [
       [
-        'kv/machine/kv-state-machine',
+        'kv/machine/command-executor',
         "const check = stamp === null ? 'execute' : this.#sessions.check(stamp);",
         "if (stamp !== null)\n            this.#sessions.check(stamp);\n        const check = 'execute';",
       ],

@@ -91,7 +91,7 @@ export const safety = [
     title: 'the result of an increment is not kept for retries',
     patches: [
       [
-        'kv/machine/kv-state-machine',
+        'kv/machine/command-executor',
         'const result = this.#executeChecked(writes, command, index);',
         "const result = this.#executeChecked(writes, command, index);\nif (command.type === 'increment') return result;",
       ],

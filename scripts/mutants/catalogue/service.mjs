@@ -89,7 +89,7 @@ export const service = [
   {
     key: 'S14',
     title: 'the session id is the log index, as in 0.1.0',
-    patches: [['kv/machine/kv-state-machine', 'epoch === undefined ? index :', 'true ? index :']],
+    patches: [['kv/machine/command-executor', 'epoch === undefined ? index :', 'true ? index :']],
     swarm: ['recreated'],
   },
   {

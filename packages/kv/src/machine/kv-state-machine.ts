@@ -2,9 +2,8 @@ import { type AppliedCommand, type BalsaError, type Clock, type DurableState, in
 import { hasRule } from '@balsa/raft/internal'
 import { Guard } from '../auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from '../backend/backend.js'
-import { keyToString } from '../backend/byte-string.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
-import { type Command, refusalOf, requiredVersion, type WriteCommand, type WriteStamp } from '../model/command.js'
+import type { Command } from '../model/command.js'
 import { CommandBatch, type DecodedEntry } from './command-batch.js'
 import { durableState } from './durable-state.js'
 import { type HashMark, HashMarks } from './hash-marks.js'
@@ -26,7 +25,7 @@ import type {
   TxnAnswer,
   TxnQuery,
 } from '../model/kv-queries.js'
-import { LEASE_KEYS_ENDED_PER_COMMAND, MAX_KEPT_RESPONSE_BYTES } from '../model/limits.js'
+import { LEASE_KEYS_ENDED_PER_COMMAND } from '../model/limits.js'
 import { loadMachine, type MachineState, saveMachine, saveSessions } from './machine-tables.js'
 import type { RaisedAlarm } from '../model/alarms.js'
 import { pageOfLeases } from '../mvcc/lease-pages.js'
@@ -36,7 +35,7 @@ import { STEP_KEYS } from '../mvcc/execute-txn.js'
 import { operationsIn } from '../model/txn.js'
 import { isHeavy, keysInRanges, mayBeHeavy } from '../mvcc/txn-weight.js'
 import { paced, Pacing } from '../scheduling/pacing.js'
-import { type CommandResult, hashResult, keptResult, type RefusalCode } from '../model/result.js'
+import { type CommandResult, hashResult } from '../model/result.js'
 import { SessionTable } from './sessions.js'
 import { takenOrNot } from './sliced-reads.js'
 import { timedSteps } from '../scheduling/step-timer.js'
@@ -53,14 +52,13 @@ import { StoreReads } from './store-reads.js'
 import { admissionRefusal } from './admission.js'
 import { reclaimingDisk } from './reclaiming-disk.js'
 import { verifiedStream } from '../backend/verified-stream.js'
+import { CommandExecutor, refused } from './command-executor.js'
 
 export type { KvStateMachineOptions, LongCommands }
 
 /** At least that is given to a long command: all other writes wait for it. */
 const LONG_COMMAND_SLICE_MS = 4
 const LONG_COMMAND_KEYS = 1024
-
-const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
 
 /** What the state shows of sessions and time while a long command is under way, which moves both before its end. */
 interface Held {
@@ -89,6 +87,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   readonly #journal = new EventJournal()
   #store: MvccStore
   #sessions = new SessionTable()
+  #executor = this.#newExecutor()
   #stateHash = new StateHash()
   readonly #hashMarks = new HashMarks()
   #reads: StoreReads
@@ -408,6 +407,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     requireSupported('the key/value state', clusterVersion, this.maxClusterVersion)
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
     this.#sessions = sessions
+    this.#executor = this.#newExecutor()
     this.#stateHash = stateHash
     this.#appliedIndex = appliedIndex
     this.guard.load(this.#backend)
@@ -428,6 +428,10 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   #newStore(): MvccStore {
     return new MvccStore(this.#backend, this.#maxHistoryRevisions, this.#journal)
+  }
+
+  #newExecutor(): CommandExecutor {
+    return new CommandExecutor(this.guard, this.#sessions, () => this.clusterVersion)
   }
 
   #newHub(limits: WatchLimits): WatchHub {
@@ -451,7 +455,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   #applyOne(writes: StoreWrites, { entry, command }: DecodedEntry): CommandResult {
     this.#prepare(writes, entry, command)
-    const result = command === null ? refused('INVALID') : this.#execute(writes, command, entry.index)
+    const result = command === null ? refused('INVALID') : this.#executor.execute(writes, command, entry.index)
     this.#finish(entry, result, writes)
     return result
   }
@@ -468,16 +472,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#enterEpoch(writes, entry, command)
     yield* writes.prepareInSteps(this.#sessions.timeMs, command, stepKeys)
     if (command === null) return refused('INVALID')
-    if (command.type !== 'leaseRevoke' && command.type !== 'txn') return this.#execute(writes, command, entry.index)
-    const refusal = this.#guarded(writes, command)
-    if (refusal !== null) return refused(refusal)
-    const { stamp } = command
-    const answered = this.#answered(stamp)
-    if (answered !== null) return answered
-    const invalid = refusalOf(command, writes.cluster.version)
-    const result = invalid === null ? yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys) : refused(invalid.code)
-    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
-    return result
+    return yield* this.#executor.executeInSteps(writes, command, entry.index, stepKeys)
   }
 
   #prepare(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
@@ -516,67 +511,6 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#stateHash.number(revision)
     hashResult(this.#stateHash, result)
     this.#hashMarks.applied(previousIndex, entry.index, () => this.#stateHash.text)
-  }
-
-  /** Decided here, by the state at this place of the log: what a member knew that took the command may be older. */
-  #guarded(writes: StoreWrites, command: Command): RefusalCode | null {
-    if (requiredVersion(command) > writes.cluster.version) return 'FEATURE_UNAVAILABLE'
-    if (hasRule(writes.cluster.version, 'leaseAuthorization')) return this.guard.refusalOf(command, writes.tables, this.#sessions)
-    return this.guard.refusalOf(command, (lease) => writes.keysOfLease(lease), this.#sessions)
-  }
-
-  #execute(writes: StoreWrites, command: Command, index: number): CommandResult {
-    const refusal = this.#guarded(writes, command)
-    if (refusal !== null) return refused(refusal)
-    switch (command.type) {
-      case 'openSession': {
-        const epoch = writes.cluster.epochs.at(-1)
-        const id = epoch === undefined ? index : this.#sessions.uniqueId(command.clientNonce, epoch.id, index)
-        return this.#sessions.open(id, command.ttlMs, keyToString(command.clientNonce), command.user)
-      }
-      case 'epoch':
-      case 'clock':
-        return { type: 'advanced' }
-      case 'auth':
-        return this.guard.change(command.change)
-      case 'closeSession':
-        return this.#sessions.close(command.session)
-      case 'keepAlive':
-        return this.#sessions.keepAlive(command.session)
-      case 'advance':
-      case 'space':
-      case 'alarm':
-        return writes.execute(command, index, this.#sessions.timeMs)
-      default:
-        return this.#write(writes, command, index)
-    }
-  }
-
-  #write(writes: StoreWrites, command: WriteCommand, index: number): CommandResult {
-    const { stamp } = command
-    const answered = this.#answered(stamp)
-    if (answered !== null) return answered
-    const result = this.#executeChecked(writes, command, index)
-    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
-    return result
-  }
-
-  /** Clients that never confirm their results must not fill the heap: past a limit, a retry learns only that its transaction was done. */
-  #kept(result: CommandResult): CommandResult {
-    const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && hasRule(this.clusterVersion, 'boundedSessionResponses')
-    return isFull && result.type === 'txn' ? { ...result, responses: null } : keptResult(result)
-  }
-
-  /** Null when it is to be executed. */
-  #answered(stamp: WriteStamp | null): CommandResult | null {
-    const check = stamp === null ? 'execute' : this.#sessions.check(stamp)
-    if (check === 'execute') return null
-    return 'answer' in check ? check.answer : refused(check.refused)
-  }
-
-  #executeChecked(writes: StoreWrites, command: WriteCommand, index: number): CommandResult {
-    const refusal = refusalOf(command, writes.cluster.version)
-    return refusal === null ? writes.execute(command, index, this.#sessions.timeMs) : refused(refusal.code)
   }
 
   #pacerOfCommands(): () => Promise<void> | null {

@@ -48,12 +48,9 @@ import type { Mirror, MirrorOptions } from '../mirror/types.js'
 import { canWrite, hasTtl, listRefusal, txnBytes, type TxnOperation } from '../../model/txn.js'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import type { CommandResult } from '../../model/result.js'
-import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
-import { Call, type CallEnvironment, type CallOwner } from './call.js'
-import { CallMap } from './call-map.js'
+import type { CallEnvironment } from './call.js'
 import { type CallName, checkCall } from './call-options.js'
-import type { ClientSession } from './client-session.js'
 import type { Commands, Draft } from './commands.js'
 import { allLeases, leaseInfo } from './leases.js'
 import { entriesOf, pageOf, rangeQuery } from './ranges.js'
@@ -69,7 +66,6 @@ import {
   valueOf,
 } from './results.js'
 import { isSingle, positive, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode, toWatchRequest } from './selection.js'
-import { SessionKeeper } from './session-keeper.js'
 import {
   expectedOf,
   guardedDelete,
@@ -87,28 +83,17 @@ import {
 } from './transactions.js'
 import type { SessionStoreOptions } from './store-options.js'
 import { WatchCall } from './watch-call.js'
-import { WriteQueue } from './write-queue.js'
+import { CallQueue, type Reject, type Resolve } from './call-queue.js'
 
 export type { SessionStoreOptions }
 
 const DEFAULT_DEADLINE_MS = 10_000
-const DEFAULT_SESSION_TTL_MS = 60_000
-const DEFAULT_MAX_IN_FLIGHT = 1024
-const DEFAULT_MAX_CALLS = 20_000
-const DEFAULT_MAX_CALL_BYTES = 64 * 1024 * 1024
 
 /** Members tell of every watch a few times within this time: then it, or its connection, is lost. */
 const WATCH_SILENCE_MS = 35_000
 
 /** Enough for a change of the leader, and less than a process has that is told to end. */
 const CLOSING_MS = 3000
-
-/** What a call wants to do when its turn comes, and the bytes that it holds. */
-type Work = Read | { readonly draft: Draft; readonly bytes: number }
-type Read = { readonly request: StoreRequest; readonly bytes: number }
-
-type Resolve = (answer: StoreAnswer) => void
-type Reject = (error: BalsaError) => void
 
 /**
  * The store's interface over anything that takes attempts: sessions, retries, deadlines, limits and the rules about outcomes are here,
@@ -119,25 +104,16 @@ export class SessionStore implements Store {
   readonly cron: Jobs['cron']
   readonly #jobs: JobService
   readonly #environment: CallEnvironment
-  readonly #owner: CallOwner
-  readonly #keeper: SessionKeeper
-  readonly #maxInFlight: number
-  readonly #maxCalls: number
-  readonly #maxCallBytes: number
+  readonly #calls: CallQueue
   readonly #maxTxnOperations: number
-  readonly #waitingReads = new CallMap<Call, Read>()
-  readonly #reads = new CallMap<Call, Read>()
-  readonly #writes: WriteQueue
   readonly #watches = new Set<WatchCall>()
   readonly #coordinator: Coordinator
   readonly #convenience: ConvenienceEnvironment
   readonly #updates: Updates
   readonly #mirrors: Mirrors
-  #bytes = 0
   #state: 'open' | 'closing' | 'closed' = 'open'
   #closing: Promise<void> | null = null
   #failure: BalsaError | null = null
-  #onFinished = (): void => undefined
 
   constructor(backend: StoreBackend, options: SessionStoreOptions) {
     this.#environment = {
@@ -146,20 +122,11 @@ export class SessionStore implements Store {
       attemptTimeoutMs: options.attemptTimeoutMs ?? Number.POSITIVE_INFINITY,
       defaultDeadlineMs: positive(options.deadlineMs ?? DEFAULT_DEADLINE_MS, 'deadlineMs'),
     }
-    this.#maxInFlight = positive(options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT, 'maxInFlight')
-    this.#maxCalls = positive(options.maxCalls ?? DEFAULT_MAX_CALLS, 'maxCalls')
-    this.#maxCallBytes = positive(options.maxCallBytes ?? DEFAULT_MAX_CALL_BYTES, 'maxCallBytes')
+    this.#calls = new CallQueue(this.#environment, options, (call) => this.#requireOpen(call))
     this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')
-    this.#owner = {
-      finished: (call, inVain) => this.#finished(call, inVain),
-      blockedBy: (call) => this.#writes.blockedBy(call),
-      sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
-      attemptFailed: (call) => this.#writes.attemptFailed(call),
-      retryDue: (call) => this.#writes.retryDue(call),
-    }
     const commands: Commands = {
       mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
-      reserve: () => this.#writes.reserve(),
+      reserve: () => this.#calls.reserveWrite(),
       write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
     }
     this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
@@ -171,18 +138,12 @@ export class SessionStore implements Store {
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
     this.#coordinator = new Coordinator(this.#convenience)
-    const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
-    this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
-      onOpen: () => this.#pump(),
-      onFailed: (error) => this.#refuseWaitingWrites(error),
-    })
-    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight)
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 
   get(key: BytesLike, options: GetOptions = {}): Promise<KeyValue | null> {
     if ((options?.revision ?? 0) !== 0) return this.#getAt(key, options)
-    return this.#run('get', options, false, (resolve, reject) => {
+    return this.#calls.run('get', options, false, (resolve, reject) => {
       const keyBytes = toKey(key)
       const request: StoreRequest = { type: 'get', key: keyBytes, ...toReadMode(options) }
       return { work: { request, bytes: keyBytes.length }, answered: mapped(resolve, reject, (answer) => valueOf(answer, keyBytes)) }
@@ -349,7 +310,7 @@ export class SessionStore implements Store {
 
   /** Renews a lease once. It needs no session, because a repeated renewal is harmless. */
   keepLeaseAlive(id: bigint, options: CallOptions = {}): Promise<GrantedLease> {
-    return this.#run('keepLeaseAlive', options, false, (resolve, reject) => {
+    return this.#calls.run('keepLeaseAlive', options, false, (resolve, reject) => {
       const command = encodeCommand({ type: 'leaseKeepAlive', stamp: null, lease: toLease(id) })
       const answered = mapped(resolve, reject, (answer) => leaseResult(resultOf(answer)))
       return { work: { request: { type: 'write', command }, bytes: 0 }, answered }
@@ -414,7 +375,7 @@ export class SessionStore implements Store {
 
   /** A request that is not part of the common interface, and takes no place in the session. `changes`: its outcome can be unknown. */
   protected ask(request: StoreRequest, options: CallOptions, changes = false): Promise<StoreAnswer> {
-    return this.#run(request.type === 'status' ? 'status' : 'admin', options, changes, (resolve) => ({
+    return this.#calls.run(request.type === 'status' ? 'status' : 'admin', options, changes, (resolve) => ({
       work: { request, bytes: 0 },
       answered: resolve,
     }))
@@ -423,14 +384,10 @@ export class SessionStore implements Store {
   #fail(error: BalsaError): void {
     this.#failure = error
     // Calls first: a write that still waited for its session would be refused with STOPPED when the session is abandoned.
-    for (const call of this.#allCalls()) call.fail(error)
+    for (const call of this.#calls.all) call.fail(error)
     for (const watch of [...this.#watches]) watch.end(error)
     this.#coordinator.fail(error)
-    this.#keeper.abandon()
-  }
-
-  #allCalls(): Call[] {
-    return [...this.#waitingReads.keys(), ...this.#reads.keys(), ...this.#writes.calls]
+    this.#calls.abandonSession()
   }
 
   async #close(): Promise<void> {
@@ -444,28 +401,17 @@ export class SessionStore implements Store {
       const timer = clock.setTimer(CLOSING_MS, resolve)
       void this.#coordinator
         // A slow read must not keep others from a lock: only writes can need a lease.
-        .close(() => this.#idle(() => this.#writes.size))
-        .then(() => this.#idle(() => this.#calls))
+        .close(() => this.#calls.writesFinished())
+        .then(() => this.#calls.allFinished())
         .then(() => {
           timer.cancel()
           resolve()
         })
     })
     this.#state = 'closed'
-    for (const call of this.#allCalls()) call.stop()
-    await this.#keeper.close()
+    for (const call of this.#calls.all) call.stop()
+    await this.#calls.closeSession()
     await backend.close()
-  }
-
-  /** Resolves when no such call is under way, and nobody who waited for one has made another. */
-  async #idle(calls: () => number): Promise<void> {
-    for (;;) {
-      await new Promise<void>((resolve) => this.#environment.clock.defer(resolve))
-      if (calls() === 0) return
-      await new Promise<void>((resolve) => {
-        this.#onFinished = () => calls() === 0 && resolve()
-      })
-    }
   }
 
   /** While the store closes, what is held can still be given back. */
@@ -481,7 +427,7 @@ export class SessionStore implements Store {
     query: () => ClientQuery,
     map: (answer: ClientQueryAnswer, ageMs: number | null) => Result,
   ): Promise<Result> {
-    return this.#run(call, options, false, (resolve, reject) => {
+    return this.#calls.run(call, options, false, (resolve, reject) => {
       const asked = query()
       const request: StoreRequest = { type: 'query', query: asked, ...toReadMode(options) }
       const answered = mapped(resolve, reject, (answer: StoreAnswer) => {
@@ -493,7 +439,7 @@ export class SessionStore implements Store {
   }
 
   #write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result> {
-    return this.#run(call, options, true, (resolve, reject) => {
+    return this.#calls.run(call, options, true, (resolve, reject) => {
       const command = draft()
       demandAllowed(command, this.#environment.backend)
       const startMs = this.#environment.clock.now()
@@ -503,76 +449,6 @@ export class SessionStore implements Store {
       })
       return { work: { draft: command, bytes: payloadBytes(command) }, answered }
     })
-  }
-
-  /** Checks everything that can be refused at once, then queues the call. An error of `prepare` rejects. */
-  #run<Result>(
-    name: CallName,
-    options: CallOptions,
-    changes: boolean,
-    prepare: (resolve: (result: Result | Promise<Result>) => void, reject: Reject) => { work: Work; answered: Resolve },
-  ): Promise<Result> {
-    return new Promise((resolve) => {
-      this.#requireOpen(name)
-      checkCall(name, options)
-      const reject: Reject = (error) => resolve(atCaller(error))
-      if (options.deadlineMs !== undefined) positive(options.deadlineMs, 'deadlineMs')
-      if (options.signal?.aborted === true)
-        throw new BalsaError('ABORTED', 'the signal was aborted before the call', { cause: options.signal.reason })
-      const { work, answered } = prepare(resolve, reject)
-      this.#admit(work)
-      const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
-      if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
-      else this.#waitingReads.add(call, work)
-      this.#pump()
-    })
-  }
-
-  /** Waiting or under way. */
-  get #calls(): number {
-    return this.#waitingReads.size + this.#reads.size + this.#writes.size
-  }
-
-  #admit(work: Work): void {
-    const calls = this.#calls
-    if (calls >= this.#maxCalls || this.#bytes + work.bytes > this.#maxCallBytes) {
-      throw new BalsaError('OVERLOADED', `${calls} calls with ${this.#bytes} bytes are waiting already`, {
-        hint: 'Await earlier calls before making more.',
-      })
-    }
-    this.#bytes += work.bytes
-  }
-
-  /** Begins whatever may begin now. */
-  #pump(hasWritten = false): void {
-    for (let next = this.#waitingReads.first; next !== null && this.#reads.size < this.#maxInFlight; next = this.#waitingReads.first) {
-      this.#waitingReads.remove(next.key)
-      this.#reads.add(next.key, next.value)
-      next.key.begin(next.value.request)
-    }
-    this.#writes.pump(hasWritten)
-  }
-
-  #finished(call: Call, inVain: boolean): void {
-    const writeBytes = this.#writes.remove(call)
-    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#waitingReads.remove(call))?.bytes ?? 0
-    if (inVain) this.#environment.clock.defer(() => this.#pump())
-    else this.#pump(writeBytes !== null)
-    this.#onFinished()
-  }
-
-  #sessionExpired(call: Call, session: ClientSession, again: boolean): void {
-    this.#keeper.expired(session)
-    if (!again) return
-    this.#writes.requeue(call)
-    this.#pump(true)
-  }
-
-  #refuseWaitingWrites(error: BalsaError): void {
-    // These writes were never sent, whatever the failure says about the session's command.
-    const refusal =
-      error.family === 'refused' ? error : new BalsaError('UNAVAILABLE', `no session can be opened: ${error.message}`, { cause: error })
-    for (const call of this.#writes.waiting) call.refuse(refusal)
   }
 }
 

@@ -1,0 +1,169 @@
+import { BalsaError } from '@balsa/raft'
+import type { CallOptions } from '../store-types.js'
+import { atCaller } from './at-caller.js'
+import type { StoreAnswer, StoreRequest } from './backend.js'
+import { Call, type CallEnvironment, type CallOwner } from './call.js'
+import { CallMap } from './call-map.js'
+import { type CallName, checkCall } from './call-options.js'
+import type { ClientSession } from './client-session.js'
+import type { Draft, Reservation } from './commands.js'
+import { positive } from './selection.js'
+import { SessionKeeper } from './session-keeper.js'
+import type { SessionStoreOptions } from './store-options.js'
+import { WriteQueue } from './write-queue.js'
+
+const DEFAULT_SESSION_TTL_MS = 60_000
+const DEFAULT_MAX_IN_FLIGHT = 1024
+const DEFAULT_MAX_CALLS = 20_000
+const DEFAULT_MAX_CALL_BYTES = 64 * 1024 * 1024
+
+/** What a call wants to do when its turn comes, and the bytes that it holds. */
+type Work = Read | { readonly draft: Draft; readonly bytes: number }
+type Read = { readonly request: StoreRequest; readonly bytes: number }
+
+export type Resolve = (answer: StoreAnswer) => void
+export type Reject = (error: BalsaError) => void
+
+/** Admits a store's calls up to its limits, starts them as slots become free, and owns the session that the writes use. */
+export class CallQueue {
+  readonly #environment: CallEnvironment
+  readonly #requireOpen: (call: CallName) => void
+  readonly #owner: CallOwner
+  readonly #keeper: SessionKeeper
+  readonly #maxInFlight: number
+  readonly #maxCalls: number
+  readonly #maxCallBytes: number
+  readonly #waitingReads = new CallMap<Call, Read>()
+  readonly #reads = new CallMap<Call, Read>()
+  readonly #writes: WriteQueue
+  #bytes = 0
+  #onFinished = (): void => undefined
+
+  /** `requireOpen` throws if the store no longer accepts the call. */
+  constructor(environment: CallEnvironment, options: SessionStoreOptions, requireOpen: (call: CallName) => void) {
+    this.#environment = environment
+    this.#requireOpen = requireOpen
+    this.#maxInFlight = positive(options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT, 'maxInFlight')
+    this.#maxCalls = positive(options.maxCalls ?? DEFAULT_MAX_CALLS, 'maxCalls')
+    this.#maxCallBytes = positive(options.maxCallBytes ?? DEFAULT_MAX_CALL_BYTES, 'maxCallBytes')
+    this.#owner = {
+      finished: (call, inVain) => this.#finished(call, inVain),
+      blockedBy: (call) => this.#writes.blockedBy(call),
+      sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
+      attemptFailed: (call) => this.#writes.attemptFailed(call),
+      retryDue: (call) => this.#writes.retryDue(call),
+    }
+    const sessionTtlMs = positive(options.sessionTtlMs ?? DEFAULT_SESSION_TTL_MS, 'sessionTtlMs')
+    this.#keeper = new SessionKeeper(this.#environment, options.random, sessionTtlMs, {
+      onOpen: () => this.#pump(),
+      onFailed: (error) => this.#refuseWaitingWrites(error),
+    })
+    this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight)
+  }
+
+  /** Every call that is waiting or in flight. */
+  get all(): Call[] {
+    return [...this.#waitingReads.keys(), ...this.#reads.keys(), ...this.#writes.calls]
+  }
+
+  /** Checks everything that can be refused at once, then queues the call. An error of `prepare` rejects. */
+  run<Result>(
+    name: CallName,
+    options: CallOptions,
+    changes: boolean,
+    prepare: (resolve: (result: Result | Promise<Result>) => void, reject: Reject) => { work: Work; answered: Resolve },
+  ): Promise<Result> {
+    return new Promise((resolve) => {
+      this.#requireOpen(name)
+      checkCall(name, options)
+      const reject: Reject = (error) => resolve(atCaller(error))
+      if (options.deadlineMs !== undefined) positive(options.deadlineMs, 'deadlineMs')
+      if (options.signal?.aborted === true)
+        throw new BalsaError('ABORTED', 'the signal was aborted before the call', { cause: options.signal.reason })
+      const { work, answered } = prepare(resolve, reject)
+      this.#admit(work)
+      const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
+      if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
+      else this.#waitingReads.add(call, work)
+      this.#pump()
+    })
+  }
+
+  reserveWrite(): Reservation {
+    return this.#writes.reserve()
+  }
+
+  writesFinished(): Promise<void> {
+    return this.#idle(() => this.#writes.size)
+  }
+
+  allFinished(): Promise<void> {
+    return this.#idle(() => this.#size)
+  }
+
+  abandonSession(): void {
+    this.#keeper.abandon()
+  }
+
+  closeSession(): Promise<void> {
+    return this.#keeper.close()
+  }
+
+  /** Resolves when no such call is under way, and nobody who waited for one has made another. */
+  async #idle(calls: () => number): Promise<void> {
+    for (;;) {
+      await new Promise<void>((resolve) => this.#environment.clock.defer(resolve))
+      if (calls() === 0) return
+      await new Promise<void>((resolve) => {
+        this.#onFinished = () => calls() === 0 && resolve()
+      })
+    }
+  }
+
+  /** Waiting or under way. */
+  get #size(): number {
+    return this.#waitingReads.size + this.#reads.size + this.#writes.size
+  }
+
+  #admit(work: Work): void {
+    const calls = this.#size
+    if (calls >= this.#maxCalls || this.#bytes + work.bytes > this.#maxCallBytes) {
+      throw new BalsaError('OVERLOADED', `${calls} calls with ${this.#bytes} bytes are waiting already`, {
+        hint: 'Await earlier calls before making more.',
+      })
+    }
+    this.#bytes += work.bytes
+  }
+
+  /** Begins whatever may begin now. */
+  #pump(hasWritten = false): void {
+    for (let next = this.#waitingReads.first; next !== null && this.#reads.size < this.#maxInFlight; next = this.#waitingReads.first) {
+      this.#waitingReads.remove(next.key)
+      this.#reads.add(next.key, next.value)
+      next.key.begin(next.value.request)
+    }
+    this.#writes.pump(hasWritten)
+  }
+
+  #finished(call: Call, inVain: boolean): void {
+    const writeBytes = this.#writes.remove(call)
+    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#waitingReads.remove(call))?.bytes ?? 0
+    if (inVain) this.#environment.clock.defer(() => this.#pump())
+    else this.#pump(writeBytes !== null)
+    this.#onFinished()
+  }
+
+  #sessionExpired(call: Call, session: ClientSession, again: boolean): void {
+    this.#keeper.expired(session)
+    if (!again) return
+    this.#writes.requeue(call)
+    this.#pump(true)
+  }
+
+  #refuseWaitingWrites(error: BalsaError): void {
+    // These writes were never sent, whatever the failure says about the session's command.
+    const refusal =
+      error.family === 'refused' ? error : new BalsaError('UNAVAILABLE', `no session can be opened: ${error.message}`, { cause: error })
+    for (const call of this.#writes.waiting) call.refuse(refusal)
+  }
+}

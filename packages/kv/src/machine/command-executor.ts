@@ -1,0 +1,99 @@
+import { hasRule } from '@balsa/raft/internal'
+import type { Guard } from '../auth/guard.js'
+import { keyToString } from '../backend/byte-string.js'
+import { type Command, refusalOf, requiredVersion, type WriteCommand, type WriteStamp } from '../model/command.js'
+import { MAX_KEPT_RESPONSE_BYTES } from '../model/limits.js'
+import type { StoreWrites } from '../mvcc/mvcc-store.js'
+import { type CommandResult, keptResult, type RefusalCode } from '../model/result.js'
+import type { SessionTable } from './sessions.js'
+import type { Steps } from '../scheduling/steps.js'
+
+export const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
+
+/** Executes one decoded command: checks the cluster version and permissions, deduplicates by session, and records the result. */
+export class CommandExecutor {
+  readonly #guard: Guard
+  readonly #sessions: SessionTable
+  readonly #clusterVersion: () => number
+
+  constructor(guard: Guard, sessions: SessionTable, clusterVersion: () => number) {
+    this.#guard = guard
+    this.#sessions = sessions
+    this.#clusterVersion = clusterVersion
+  }
+
+  execute(writes: StoreWrites, command: Command, index: number): CommandResult {
+    const refusal = this.#guarded(writes, command)
+    if (refusal !== null) return refused(refusal)
+    switch (command.type) {
+      case 'openSession': {
+        const epoch = writes.cluster.epochs.at(-1)
+        const id = epoch === undefined ? index : this.#sessions.uniqueId(command.clientNonce, epoch.id, index)
+        return this.#sessions.open(id, command.ttlMs, keyToString(command.clientNonce), command.user)
+      }
+      case 'epoch':
+      case 'clock':
+        return { type: 'advanced' }
+      case 'auth':
+        return this.#guard.change(command.change)
+      case 'closeSession':
+        return this.#sessions.close(command.session)
+      case 'keepAlive':
+        return this.#sessions.keepAlive(command.session)
+      case 'advance':
+      case 'space':
+      case 'alarm':
+        return writes.execute(command, index, this.#sessions.timeMs)
+      default:
+        return this.#write(writes, command, index)
+    }
+  }
+
+  /** Like `execute`, but a transaction or a lease revocation yields about every `stepKeys` keys. */
+  *executeInSteps(writes: StoreWrites, command: Command, index: number, stepKeys: number): Steps<CommandResult> {
+    if (command.type !== 'leaseRevoke' && command.type !== 'txn') return this.execute(writes, command, index)
+    const refusal = this.#guarded(writes, command)
+    if (refusal !== null) return refused(refusal)
+    const { stamp } = command
+    const answered = this.#answered(stamp)
+    if (answered !== null) return answered
+    const invalid = refusalOf(command, writes.cluster.version)
+    const result = invalid === null ? yield* writes.executeInSteps(command, this.#sessions.timeMs, stepKeys) : refused(invalid.code)
+    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
+    return result
+  }
+
+  /** Decided here, by the state at this place of the log: what a member knew that took the command may be older. */
+  #guarded(writes: StoreWrites, command: Command): RefusalCode | null {
+    if (requiredVersion(command) > writes.cluster.version) return 'FEATURE_UNAVAILABLE'
+    if (hasRule(writes.cluster.version, 'leaseAuthorization')) return this.#guard.refusalOf(command, writes.tables, this.#sessions)
+    return this.#guard.refusalOf(command, (lease) => writes.keysOfLease(lease), this.#sessions)
+  }
+
+  #write(writes: StoreWrites, command: WriteCommand, index: number): CommandResult {
+    const { stamp } = command
+    const answered = this.#answered(stamp)
+    if (answered !== null) return answered
+    const result = this.#executeChecked(writes, command, index)
+    if (stamp !== null) this.#sessions.record(stamp, this.#kept(result))
+    return result
+  }
+
+  /** Clients that never confirm their results must not fill the heap: past a limit, a retry learns only that its transaction was done. */
+  #kept(result: CommandResult): CommandResult {
+    const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && hasRule(this.#clusterVersion(), 'boundedSessionResponses')
+    return isFull && result.type === 'txn' ? { ...result, responses: null } : keptResult(result)
+  }
+
+  /** Null when it is to be executed. */
+  #answered(stamp: WriteStamp | null): CommandResult | null {
+    const check = stamp === null ? 'execute' : this.#sessions.check(stamp)
+    if (check === 'execute') return null
+    return 'answer' in check ? check.answer : refused(check.refused)
+  }
+
+  #executeChecked(writes: StoreWrites, command: WriteCommand, index: number): CommandResult {
+    const refusal = refusalOf(command, writes.cluster.version)
+    return refusal === null ? writes.execute(command, index, this.#sessions.timeMs) : refused(refusal.code)
+  }
+}
