@@ -202,7 +202,7 @@ function networkOf({ options, clock, random }: MemberHost, newest: Newest): Memb
         ...peerNetwork(options, clock, view, newest.metrics?.peers),
         clientAddress: () => clientAddress,
         peerAddress: () => advertisedPeerAddress(options),
-        limits: { maxConnections: withinOpenFiles(DEFAULT_CLIENT_LIMITS, openFileLimit()).peerConnections },
+        limits: { maxConnections: withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit()).peerConnections },
         clock,
         random,
         crc32,

@@ -33,18 +33,22 @@ describe('demandOpenFiles', () => {
 describe('withinOpenFiles', () => {
   it('reserves descriptors for the log on both ports, and warns how to raise the limit', () => {
     const { limits, peerConnections, warning } = withinOpenFiles(DEFAULT_CLIENT_LIMITS, 1024)
-    expect([limits.maxConnections, limits.maxConnectionsPerAddress, peerConnections]).toEqual([448, 448, 256])
-    expect(warning).toMatch(/may open 1024 files: clients get 448 connections .*ulimit -n/)
-    for (const [files, own] of [
-      [128, 96],
-      [129, 96],
-      [300, 100],
-      [700, 233],
-      [16_000, 320],
+    expect([limits.maxConnections, limits.maxConnectionsPerAddress, peerConnections]).toEqual([672, 672, 64])
+    expect(warning).toMatch(/may open 1024 files: clients get 672 connections .*ulimit -n/)
+  })
+
+  it('takes the descriptors for the file watch from the peer port, so that clients keep what 0.3.0 gave them', () => {
+    for (const [files, clients, peers] of [
+      [128, 16, 16],
+      [129, 17, 16],
+      [300, 102, 64],
+      [700, 348, 64],
+      [4096, 3744, 64],
     ] as const) {
-      const allowed = withinOpenFiles(DEFAULT_CLIENT_LIMITS, files)
-      expect(files - allowed.limits.maxConnections - allowed.peerConnections).toBe(own)
+      const { limits, peerConnections } = withinOpenFiles(DEFAULT_CLIENT_LIMITS, files)
+      expect([limits.maxConnections, peerConnections]).toEqual([clients, peers])
     }
+    expect(withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, maxConnections: 500 }, 1024).peerConnections).toBe(204)
   })
 
   it('changes nothing if the limit is high enough or unknown', () => {

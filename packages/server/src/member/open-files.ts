@@ -10,6 +10,8 @@ const OWN_FILES = 320
 const MIN_CONNECTIONS = 16
 /** The limit for the peer port, which unauthenticated hosts can connect to as well. */
 const MAX_PEER_CONNECTIONS = 256
+/** Each peer opens three connections, so this serves a cluster of twenty members. */
+const ENOUGH_PEER_CONNECTIONS = 64
 const MIN_FILES: number = MIN_OWN_FILES + 2 * MIN_CONNECTIONS
 
 /** Returns this process's descriptor limit (RLIMIT_NOFILE), or null if /proc does not report it. */
@@ -45,9 +47,11 @@ export interface AllowedConnections {
  */
 export function withinOpenFiles(limits: ClientLimits, openFiles: number | null): AllowedConnections {
   const total = openFiles ?? Number.POSITIVE_INFINITY
-  const forConnections = total - Math.max(MIN_OWN_FILES, Math.min(OWN_FILES, Math.floor(total / 3)))
-  const peerConnections = Math.min(MAX_PEER_CONNECTIONS, Math.max(MIN_CONNECTIONS, Math.floor(forConnections / 2)))
-  const allowed = Math.max(MIN_CONNECTIONS, forConnections - peerConnections)
+  const peerShare = Math.min(MAX_PEER_CONNECTIONS, Math.max(MIN_CONNECTIONS, Math.floor((total - MIN_OWN_FILES) / 2)))
+  const allowed = Math.max(MIN_CONNECTIONS, total - MIN_OWN_FILES - peerShare)
+  // Further descriptors for files come from the peer port, which members never fill, and not from the clients.
+  const left = Number.isFinite(total) ? total - Math.min(allowed, limits.maxConnections) - OWN_FILES : total
+  const peerConnections = Math.min(peerShare, Math.max(ENOUGH_PEER_CONNECTIONS, left))
   if (limits.maxConnections <= allowed) return { limits, peerConnections, warning: null }
   const { maxConnections, maxConnectionsPerAddress } = limits
   return {
