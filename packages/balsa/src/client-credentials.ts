@@ -21,7 +21,7 @@ export class ClientCredentials {
     this.#reload()
   }
 
-  /** Files that are unusable, perhaps only halfway through their renewal, leave the previous certificates in use. */
+  /** Reloads the files. If they are unusable, for example midway through a renewal, the previous certificates stay in use. */
   get current(): TlsOptions {
     try {
       this.#reload()
@@ -32,7 +32,7 @@ export class ClientCredentials {
     return this.#current
   }
 
-  /** A server closes the connection of an expired client without a reason. */
+  /** Adds an expiry notice to DEADLINE errors, because a server drops a client with an expired certificate without giving a reason. */
   explain(error: unknown): unknown {
     const notice = this.#notice
     if (notice === null || !(error instanceof BalsaError) || error.code !== 'DEADLINE') return error

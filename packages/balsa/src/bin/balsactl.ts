@@ -3,12 +3,11 @@ import { main } from '../cli/main.js'
 
 const { stdout, stderr } = process
 
-// A reader that has had enough (`balsactl get big | head -1`) is no error, as for every other tool in a pipe. Nor does it make a success
-// of what has failed: the command goes on to its exit code.
+// A closed pipe (`balsactl get big | head -1`) is not an error. The command continues, so its exit code still reports any failure.
 let hasReader = true
 stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') return
-  // A full disk below `> file`: what is in the file is not all.
+  // For example, the disk is full under `> file`. The output is incomplete, so the command fails.
   stderr.write(`balsactl: the output cannot be written: ${error.message}\n`)
   process.exit(EXIT.failed)
 })

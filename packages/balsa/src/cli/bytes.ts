@@ -16,7 +16,7 @@ export function encodingOf(flags: EncodingFlags): Encoding {
   return flags.base64 === true ? 'base64' : 'text'
 }
 
-/** Throws UsageError for text that is not exactly what the encoding allows: half of a value must never be stored. */
+/** Throws UsageError unless the whole text is valid in the encoding, so that a truncated value is never stored. */
 export function decodeBytes(text: string, encoding: Encoding, what: string): Uint8Array {
   if (encoding === 'text') return Buffer.from(text, 'utf8')
   const bytes = Buffer.from(text, encoding)
@@ -35,10 +35,10 @@ function asText(bytes: Uint8Array): string | null {
   }
 }
 
-/** For a terminal or a table: never a byte that the terminal would obey. */
+/** Formats bytes for a terminal or a table, with control characters escaped. */
 export const displayBytes = (bytes: Uint8Array, encoding: Encoding): string => escapeControl(written(bytes, encoding))
 
-/** The same for a value that stands alone: a file of several lines can be read. */
+/** Like `displayBytes`, but keeps newlines and tabs. For a value that is printed on its own. */
 export const displayLines = (bytes: Uint8Array, encoding: Encoding): string =>
   written(bytes, encoding).replace(/[^\n\t]+/g, (part) => escapeControl(part))
 
@@ -47,7 +47,7 @@ function written(bytes: Uint8Array, encoding: Encoding): string {
   return asText(bytes) ?? Buffer.from(bytes).toString('latin1')
 }
 
-/** For JSON: the text when it is some and nothing else was asked for, otherwise base64 or hex, and which of them it is. */
+/** Formats bytes for JSON and names the encoding used. Bytes that are not valid UTF-8 fall back from text to base64. */
 export function jsonBytes(bytes: Uint8Array, encoding: Encoding): { readonly text: string; readonly encoding: 'utf8' | 'hex' | 'base64' } {
   const text = encoding === 'text' ? asText(bytes) : null
   if (text !== null) return { text, encoding: 'utf8' }
@@ -55,10 +55,10 @@ export function jsonBytes(bytes: Uint8Array, encoding: Encoding): { readonly tex
   return { text: Buffer.from(bytes).toString(used), encoding: used }
 }
 
-/** More than any value may have: no need to read on. */
+/** Larger than any valid value, so reading stops here. */
 const MAX_STDIN_BYTES = 10 * 1024 * 1024
 
-/** The value from the argument, or with `-` the bytes of standard input as they are. */
+/** Decodes the VALUE argument. For `-`, returns the raw bytes of standard input. */
 export async function readValue(argument: string, encoding: Encoding, io: Io): Promise<Uint8Array> {
   if (argument !== '-') return decodeBytes(argument, encoding, 'VALUE')
   const pieces: Uint8Array[] = []

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { Io } from './io.js'
 import type { Choose, WithCommon } from './command-types.js'
 
-/** Commands that hold something while a program runs. */
+/** Declares `lock` and `elect`, which hold a lock or leadership while a program runs. */
 export function addCoordination(program: Command, io: Io, choose: Choose, withCommon: WithCommon): void {
   const commands = () => import('./commands/hold.js')
   withCommon(program.command('lock'), [

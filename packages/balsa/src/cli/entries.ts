@@ -3,7 +3,7 @@ import { displayBytes, type Encoding, jsonBytes } from './bytes.js'
 import { formatLease } from './leases.js'
 import { type Column, table, tabbed } from './output.js'
 
-/** A key and its value as JSON shows it, wherever it appears. */
+/** The JSON form of an entry, shared by all commands. */
 export function entryJson(entry: KeyValue, encoding: Encoding, keysOnly = false): object {
   const key = jsonBytes(entry.key, encoding)
   const value = jsonBytes(entry.value, encoding)
@@ -18,7 +18,7 @@ export function entryJson(entry: KeyValue, encoding: Encoding, keysOnly = false)
   }
 }
 
-/** Key and value on a line, for scripts: an empty value stays empty, since a dash would be another one. */
+/** One tab-separated key and value per line. An empty value is printed as is, since a dash would look like a real value. */
 export const entryLines = (entries: readonly KeyValue[], encoding: Encoding, keysOnly = false): string =>
   tabbed(
     entries.map(({ key, value }) => [displayBytes(key, encoding), ...(keysOnly ? [] : [displayBytes(value, encoding)])]),

@@ -32,7 +32,7 @@ const run = (script: string, controller = new AbortController(), killAfterMs = 1
 function hasEnded(pid: number): boolean {
   try {
     process.kill(pid, 0)
-    // Ended, and nobody has asked for its exit code yet.
+    // A zombie has exited, but has not been reaped yet.
     return readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ')
   } catch {
     return true
@@ -42,7 +42,7 @@ function hasEnded(pid: number): boolean {
 const hasSignals = process.platform !== 'win32'
 
 describe('a guarded process', () => {
-  it('passes its exit code through, and has the environment', async () => {
+  it('passes the environment to the command, and returns its exit code', async () => {
     expect(await run('process.exit(process.env.CODE)')).toBe(42)
   })
 
@@ -50,7 +50,7 @@ describe('a guarded process', () => {
     expect(await run('process.kill(process.pid, "SIGUSR2")')).toBe(exitCodeOfSignal('SIGUSR2'))
   })
 
-  it('says as shells do that there is no such program', async () => {
+  it('exits with 127 for a missing program, like a shell', async () => {
     const { signal } = new AbortController()
     const nothing = { environment: {}, signal, killAfterMs: 1 }
     const complaints: string[] = []
@@ -58,7 +58,7 @@ describe('a guarded process', () => {
     expect(complaints).toEqual(['/no/such/program: no such program'])
   })
 
-  it.runIf(hasSignals)('says as shells do that a program cannot be run (needs POSIX permissions)', async () => {
+  it.runIf(hasSignals)('exits with 126 for a program that is not executable, like a shell (needs POSIX permissions)', async () => {
     const complaints: string[] = []
     expect(await guarded({ command: ['/'], environment: {}, signal: new AbortController().signal, killAfterMs: 1 }, complaints)).toBe(126)
     expect(complaints).toEqual(['/: cannot be run (EACCES)'])
@@ -102,9 +102,9 @@ describe('a guarded process', () => {
     ['SIGTERM', true],
     ['SIGQUIT', false],
     ['SIGUSR2', false],
-  ] as const)('that gets %s has not ended before what it has started has; at a terminal: %s', async (name, atTerminal) => {
+  ] as const)('waits for its descendants after forwarding %s; at a terminal: %s', async (name, atTerminal) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
-    // Which also ends the worker when the test has failed.
+    // Removing the directory also ends the worker if the test fails.
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const has = (file: string) => expect.poll(() => existsSync(join(directory, file)), { timeout: 20_000 }).toBe(true)
     const tidyUp = 'touch told; while test -e up; do sleep 0.05; done; sleep 0.2; touch done; exit'
@@ -120,7 +120,7 @@ describe('a guarded process', () => {
     expect([await ended, await wasDone]).toEqual([exitCodeOfSignal(name), true])
   })
 
-  it.each([false, true])('is ended with a child that has a session of its own, also without ps; at a terminal: %s', async (atTerminal) => {
+  it.each([false, true])('kills a child that has its own session, even without ps; at a terminal: %s', async (atTerminal) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
     const file = join(directory, 'pid')
     const controller = new AbortController()
@@ -134,7 +134,7 @@ describe('a guarded process', () => {
     rmSync(directory, { recursive: true })
   })
 
-  it('without a command holds until it is told to end', async () => {
+  it('waits for the abort signal if there is no command', async () => {
     const controller = new AbortController()
     const held = guarded({ command: [], environment: {}, signal: controller.signal, killAfterMs: 1 })
     controller.abort()

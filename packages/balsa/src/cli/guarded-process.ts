@@ -3,32 +3,32 @@ import { constants } from 'node:os'
 import { Family } from './process-family.js'
 import { WindowsProcessTree } from './windows-process-tree.js'
 
-/** Each would end this process alone, and the command would go on without the lock. */
+/** Signals to forward. By default each would kill only this process, and leave the command running without the lock. */
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM'] as const
-/** Keys send them to everybody at the terminal. */
+/** Signals that the keyboard sends to the terminal's whole foreground process group. */
 const OF_KEYS: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT'])
-/** How often it looks what a command at a terminal has started; and whether that has ended, when the command has. */
+/** Poll intervals: to track the descendants of a command at a terminal, and to wait for them after the command has exited. */
 const LOOK_MS = 500
 const ENDED_LOOK_MS = 50
-/** There the command shares this process's console, and so gets Ctrl-C by itself. */
+/** On Windows the command shares this process's console, so it receives Ctrl-C directly. */
 const IS_WINDOWS = process.platform === 'win32'
 
 export interface GuardedOptions {
   readonly command: readonly string[]
-  /** Somebody sits there: the command can ask him, and hears by itself of the keys that interrupt it. */
+  /** Whether standard input is a terminal. The command can then prompt the user, and receives keyboard signals directly. */
   readonly atTerminal: boolean
   readonly environment: Readonly<Record<string, string | undefined>>
-  /** Ends the command: SIGTERM at once, SIGKILL when it is still there after `killAfterMs`. */
+  /** Aborting it sends SIGTERM to the command, and SIGKILL after `killAfterMs`. */
   readonly signal: AbortSignal
   readonly killAfterMs: number
   readonly signals: Signals
-  /** Is told why the command could not be started. */
+  /** Called with the reason if the command cannot be started. */
   readonly complain: (text: string) => void
 }
 
-/** Listens to the signals that ask this process to end, from the beginning on, so that none falls between two listeners. */
+/** Listens for termination signals from construction on, so that none is lost while the handler is replaced. */
 export class Signals {
-  /** The first that came. */
+  /** The first signal received. */
   received: NodeJS.Signals | null = null
   #handler: (name: NodeJS.Signals) => void
   readonly #onSignal = (name: NodeJS.Signals): void => {
@@ -41,7 +41,7 @@ export class Signals {
     for (const name of FORWARDED) process.on(name, this.#onSignal)
   }
 
-  /** From now on they go there, and so does one that has come already. */
+  /** Replaces the handler, and calls it at once if a signal has already arrived. */
   handle(handler: (name: NodeJS.Signals) => void): void {
     this.#handler = handler
     if (this.received !== null) handler(this.received)
@@ -52,15 +52,15 @@ export class Signals {
   }
 }
 
-/** The exit code of what a signal has ended, as shells say it. */
+/** The shell's exit code for a process that was killed by a signal. */
 export const exitCodeOfSignal = (name: NodeJS.Signals): number => SIGNAL_BASE + constants.signals[name]
 
-/** As shells say it. */
+/** Exit codes that shells use. */
 const NOT_FOUND = 127
 const NOT_EXECUTABLE = 126
 const SIGNAL_BASE = 128
 
-/** Why a program could not be started, in words and as an exit code. */
+/** The message and exit code for a program that could not be started. */
 export function notStarted(program = '', error: NodeJS.ErrnoException): { readonly text: string; readonly code: number } {
   const isMissing = error.code === 'ENOENT'
   const why = isMissing ? 'no such program' : `cannot be run (${error.code ?? error.message})`
@@ -68,9 +68,9 @@ export function notStarted(program = '', error: NodeJS.ErrnoException): { readon
 }
 
 /**
- * Runs a command with the standard streams of this process until it ends, and answers its exit code: 128 + n when signal n ended it.
- * Signals that this process gets go to the command, and what it makes of them is the outcome; then what it has started is waited for, too.
- * That ends with it when `signal` fires. Without a command: holds until such a signal comes, and answers 0.
+ * Runs a command with this process's standard streams, and resolves with its exit code (128 + n if signal n killed it). Signals are
+ * forwarded to the command, and after one the call also waits for the command's descendants. Aborting `signal` kills them all. Without a
+ * command, it waits for a signal or the abort, and resolves with 0.
  */
 export function runGuarded({ command, atTerminal, environment, signal, killAfterMs, signals, complain }: GuardedOptions): Promise<number> {
   const [program, ...args] = command
@@ -108,13 +108,13 @@ export function runGuarded({ command, atTerminal, environment, signal, killAfter
       complain(text)
       end(code)
     })
-    // A script ends by the signal at once, while the program that it runs may still be putting things in order.
+    // A shell script dies from the signal at once, while the program that it started may still be cleaning up.
     const endWithFamily = (code: number): void => {
       if (signals.received === null || signal.aborted || family.look().length === 0) return end(code)
       clearInterval(lookTimer)
       lookTimer = setTimeout(() => endWithFamily(code), ENDED_LOOK_MS)
     }
-    // Behind a signal that has come at the same moment as that of the command.
+    // setImmediate lets a signal that reached both processes at the same time be handled first.
     child?.once('exit', (code, name) => setImmediate(endWithFamily, code ?? (name === null ? 1 : exitCodeOfSignal(name))))
     signals.handle(onSignal)
     hasBegun = true

@@ -13,7 +13,7 @@ const namesKeyLease = (exported: string): boolean => /^[0-9a-f]{16}$/.test(expor
 export class ImportLeases {
   readonly #store: Pick<KeyValueStore, 'grantLease'>
   readonly #leases = new Map<string, Promise<bigint>>()
-  /** Apart from the others, which they would push out: there is one for every expiring key. */
+  /** Kept separately: there is one for every expiring key, and they would evict the shared leases. */
   readonly #keyLeases = new Map<string, Promise<bigint>>()
 
   constructor(store: Pick<KeyValueStore, 'grantLease'>) {
@@ -38,7 +38,7 @@ export class ImportLeases {
     return namesKeyLease(exported) ? this.#keyLeases : this.#leases
   }
 
-  /** A key lease stays one, so that downtime still counts for it. */
+  /** An exported key lease is granted as a key lease again, so that cluster downtime still counts towards its TTL. */
   async #grant(exported: string, ttlMs: number): Promise<bigint> {
     try {
       return (await this.#store.grantLease(ttlMs, namesKeyLease(exported) ? { id: keyLeaseId(randomInt(2 ** 40)) } : {})).id

@@ -26,7 +26,7 @@ export async function inputText(file: string, stdin: Readable, maxLength?: numbe
   }
 }
 
-/** The same, line by line. */
+/** Like `inputText`, but yields one line at a time. */
 export async function* inputLines(file: string, stdin: Readable, maxLength: number): AsyncGenerator<string, void> {
   try {
     yield* readLines(chunksOf(file, stdin), sourceName(file), maxLength)

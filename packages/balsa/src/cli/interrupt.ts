@@ -1,6 +1,6 @@
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
-/** Runs `work` until it ends; its signal fires when this process is asked to stop, with the name of that signal as its reason. */
+/** Runs `work` with a signal that aborts on SIGINT or SIGTERM. The abort reason is the signal's name. */
 export async function untilInterrupted<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController()
   const stop = (name: NodeJS.Signals): void => controller.abort(name)

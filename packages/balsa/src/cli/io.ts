@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
 
-/** The outside world of a command, so that tests can run it in their own process. */
+/** A command's environment and standard streams. Tests supply their own to run commands in process. */
 export interface Io {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly stdin: Readable
@@ -10,12 +10,12 @@ export interface Io {
   readonly columns?: number
   /** Resolves when more may be written. */
   out(bytes: string | Uint8Array): Promise<void>
-  /** False: what is written goes nowhere any more. A command that would print on and on ends then. */
+  /** False once standard output is closed. Streaming commands stop then. */
   hasReader(): boolean
   err(text: string): void
 }
 
-/** How a command ends; documented in --help and docs/cli.md. */
+/** The exit codes, documented in --help and docs/cli.md. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, notFound: 3, unreachable: 4, denied: 5, unknown: 6 } as const
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT]
 

@@ -26,7 +26,7 @@ const balsactl = (...args: readonly string[]) => run(['--endpoints', endpoints, 
 const parsed = async (...args: readonly string[]): Promise<unknown> => JSON.parse((await balsactl(...args, '-o', 'json')).out)
 
 describe('put, get, append, del', () => {
-  it('plain: words for people and for if', async () => {
+  it('print short results in the plain format', async () => {
     expect(await balsactl('put', 'plain', 'hello')).toMatchObject({ code: 0, out: 'OK\n', err: '' })
     expect(await balsactl('append', 'plain', ' world')).toMatchObject({ code: 0, out: 'OK\n' })
     expect(await balsactl('get', 'plain')).toMatchObject({ code: 0, out: 'hello world\n' })
@@ -38,7 +38,7 @@ describe('put, get, append, del', () => {
     expect(await balsactl('get', 'plain')).toMatchObject({ code: 3, out: '', err: 'balsactl get: key plain not found\n' })
   })
 
-  it('json: the fields that docs/cli.md promises', async () => {
+  it('print the JSON fields that docs/cli.md documents', async () => {
     const written = { revision: expect.any(Number), createRevision: expect.any(Number), modRevision: expect.any(Number) }
     expect(await parsed('put', 'j', 'a')).toEqual({ ...written, version: 1, previous: null })
     expect(await parsed('append', 'j', 'bc')).toEqual({
@@ -80,7 +80,7 @@ describe('put, get, append, del', () => {
     expect(await balsactl('del', '--prefix', '--in-pieces', '--prev', 'many/')).toMatchObject({ code: 2 })
   })
 
-  it('del --in-pieces says what is gone when it fails half-way', async () => {
+  it('del --in-pieces reports how many keys it deleted before a failure', async () => {
     await balsactl('put', 'half/1', 'x')
     const page = { entries: [{ key: Buffer.from('half/1') } as unknown as KeyValue], more: true, count: 2, revision: 2 }
     const range = vi.spyOn(SessionStore.prototype, 'range').mockResolvedValueOnce(page)
@@ -90,7 +90,7 @@ describe('put, get, append, del', () => {
     expect(ran).toMatchObject({ code: 6, err: expect.stringContaining('1 keys are deleted') })
   })
 
-  it('table: aligned columns with a head', async () => {
+  it('print aligned columns with a header in the table format', async () => {
     const put = await balsactl('put', 't', 'some value', '--output', 'table')
     expect(put.out).toMatch(/^RESULT {2}REVISION {2}PREVIOUS\nOK {6} +\d+ +-\n$/)
     const get = await balsactl('get', 't', '--output', 'table')
@@ -114,7 +114,7 @@ describe('put, get, append, del', () => {
     expect(await parsed('get', '--hex', '0001')).toMatchObject({ key: '0001', keyEncoding: 'hex', value: 'ff', valueEncoding: 'hex' })
   })
 
-  it('shows a terminal nothing that it would obey', async () => {
+  it('escape control characters on a terminal', async () => {
     await balsactl('put', 'evil', '\u001b[31mred\u0007\nnext')
     const shown = await run(['get', 'evil', '--endpoints', endpoints], { terminal: true })
     expect(shown.out).toBe('\\u001b[31mred\\u0007\nnext\n')
@@ -122,7 +122,7 @@ describe('put, get, append, del', () => {
     expect((await balsactl('get', '\u001bx')).err).toBe('balsactl get: key \\u001bx not found\n')
   })
 
-  it('compares: written only when the key is as expected, else 3 and nothing written', async () => {
+  it('put writes only if its condition holds, and otherwise exits with 3', async () => {
     expect(await balsactl('put', '--if-absent', 'cas', '1')).toMatchObject({ code: 0 })
     const failed = await balsactl('put', '--if-absent', 'cas', '2')
     expect(failed).toMatchObject({
@@ -138,14 +138,14 @@ describe('put, get, append, del', () => {
     expect((await balsactl('get', 'cas')).out).toBe('3\n')
   })
 
-  it('keys that JavaScript would trip over are plain keys', async () => {
+  it('treat __proto__ and similar names as ordinary keys', async () => {
     for (const key of ['__proto__', 'constructor', 'hasOwnProperty', 'toString']) {
       expect(await balsactl('put', key, key)).toMatchObject({ code: 0 })
       expect(await balsactl('get', key)).toMatchObject({ code: 0, out: `${key}\n` })
     }
   })
 
-  it('refusals of the cluster are 1, with a next step', async () => {
+  it('exit with 1 and a hint when a request is rejected', async () => {
     const tooLong = await balsactl('get', 'k'.repeat(8193))
     expect(tooLong).toMatchObject({ code: 1, err: expect.stringMatching(/^balsactl get: TOO_LARGE: .*\nNext: balsactl get --help\n$/) })
     expect((await balsactl('put', 'k', '-')).code).toBe(0)
@@ -153,7 +153,7 @@ describe('put, get, append, del', () => {
 })
 
 describe('status', () => {
-  it('plain: one line per member, divided by tabs', async () => {
+  it('prints one tab-separated line per member in the plain format', async () => {
     const { code, out, err } = await balsactl('status')
     const rows = out
       .trimEnd()
@@ -166,7 +166,7 @@ describe('status', () => {
     for (const row of rows) expect(row.at(-1)).toBe('ready')
   })
 
-  it('table: for people at a terminal, coloured unless they say NO_COLOR', async () => {
+  it('prints a table on a terminal, in colour unless NO_COLOR is set', async () => {
     const args = ['status', '--endpoints', endpoints]
     const coloured = await run(args, { terminal: true })
     expect(coloured.out).toContain('\u001b[32m')
@@ -177,7 +177,7 @@ describe('status', () => {
     expect(plain.out.trimEnd().split('\n')).toHaveLength(4)
   })
 
-  it('json: everything a member says, with its lag and hexadecimal ids', async () => {
+  it("prints each member's full status, lag and hexadecimal IDs as JSON", async () => {
     const reports = (await parsed('status')) as { endpoint: string; lag: number; error: null; status: Record<string, unknown> }[]
     expect(reports.map(({ endpoint }) => endpoint)).toEqual(cluster.endpoints)
     for (const { lag, error, status } of reports) {
@@ -192,7 +192,7 @@ describe('status', () => {
     }
   })
 
-  it('finds the other members from one endpoint, and endpoints from the environment', async () => {
+  it('reads BALSA_ENDPOINTS, and discovers the other members from one endpoint', async () => {
     const { out } = await run(['status'], { environment: { BALSA_ENDPOINTS: cluster.endpoints[0] ?? '' } })
     expect(
       out
@@ -205,14 +205,14 @@ describe('status', () => {
 })
 
 describe('endpoint health', () => {
-  it.each(['plain', 'table', 'json'])('%s', async (format) => {
+  it.each(['plain', 'table', 'json'])('reports healthy endpoints in the %s format', async (format) => {
     const { code, out } = await balsactl('endpoint', 'health', '-o', format)
     expect(code).toBe(0)
     if (format === 'json') expect(JSON.parse(out)).toMatchObject(cluster.endpoints.map((endpoint) => ({ endpoint, healthy: true })))
     else expect(out.match(/\bhealthy\b/g)).toHaveLength(3)
   })
 
-  it('says of each endpoint what is wrong with it', async () => {
+  it('gives the reason for each unhealthy endpoint', async () => {
     const [closed = 0] = await freePorts(1)
     const { code, out } = await run(['endpoint', 'health', '--endpoints', `${cluster.endpoints[0]},127.0.0.1:${closed}`])
     expect(code).toBe(4)
@@ -226,7 +226,7 @@ describe('endpoint health', () => {
 })
 
 describe('endpoint defrag', () => {
-  it.each(['plain', 'table', 'json'])('%s', async (format) => {
+  it.each(['plain', 'table', 'json'])('reports every endpoint in the %s format', async (format) => {
     const { code, out } = await balsactl('endpoint', 'defrag', '-o', format)
     expect(code).toBe(0)
     if (format !== 'json') return expect(cluster.endpoints.filter((endpoint) => out.includes(endpoint))).toHaveLength(3)
@@ -235,7 +235,7 @@ describe('endpoint defrag', () => {
     for (const { afterBytes } of rows) expect(afterBytes).toBeGreaterThan(0)
   })
 
-  it('says what to do about a member that has no room for it', async () => {
+  it('gives a hint when a member lacks the disk space', async () => {
     const refusal = new BalsaError('UNAVAILABLE', 'the data file was not copied: no room')
     const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
     onTestFinished(() => defragment.mockRestore())
@@ -243,7 +243,7 @@ describe('endpoint defrag', () => {
     expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(/no room\nNext: .*free disk space/)])
   })
 
-  it('goes on with the others when one does not answer, and says so', async () => {
+  it('reports an unreachable endpoint and continues with the others', async () => {
     const [closed = 0] = await freePorts(1)
     const [first = ''] = cluster.endpoints
     const { code, out, err } = await run(['endpoint', 'defrag', '--timeout', '2s', '--endpoints', `127.0.0.1:${closed},${first}`])
@@ -255,8 +255,8 @@ describe('endpoint defrag', () => {
   })
 })
 
-describe('nobody there', () => {
-  it('is 4, names the endpoint and the next command', async () => {
+describe('without a reachable member', () => {
+  it('exits with 4, and names the endpoint and the command to run next', async () => {
     const [closed = 0] = await freePorts(1)
     const where = ['--endpoints', `127.0.0.1:${closed}`, '--timeout', '300ms']
     for (const command of [
@@ -281,7 +281,7 @@ describe('nobody there', () => {
     expect(migration).toMatchObject({ code: 4, err: expect.stringMatching(/no answer within 300 ms/) })
   })
 
-  it('one that takes connections and says nothing is given up at the time-out', async () => {
+  it('times out on a server that accepts connections but never responds', async () => {
     const silent: Server = createServer((socket) => socket.on('error', () => undefined))
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
     const address = silent.address()
@@ -293,7 +293,7 @@ describe('nobody there', () => {
     silent.close()
   })
 
-  it('another kind of server is told apart', async () => {
+  it('recognizes a server that is not Balsa', async () => {
     const other = createServer((socket) => socket.on('error', () => undefined).end('HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}'))
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
     const address = other.address()
@@ -346,7 +346,7 @@ describe('usage', () => {
     [['lease', 'timetolive', '1'], /syntax; use lease info\n/],
     [['lock', '--', './backup.sh'], /^balsactl lock: a name is needed before --/],
     [['--timeout', '1s', 'elect', '--ttl', '5s', '--', 'work', 'x'], /^balsactl elect: a name is needed before --/],
-  ])('%j is 2, says what is wrong and sends nothing', async (args, message) => {
+  ])('rejects %j with exit code 2 and an explanation', async (args, message) => {
     const { code, out, err } = await run(args)
     expect(code).toBe(2)
     expect(out).toBe('')
@@ -366,18 +366,18 @@ describe('usage', () => {
     },
   )
 
-  it('--help begins with what is peculiar to the command', async () => {
+  it("--help lists the command's own options first", async () => {
     const { out } = await run(['lock', '--help'])
     expect(out).toMatch(/\nOptions:\n {2}--ttl [\s\S]* -h, --help .*\n\nConnection and output:\n {2}--endpoints /)
   })
 
-  it.each(['--version', 'version'])('%s', async (word) =>
+  it.each(['--version', 'version'])('%s prints the version', async (word) =>
     expect(await run([word])).toMatchObject({ code: 0, out: `balsactl ${VERSION}\n` }),
   )
 })
 
 describe('members down', () => {
-  it('are shown as unreachable next to the others, and the exit code tells', async () => {
+  it('are listed as unreachable, and status exits with 4', async () => {
     const own = await LocalCluster.start(3)
     try {
       const [first] = own.members
@@ -406,7 +406,7 @@ describe('check-history', () => {
       .join('')
   const check = (history: string, ...args: readonly string[]) => run(['check-history', '-', ...args], { stdin: Buffer.from(history) })
 
-  it('says whether it is linearizable, in every form and by the exit code', async () => {
+  it('reports the verdict in every output format and in the exit code', async () => {
     expect(await check(put('a') + put('b') + get('b'))).toMatchObject({ code: 0, out: 'linearizable (3 operations)\n', err: '' })
     const stale = put('a') + put('b') + get('a')
     const refuted = await check(stale)
@@ -417,14 +417,14 @@ describe('check-history', () => {
     expect((await check(stale, '-o', 'table')).out).toMatch(/^VERDICT +OPERATIONS +KEYS NOT PROVEN\nnot linearizable +3 +"k"\n$/)
   })
 
-  it('never calls a search that was cut off a pass', async () => {
+  it('reports undecided when the search reaches its step limit', async () => {
     expect(await check(put('a') + put('b') + get('b'), '--max-steps', '1')).toMatchObject({
       code: 6,
       out: expect.stringMatching(/undecided/),
     })
   })
 
-  it('names the line of a malformed history, and a file that is not there', async () => {
+  it('reports the line of a malformed event, and a missing file', async () => {
     expect(await check(`${put('a')}nonsense\n`)).toMatchObject({ code: 2, out: '', err: expect.stringMatching(/line 3: not JSON/) })
     expect(await check(event('ok', 'a'))).toMatchObject({
       code: 2,
@@ -434,7 +434,7 @@ describe('check-history', () => {
     expect(await check('', '--max-steps', 'many')).toMatchObject({ code: 2, err: expect.stringMatching(/--max-steps/) })
   })
 
-  it('calls nothing no pass: a history without an operation was not checked', async () => {
+  it('rejects a history without operations instead of passing it', async () => {
     for (const history of ['', '\n \n', event('invoke', 'a') + event('fail', 'a')]) {
       const err = expect.stringMatching(/standard input: the history has no completed or pending operation, so nothing was checked/)
       expect(await check(history), JSON.stringify(history)).toMatchObject({ code: 2, out: '', err })

@@ -16,7 +16,7 @@ import { withStatusLine } from './status-line.js'
 import { describeError, exitCodeOf, UsageError } from './text.js'
 import { VERSION } from './version.js'
 
-/** Mostly one of {@link EXIT}; a command that runs another passes its code through. */
+/** A selected command. Resolves with an {@link EXIT} code, or with the exit code of a child process. */
 type Run = () => Promise<number>
 
 const exitHelp = `\nExit codes:\n${EXIT_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n')}\n`
@@ -49,15 +49,15 @@ function withCommon(command: Command, examples: readonly Example[]): Command {
     .addHelpText('after', `${exampleHelp(examples)}${exitHelp}`)
 }
 
-/** Of commands that need no more than the store. */
+/** Also adds --etcd, for commands that work over the etcd API. */
 const withEtcd: WithCommon = (command, examples) =>
   withCommon(command, examples).addOption(common('--etcd', 'use the etcd v3 API, which etcd and Balsa both serve'))
 
-/** A command's own options first: they are what its --help is read for. */
+/** Lists a command's own options before the common ones in --help. */
 const ownFirst: Help['groupItems'] = (...items) =>
   new Map([...Help.prototype.groupItems(...items)].sort(([a], [b]) => Number(a === COMMON) - Number(b === COMMON)))
 
-/** Every command as commander sees it; `chosen` gets what is to be run. Commands are loaded only when they run. */
+/** Declares all commands. `chosen` receives the one that the arguments select. A command's module is loaded only when it runs. */
 function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlags) => void): Command {
   const program = new Command('balsactl').configureHelp({
     groupItems: ownFirst,
@@ -69,9 +69,9 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
   })
   const choose = <Flags extends CommonFlags>(path: string, run: (flags: Flags, args: readonly string[]) => Promise<number>) =>
     function (this: Command, ...args: unknown[]): void {
-      // Flags may stand before the command too.
+      // Flags may also precede the command name.
       const flags = this.optsWithGlobals<Flags>()
-      // An optional argument that is absent must not become the text undefined.
+      // Drop absent optional arguments, so that they do not become the string "undefined".
       const texts = args
         .slice(0, this.registeredArguments.length)
         .flat()
@@ -285,7 +285,7 @@ function addCompletion(program: Command, io: Io, choose: Choose): void {
     .action(choose('completion', async (_flags, [shell = '']) => (await io.out(COMPLETION_SCRIPTS.get(shell) ?? ''), EXIT.ok)))
 }
 
-/** Applies to all commands, nested ones too. */
+/** Makes a command and its subcommands throw instead of exiting, and collects their help output in `texts`. */
 function configure(command: Command, texts: string[]): void {
   command.exitOverride()
   command.configureOutput({ writeOut: (text) => void texts.push(text), writeErr: () => undefined })
@@ -293,7 +293,7 @@ function configure(command: Command, texts: string[]): void {
   for (const child of command.commands) configure(child, texts)
 }
 
-/** Without options and their values. */
+/** The arguments without options and their values. */
 function wordsOf(args: readonly string[], options: readonly Option[]): readonly string[] {
   let isValue = false
   return args.filter((word) => {
@@ -303,10 +303,10 @@ function wordsOf(args: readonly string[], options: readonly Option[]): readonly 
   })
 }
 
-/** The commands that these arguments begin with, for errors that come before one runs: each is one of the one before. */
+/** The command and subcommands that the arguments name, outermost first. Used before parsing, and for parse errors. */
 function commandsNamed(program: Command, args: readonly string[]): readonly Command[] {
   const named: Command[] = []
-  // Options of every command may stand before its name.
+  // The common options may precede the command name.
   for (const word of wordsOf(args, program.options)) {
     const command: Command | undefined = (named.at(-1) ?? program).commands.find((child) => child.name() === word)
     if (command === undefined) break
@@ -323,7 +323,7 @@ const commandNamed = (program: Command, args: readonly string[]): string =>
 const namesBelow = (program: Command, args: readonly string[]): readonly string[] =>
   (commandsNamed(program, args).at(-1) ?? program).commands.map((command) => command.name())
 
-/** Commands that ask nobody: their errors name no endpoints. */
+/** Commands that do not use --endpoints, so their errors name none. */
 const OFFLINE: ReadonlySet<string> = new Set([
   'dev',
   'playground',
@@ -343,7 +343,7 @@ function withSnapshotFirst(args: readonly string[]): readonly string[] {
   return at > 0 && args.slice(0, at).every(isFlagOrValue) ? [...args.slice(at, at + 2), ...args.toSpliced(at, 2)] : args
 }
 
-/** Runs one command line. Never throws: the answer is the exit code. */
+/** Runs one command line and resolves with its exit code. Never throws. */
 export async function main(given: readonly string[], io: Io): Promise<number> {
   const args = withSnapshotFirst(given)
   let run: Run | null = null
@@ -375,10 +375,10 @@ export async function main(given: readonly string[], io: Io): Promise<number> {
   }
 }
 
-/** Commands that hold something while another one runs, which stands behind --. */
+/** Commands that take a name, then `--` and a program to run. */
 const HOLDING: ReadonlySet<string> = new Set(['lock', 'elect'])
 
-/** What people's fingers know from there, and no "did you mean" would find. */
+/** Maps etcdctl's commands and flags to balsactl's, where commander's "did you mean" would not find them. */
 const ETCDCTL_NAMES: ReadonlyMap<string, string> = new Map([
   ['move-leader', 'transfer-leader'],
   ['defrag', 'endpoint defrag'],
@@ -387,7 +387,7 @@ const ETCDCTL_NAMES: ReadonlyMap<string, string> = new Map([
   ['passwd', 'user password'],
   ['grant-permission', 'role grant'],
   ['revoke-permission', 'role revoke'],
-  // Of endpoint: the other one is known.
+  // Matches only `endpoint status`, because the top-level `status` is a known command.
   ['status', 'balsactl status'],
   ['-w', '-o'],
   ['--write-out', '--output'],

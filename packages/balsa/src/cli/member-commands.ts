@@ -1,4 +1,4 @@
-/** The commands about who belongs to a cluster, as commander sees them. */
+/** Declares the membership commands. Their implementation is loaded on demand. */
 import type { Command } from 'commander'
 import type { Io } from './io.js'
 import type { Choose, WithCommon } from './command-types.js'
@@ -6,7 +6,7 @@ import { DEFAULT_WAIT } from './membership.js'
 
 const load = () => import('./commands/member.js')
 
-/** Options of the commands that change something and wait. */
+/** Adds the options of the commands that change the membership and wait for completion. */
 const withWaiting = (command: Command): Command =>
   command
     .option('--force', 'proceed even if the change puts the quorum at risk')

@@ -1,4 +1,4 @@
-/** What the member commands share: who is meant, what a change means, and how far it is. */
+/** Helpers for the member commands: finding members, building start commands and reporting progress. */
 import type { Client } from '@balsa/client'
 import { formatAddress, isLocalHost, parseAddress } from '@balsa/host'
 import type { MemberDetail, MembersView } from '@balsa/kv'
@@ -7,13 +7,13 @@ import { escapeControl, formatId } from '@balsa/server'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
 
-/** How long commands that wait do so, unless told otherwise: long enough for somebody to start a process in another terminal. */
+/** The default for --wait. It leaves the operator time to start the new member in another terminal. */
 export const DEFAULT_WAIT = '10m'
 const POLL_MS = 250
-/** The same news is not told again, and not more often than this. */
+/** The minimum interval between progress messages. */
 const NEWS_EVERY_MS = 1000
 
-/** A member by name or id. Throws MEMBER_UNKNOWN with all names; UsageError when two members have the name. */
+/** Finds a member by name or ID. Throws MEMBER_UNKNOWN, listing all names, or UsageError if the name is ambiguous. */
 export function findMember({ members }: MembersView, text: string): MemberDetail {
   const named = members.filter(({ name }) => name === text)
   const [only, other] = named
@@ -24,14 +24,14 @@ export function findMember({ members }: MembersView, text: string): MemberDetail
   }
   const byId = members.find(({ id }) => formatId(id) === text.toLowerCase().padStart(12, '0'))
   if (byId !== undefined) return byId
-  // Never the nearest: n1 is as near to n4 as can be, and whoever follows such advice at night removes a member that works.
+  // Do not suggest the closest name: n1 and n4 differ by one character, and following the suggestion could remove a healthy member.
   const names = members.map((member) => (member.name === '' ? formatId(member.id) : escapeControl(member.name))).join(', ')
   throw new BalsaError('MEMBER_UNKNOWN', `the cluster has no member ${text}, only ${names}`, {
     hint: 'balsactl member list shows all names and ids.',
   })
 }
 
-/** As `findMember`, for who is to be replaced: not the new member that has joined for that under the same name. */
+/** Like `findMember`, but if a member and its replacement share the name, returns the old one. */
 export function findReplaced(view: MembersView, text: string): MemberDetail {
   const successors = new Set(view.members.filter(({ name }) => name === text).map(({ replaces }) => replaces))
   const replaced = view.members.find(({ id, name }) => name === text && successors.has(id))
@@ -41,7 +41,7 @@ export function findReplaced(view: MembersView, text: string): MemberDetail {
 export const describe = ({ name, id }: Pick<MemberDetail, 'name' | 'id'>): string =>
   name === '' ? formatId(id) : `${escapeControl(name)} (${formatId(id)})`
 
-/** What a cluster with so many voters can bear, of which some do not answer as it is. */
+/** Describes the quorum of `voters` and how many more failures it tolerates, given that `silent` of them are unreachable. */
 export function quorumWords(voters: number, silent = 0): string {
   const majority = Math.floor(voters / 2) + 1
   const spare = Math.max(0, voters - majority - silent)
@@ -52,11 +52,11 @@ export function quorumWords(voters: number, silent = 0): string {
   return voters === 1 ? '1 voter, no fault tolerance' : `${voters} voters, quorum ${majority}, ${bears}`
 }
 
-/** Members that vote now: those that learn do not, and those that only wait to be replaced do. */
+/** The members that vote now. This excludes learners and joining witnesses, and includes a member that is being replaced. */
 export const votersOf = ({ members }: MembersView): readonly MemberDetail[] =>
   members.filter(({ role, stage, replaces }) => role === 'voter' || (role === 'witness' && stage !== 'joining' && replaces === null))
 
-/** `host:port`, or a UsageError that names the argument. */
+/** Parses and normalizes `host:port`. Throws a UsageError that names the argument. */
 export function readPeerAddress(text: string, what: string): string {
   try {
     return formatAddress(parseAddress(text))
@@ -65,7 +65,7 @@ export function readPeerAddress(text: string, what: string): string {
   }
 }
 
-/** The custom that the client port is the one before the peer port; one further down where another member of the same host has that. */
+/** By convention the client port is one below the peer port. Ports that other members on the host use are skipped. */
 export function usualClientAddress(peerAddress: string, others: readonly Pick<MemberDetail, 'address' | 'clientAddress'>[] = []): string {
   const taken = new Set(others.flatMap(({ address, clientAddress }) => [address, clientAddress]))
   const { host, port: peerPort } = parseAddress(peerAddress)
@@ -80,11 +80,11 @@ const SECURE_FLAGS =
 const isLocal = (address: string): boolean => isLocalHost(parseAddress(address).host)
 
 export interface StartOptions {
-  /** Members have certificates, whose names their operator knows. */
+  /** Whether the cluster uses TLS. The command then has placeholders for the certificate files. */
   readonly secure: boolean
   /** Default: NAME.balsa */
   readonly dataDir?: string
-  /** What leads the member to the others. */
+  /** The flags that point the member at its peers, such as --join. */
   readonly others?: string
 }
 
@@ -102,7 +102,7 @@ export function startCommand(
     `--listen-peer-urls ${scheme}://${address}`,
     `--listen-client-urls ${scheme}://${client}`,
     ...(others === undefined ? [] : [others]),
-    // The other members were told the same.
+    // Without TLS, balsad needs --insecure to listen beyond loopback.
     ...(secure ? [SECURE_FLAGS] : isLocal(address) && isLocal(client) ? [] : ['--insecure']),
   ].join(' ')
 }
@@ -113,7 +113,10 @@ export const insecureWarning = (command: string): string | null =>
     ? '--insecure opens both ports without authentication. If the cluster uses --peer-secret-file or TLS, pass those flags instead.'
     : null
 
-/** Where a member that joins under this address can ask: members that say where clients reach them, else the ones that were asked here. */
+/**
+ * Builds the --join flag for a new member at `address`. Prefers the voters' client addresses to the given endpoints, and avoids loopback
+ * ones for a remote member.
+ */
 export function joinFlag({ members }: MembersView, asked: readonly string[], address: string): string {
   const known = members
     .filter(({ role, stage, clientAddress }) => role === 'voter' && stage !== 'leaving' && clientAddress !== '')
@@ -123,7 +126,7 @@ export function joinFlag({ members }: MembersView, asked: readonly string[], add
   return `--join ${endpoints.slice(0, 3).join(',')}`
 }
 
-/** Null when nothing speaks against it that members at these addresses reach each other. */
+/** Returns a warning if the cluster would mix loopback and other addresses, otherwise null. */
 export function loopbackWarning({ members }: MembersView, joining: Pick<MemberDetail, 'name' | 'address'>): string | null {
   const others = members.filter(({ address }) => address !== '' && isLocal(address) !== isLocal(joining.address))
   if (others.length === 0) return null
@@ -132,7 +135,7 @@ export function loopbackWarning({ members }: MembersView, joining: Pick<MemberDe
   return `other machines cannot reach ${names}: loopback addresses work only if all members run on one machine.`
 }
 
-/** How far a member is that is to become a voter; null when it is one. */
+/** Describes how far a joining member has caught up. Returns null once it votes. */
 export function progressOf(view: MembersView, id: number): string | null {
   const member = view.members.find((candidate) => candidate.id === id)
   if (member === undefined) return 'no longer a member'
@@ -146,7 +149,7 @@ export function progressOf(view: MembersView, id: number): string | null {
   return `${escapeControl(name)} is catching up: ${rounds} rounds done, ${behind}${goes}`
 }
 
-/** Tells news on standard error, each once, and not too fast to read. */
+/** Prints progress messages to standard error, rate-limited and without consecutive duplicates. */
 export class News {
   readonly #io: Io
   readonly #quiet: boolean
@@ -167,7 +170,7 @@ export class News {
   }
 }
 
-/** Polls the leader until `remaining` says nothing any more. Answers the last view, and what was still missing when the time was over. */
+/** Polls the leader until `remaining` returns null or the time is up. Returns the last view, and what was still outstanding. */
 export async function waitUntil(
   client: Pick<Client, 'admin'>,
   remaining: (view: MembersView) => string | null,
@@ -181,7 +184,7 @@ export async function waitUntil(
       view = await client.admin.members({ deadlineMs: options.callMs })
       missing = remaining(view)
     } catch (error) {
-      // Leaders come and go while a cluster changes: that is no reason to give up before the time is over.
+      // The leader may change during a membership change, so keep polling until the time is up.
       if (!(error instanceof BalsaError)) throw error
       missing = `the cluster is not responding: ${error.code}`
     }

@@ -3,14 +3,14 @@ import { isFormat, type OutputFormat, OUTPUT_FORMATS } from './output.js'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
 
-/** Names of files in PEM, as etcdctl takes them. */
+/** Paths of PEM files, with etcdctl's flag names. */
 export interface TlsFlags {
   readonly cacert?: string | undefined
   readonly cert?: string | undefined
   readonly key?: string | undefined
 }
 
-/** Options that every command takes, as commander gives them. */
+/** The raw values of the options that every command takes. */
 export interface CommonFlags extends TlsFlags {
   readonly endpoints?: string
   readonly output?: string
@@ -20,17 +20,17 @@ export interface CommonFlags extends TlsFlags {
 }
 
 export interface CommonOptions {
-  /** `host:port`; over etcd's interface also `https://host:port`. */
+  /** Each is `host:port`. With the etcd protocol, it may also be `https://host:port`. */
   readonly endpoints: readonly string[]
-  /** Members of Balsa behind TLS. */
+  /** Whether the native protocol uses TLS. */
   readonly secure: boolean
   readonly output: OutputFormat
   readonly timeoutMs: number
-  /** Over etcd's interface: only for commands about keys, values, leases and locks. */
+  /** Only the key, lease and lock commands support `etcd`. */
   readonly protocol: 'balsa' | 'etcd'
-  /** Who asks, where the cluster wants to know. */
+  /** The credentials, or null if none were given. */
   readonly login: Login | null
-  /** For endpoints behind TLS; nobody has looked at the files yet. */
+  /** The TLS file names. The files have not been read yet. */
   readonly tls: TlsFlags
 }
 
@@ -38,7 +38,7 @@ const DEFAULT_ENDPOINT = '127.0.0.1:2379'
 const DEFAULT_TIMEOUT = '5s'
 const LONGEST_WAIT = '60m'
 
-/** Throws UsageError. `humanFormat` is what a person at a terminal sees by default. */
+/** Validates the common flags, or throws UsageError. `humanFormat` is the default format on a terminal. */
 export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFormat = 'plain'): CommonOptions {
   const output = flags.output?.toLowerCase() ?? (io.stdoutIsTerminal ? humanFormat : 'plain')
   if (!isFormat(output)) throw new UsageError(`--output must be ${OUTPUT_FORMATS.join(', ')}, not ${JSON.stringify(output)}`)
@@ -51,7 +51,7 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
   const login = readLogin(flags.user, io)
   if (protocol === 'etcd') return { endpoints, secure: false, login, output, timeoutMs, protocol, tls }
   const secure = endpoints.filter(isSecure).length
-  // Where a member is found by way of another one, nobody says how it is to be spoken to.
+  // Members report each other's addresses without a scheme, so one scheme must apply to all of them.
   if (secure > 0 && secure < endpoints.length) throw new UsageError('cannot mix https:// and plain endpoints')
   return {
     endpoints: endpoints.map((endpoint) => endpoint.replace(/^https:\/\//i, '')),
@@ -65,7 +65,7 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
 }
 
 /**
- * `NAME:PASSWORD`, or the name alone and the password in the environment, where other users of the machine do not see it. Throws
+ * Parses `NAME:PASSWORD`. With only a name, the password comes from BALSA_PASSWORD, which other users of the machine cannot see. Throws
  * UsageError.
  */
 export function readLogin(text: string | undefined, io: Pick<Io, 'environment'>, flag = '--user'): Login | null {
@@ -90,7 +90,7 @@ const isSecure = (endpoint: string): boolean => /^https:/i.test(endpoint)
 export const urlsOf = ({ endpoints, secure }: Pick<CommonOptions, 'endpoints' | 'secure'>): readonly string[] =>
   secure ? endpoints.map((endpoint) => `https://${endpoint}`) : endpoints
 
-/** `source`: where the text stands, for errors. Those behind TLS are `https://` in the answer, too. Throws UsageError. */
+/** Parses a comma-separated list of endpoints, keeping any `https://` prefix. Throws a UsageError that names `source`. */
 export function readEndpoints(text: string, source: string): readonly string[] {
   const endpoints = text.split(',').map((part) =>
     part
@@ -109,7 +109,9 @@ export function readEndpoints(text: string, source: string): readonly string[] {
 
 const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 
-/** `500ms`, `5s`, `2m`, `1h`, `7d`; a bare number is seconds. Throws UsageError for what is not between `least` and `most`. */
+/**
+ * Parses a duration such as `500ms`, `5s`, `2m`, `1h` or `7d` into ms. A bare number is seconds. Throws UsageError if it is out of range.
+ */
 export function readDuration(text: string, flag = '--timeout', least = '1ms', most = LONGEST_WAIT): number {
   const ms = toMs(text)
   if (ms >= toMs(least) && ms <= toMs(most)) return ms

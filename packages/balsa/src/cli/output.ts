@@ -6,7 +6,7 @@ export const isFormat = (text: string): text is OutputFormat => OUTPUT_FORMATS.s
 
 export interface Column {
   readonly title: string
-  /** Numbers stand right. */
+  /** Right-aligns the column, as for numbers. */
   readonly right?: boolean
 }
 
@@ -49,11 +49,11 @@ function hanging(label: string, text: string, width: number): string {
   return label + lines.map((line) => line.trimEnd()).join(`\n${' '.repeat(label.length)}`)
 }
 
-/** For scripts: one line per row, cells divided by tabs, no head. `nothing` stands for an empty cell. */
+/** Formats rows for scripts: tab-separated, without a header. `nothing` is printed for an empty cell. */
 export const tabbed = (rows: readonly (readonly string[])[], nothing = '-'): string =>
   rows.map((row) => `${row.map((cell) => (cell === '' ? nothing : escapeControl(cell))).join('\t')}\n`).join('')
 
-/** A list in each form; `value` is what JSON says. */
+/** Formats a list in the chosen format. JSON prints `value` instead of the rows. */
 export function listing(
   format: OutputFormat,
   columns: readonly Column[],
@@ -65,8 +65,8 @@ export function listing(
   return format === 'plain' ? tabbed(rows) : table(columns, rows, width)
 }
 
-/** Indented, for both readers. */
+/** Indented JSON, with control characters escaped. */
 export const json = (value: unknown): string => `${escapeJson(JSON.stringify(value, null, 2))}\n`
 
-/** For one of many, each on its own line. */
+/** One line of JSON Lines, with control characters escaped. */
 export const jsonLine = (value: unknown): string => `${escapeJson(JSON.stringify(value))}\n`

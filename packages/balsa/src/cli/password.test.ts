@@ -19,14 +19,14 @@ function terminal(typed: string, environment: Io['environment'] = {}) {
   return { io, shown }
 }
 
-it('does not show a password that is typed', async () => {
+it('does not echo a typed password', async () => {
   const { io, shown } = terminal('öpen\x7f sesame\r')
   expect(await secretLine(io, 'Password: ')).toBe('öpe sesame')
   expect(shown).toEqual(['Password: ', '\n'])
   expect(await secretLine(terminal('half\x03').io, 'Password: ')).toBeNull()
 })
 
-it('asks whoever gives his name alone, and nobody else', async () => {
+it('prompts only when a user name is given without a password', async () => {
   expect(await withPassword({ user: 'ann' }, terminal('secret\r').io)).toEqual({ user: 'ann:secret' })
   expect(await withPassword({}, terminal('secret\r', { BALSA_USER: 'bob' }).io)).toEqual({ user: 'bob:secret' })
   for (const flags of [{}, { user: 'ann:1' }]) expect(await withPassword(flags, terminal('').io)).toBe(flags)
@@ -34,7 +34,7 @@ it('asks whoever gives his name alone, and nobody else', async () => {
   expect(await withPassword(known, terminal('', { BALSA_PASSWORD: '' }).io)).toBe(known)
 })
 
-it('asks twice for a new one that nobody sees, and does not take a slip', async () => {
+it('prompts twice for a new password on a terminal, and rejects a mismatch', async () => {
   const { io, shown } = terminal('secret\rsecret\r')
   expect(await newPassword(io, 'ann')).toBe('secret')
   expect(shown).toEqual(['New password for ann: ', '\n', 'Repeat the password: ', '\n'])

@@ -4,13 +4,13 @@ import { firstLine, type Io, isTerminal } from './io.js'
 import { type CommonFlags, variable } from './options.js'
 import { UsageError } from './text.js'
 
-/** A password: what is typed does not appear. Null = nothing is. */
+/** Reads a password without echo. Returns null if the input ends first. */
 export async function secretLine(io: Io, prompt: string): Promise<string | null> {
   const [line] = await secretLines(io, [prompt])
   return line ?? null
 }
 
-/** One that is set, not proved. Who cannot see what he types types it twice: a slip would lock him out. Throws UsageError. */
+/** Reads a new password. On a terminal it must be typed twice, because an unseen typo would lock the user out. Throws UsageError. */
 export async function newPassword(io: Io, name: string): Promise<string> {
   const prompt = `New password for ${name}: `
   const [password = '', again = ''] = await secretLines(io, isTerminal(io.stdin) ? [prompt, 'Repeat the password: '] : [prompt])
@@ -19,7 +19,7 @@ export async function newPassword(io: Io, name: string): Promise<string> {
   return password
 }
 
-/** What is typed after each of the prompts, or less. */
+/** Reads one line per prompt without echo. Returns fewer if the input ends, and at most one if it is not a terminal. */
 async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly string[]> {
   const { stdin } = io
   const ask = (at: number): void => io.err(prompts[at] ?? '')
@@ -29,10 +29,10 @@ async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly
   }
   const nowhere = new Writable({ write: (_bytes, _encoding, done) => done() })
   const lines = createInterface({ input: stdin, output: nowhere, terminal: true })
-  // Ctrl-C comes as a key here.
+  // In raw mode, Ctrl-C arrives as a key press.
   lines.once('SIGINT', () => lines.close())
   const typed: string[] = []
-  // Not before the terminal has stopped showing what is typed: scripts answer at once.
+  // Prompt only after echo is off, because a script may respond at once.
   ask(0)
   try {
     for await (const line of lines) {
@@ -48,7 +48,7 @@ async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly
   }
 }
 
-/** Whoever gives his name alone is asked for the rest, where he can type it. */
+/** Prompts for the password if only a user name was given and standard input is a terminal. */
 export async function withPassword<Flags extends CommonFlags>(flags: Flags, io: Io): Promise<Flags> {
   const name = flags.user ?? variable(io, 'BALSA_USER') ?? ''
   if (name === '' || name.includes(':') || io.environment['BALSA_PASSWORD'] !== undefined || !isTerminal(io.stdin)) return flags

@@ -8,12 +8,13 @@ interface Running {
 }
 
 /**
- * A command and what it has started. As a rule it is a process group of its own; but such a group has no terminal, so that programs could
- * not ask for a password there. So its descendants are looked for, too. One whose parent has ended between two looks is not found.
+ * A command and its descendants. Normally the command has its own process group. At a terminal it does not, because it would lose the
+ * terminal and could not prompt for a password. So descendants are also tracked by polling, which misses a process whose parent exited
+ * between two polls.
  */
 export class Family {
   readonly #group: number | null
-  /** Also those whose parents have ended since. */
+  /** The pids seen so far, including those whose parent has since exited. */
   #known: Set<number>
 
   constructor(first: number | undefined, isGroup: boolean) {
@@ -21,19 +22,19 @@ export class Family {
     this.#known = new Set(first === undefined ? [] : [first])
   }
 
-  /** Answers those who are still there. The others are forgotten: their numbers will be given to strangers. */
+  /** Returns the processes that are still running. The others are dropped, because their pids may be reused. */
   look(): readonly Running[] {
     const running = runningProcesses()
     if (running === null) return []
     for (const { pid, group } of running) if (group === this.#group) this.#known.add(pid)
-    // A set goes on to what is added meanwhile.
+    // Iterating over a Set also visits the entries added meanwhile, so this finds all generations.
     for (const known of this.#known) for (const { pid, parent } of running) if (parent === known) this.#known.add(pid)
     const members = running.filter(({ pid }) => this.#known.has(pid))
     this.#known = new Set(members.map(({ pid }) => pid))
     return members
   }
 
-  /** Once to each: twice means to many programs that they are to drop everything. */
+  /** Signals each process exactly once. Many programs treat a second signal as a forced exit. */
   send(name: NodeJS.Signals): void {
     const members = this.look()
     if (this.#group === null) return this.#known.forEach((pid) => send(pid, name))
@@ -46,13 +47,13 @@ function send(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name)
   } catch {
-    // They have ended already.
+    // The process has already exited.
   }
 }
 
-/** Not those that have ended and wait for somebody to ask why: in a container nobody may ever do that. Null = it cannot be told here. */
+/** Lists all processes except zombies, which may never be reaped in a container. Returns null if the list is unavailable. */
 function runningProcesses(): Running[] | null {
-  // Small images of Linux have no `ps`.
+  // Minimal Linux images have no `ps`.
   const lines = process.platform === 'linux' ? linesOfProc() : linesOfPs()
   const running = lines.flatMap((line) => {
     const [, pid, state = 'Z', parent, group] = /^\s*(\d+) +(?:\(.*\) )?(\S+) +(\d+) +(\d+)/s.exec(line) ?? []
@@ -68,7 +69,7 @@ function linesOfProc(): string[] {
   return pids.map((pid) => unless('', () => readFileSync(`/proc/${pid}/stat`, 'latin1')))
 }
 
-/** A process may end while it is looked at. */
+/** Returns `missing` if `read` throws: a process may exit while /proc is being read. */
 function unless<T>(missing: T, read: () => T): T {
   try {
     return read()

@@ -24,7 +24,7 @@ function survivor(id: number, lastTerm: number, lastIndex: number, more: Partial
 }
 
 describe('which survivor to keep', () => {
-  it('the one with the later term, then the longer log, as in an election', () => {
+  it('prefers the later term, then the longer log, as an election does', () => {
     expect(planRecovery([survivor(1, 3, 90), survivor(2, 4, 10)], false).kept.directory).toBe('/d2')
     const plan = planRecovery([survivor(1, 4, 90), survivor(2, 4, 91)], false)
     expect(plan).toMatchObject({
@@ -37,21 +37,21 @@ describe('which survivor to keep', () => {
     expect(withSnapshot.reason).toMatch(/up to index 7, where its snapshot ends, it is certain/)
   })
 
-  it('is the only voter of the new configuration, and nobody of the old one may come back', () => {
+  it('makes the kept member the only voter, and marks all others as removed', () => {
     const { configuration } = planRecovery([survivor(2, 4, 9, { configuration: { ...of(1, 2, 3), removed: [asMemberId(9)] } })], false)
     expect(configuration).toEqual({ ...of(2), removed: [1, 3, 9] })
   })
 
-  it('says what may be lost, and when nothing can be', () => {
+  it('reports which writes may be lost, or that none can be', () => {
     expect(planRecovery([survivor(1, 3, 90), survivor(2, 3, 80)], false).loss).toMatch(
       /^writes that were acknowledged after term 3, index 90, by members that are missing or damaged \(n3, n4, n5\)\.$/,
     )
-    // Of four, three must have a write: two that are left cannot both lack it.
+    // With four voters, a committed write is on three, so at least one of two survivors has it.
     const four = { configuration: of(1, 2, 3, 4) }
     expect(planRecovery([survivor(1, 3, 90, four), survivor(2, 3, 80, four)], false).loss).toMatch(/^no acknowledged write/)
   })
 
-  it('does not take a witness that is ahead for a part of a majority: it would never give its vote', () => {
+  it('does not count a witness with a longer log towards a majority, since it would not vote', () => {
     const configuration = { ...of(1, 2, 3), witnesses: [asMemberId(3)] }
     const withWitnessAt = (index: number) => [
       survivor(1, 3, 90, { configuration }),
@@ -77,7 +77,7 @@ describe('which survivor to keep', () => {
     expect(planRecovery([diverged], false).kept.directory).toBe('/d2')
   })
 
-  it('counts a witness, and believes what it has seen', () => {
+  it('counts a witness, and reports the entries that only it has seen as lost', () => {
     const configuration = { ...of(1, 2, 3, 4, 5), witnesses: [asMemberId(5)] }
     const plan = planRecovery([survivor(1, 3, 90, { configuration }), survivor(5, 4, 95, { configuration, holdsData: false })], false)
     expect(plan.kept.directory).toBe('/d1')
@@ -86,7 +86,7 @@ describe('which survivor to keep', () => {
   })
 })
 
-describe('what is refused', () => {
+describe('planRecovery', () => {
   const refusal = (survivors: readonly Survivor[], force = false) => {
     try {
       planRecovery(survivors, force)
@@ -96,7 +96,7 @@ describe('what is refused', () => {
     return null
   }
 
-  it('directories that do not belong together', () => {
+  it('refuses directories of different clusters, and copies of one member', () => {
     const foreign = survivor(2, 1, 1, { identity: { clusterId: 0xcd, memberId: asMemberId(2), incarnation: 1, home: 0 } })
     expect(refusal([survivor(1, 1, 1), foreign])).toMatchObject({
       code: 'IDENTITY_MISMATCH',
@@ -108,19 +108,19 @@ describe('what is refused', () => {
     })
   })
 
-  it('a majority, unless forced', () => {
+  it('refuses a surviving majority unless forced', () => {
     const majority = [survivor(1, 1, 1), survivor(2, 1, 1), survivor(3, 1, 1)]
     expect(refusal(majority)).toMatchObject({ code: 'NOT_RECOVERABLE', message: expect.stringContaining('3 of 5 voters are here') })
     expect(refusal(majority, true)).toBeNull()
     expect(refusal([survivor(1, 1, 1, { configuration: of(1) })])).toMatchObject({
       message: expect.stringContaining('its only voter is here'),
     })
-    // In the middle of a change both majorities are needed.
+    // A joint configuration needs both majorities.
     const joint = { configuration: { ...of(1, 2, 3), voters: [asMemberId(1)], votersOutgoing: [asMemberId(2), asMemberId(3)] } }
     expect(refusal([survivor(1, 1, 1, joint)])).toBeNull()
   })
 
-  it('witnesses and members that were removed; a learner unless forced', () => {
+  it('never keeps a witness or a removed member, and keeps a learner only if forced', () => {
     const configuration = { ...of(1, 2, 3, 4), voters: [1, 2, 3].map(asMemberId), witnesses: [asMemberId(3)], learners: [asMemberId(4)] }
     const [witness, learner, gone] = [
       survivor(3, 1, 1, { configuration, holdsData: false }),
@@ -136,7 +136,7 @@ describe('what is refused', () => {
     expect(refusal([gone])).toMatchObject({ code: 'NOT_RECOVERABLE', message: '/d6 belongs to a member that was removed' })
     expect(refusal([learner])).toMatchObject({ code: 'NOT_RECOVERABLE', hint: expect.stringMatching(/--force keeps the learner/) })
     expect(planRecovery([learner, witness], true)).toMatchObject({ kept: learner })
-    // What goes furthest holds all that the others hold.
+    // With force, the learner is kept because its log is the most up to date.
     const further = survivor(4, 9, 9, { configuration })
     expect(planRecovery([further, survivor(1, 1, 1, { configuration })], true).kept.directory).toBe('/d4')
     expect(planRecovery([further, survivor(1, 1, 1, { configuration })], false).loss).toMatch(/\/d4 \(learner\) has seen term 9/)

@@ -14,19 +14,19 @@ export type SurvivorRole = 'voter' | 'learner' | 'witness' | 'removed'
 export interface RecoveryPlan {
   readonly clusterId: number
   readonly kept: Survivor
-  /** Why that one. */
+  /** Why this survivor was chosen. */
   readonly reason: string
-  /** What the old cluster needed, and what of it is here. */
+  /** Describes the old cluster's quorum, and how many of its voters survive. */
   readonly quorum: string
-  /** What may be missing afterwards. */
+  /** Describes the writes that may be lost. */
   readonly loss: string
-  /** Of the new cluster. */
+  /** The configuration of the new cluster. */
   readonly configuration: Configuration
 }
 
 const idOf = ({ survey }: Survivor): MemberId => survey.identity.memberId
 
-/** By its own log: nobody else can be asked. */
+/** The member's role according to its own log, the only source available offline. */
 export function roleOf({ identity, configuration, holdsData }: StoreSurvey): SurvivorRole {
   const { memberId } = identity
   if (configuration.witnesses.includes(memberId)) return 'witness'
@@ -34,7 +34,7 @@ export function roleOf({ identity, configuration, holdsData }: StoreSurvey): Sur
   return configuration.learners.includes(memberId) ? 'learner' : 'removed'
 }
 
-/** A name for people, as the member's own log has it. */
+/** The member's display name in `configuration`, or its ID if it has none. */
 export function nameOf(configuration: Configuration, id: MemberId): string {
   const name = configuration.members.find((member) => member.id === id)?.name ?? ''
   return name === '' ? formatId(id) : escapeControl(name)
@@ -47,20 +47,20 @@ const compare = (a: StoreSurvey, b: StoreSurvey): number => a.lastTerm - b.lastT
 const mayVoteFor = ({ identity: { repair } }: StoreSurvey, candidate: StoreSurvey): boolean =>
   repair === undefined || repair.stage === 'restored' || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
 
-/** It has diverged, or was rolled back. */
+/** Whether the member has diverged or was rolled back. */
 const isContradicted = ({ survey }: Survivor): boolean => survey.identity.repair?.stage === 'lost'
 
 const notRecoverable = (message: string, hint: string): BalsaError => new BalsaError('NOT_RECOVERABLE', message, { hint })
 
 /**
- * `force`: also when a majority is there, and from a learner. Throws IDENTITY_MISMATCH (fatal) for directories that do not belong together,
- * NOT_RECOVERABLE (refused) when none of them can be kept, or none has to be.
+ * Chooses the survivor to keep. `force` allows a surviving majority, and keeping a learner. Throws IDENTITY_MISMATCH (fatal) for
+ * directories that do not belong together, and NOT_RECOVERABLE (refused) if none is usable or no recovery is needed.
  */
 export function planRecovery(survivors: readonly Survivor[], force: boolean): RecoveryPlan {
   requireOneCluster(survivors)
   const kept = choose(survivors, force)
   const { configuration, identity } = kept.survey
-  // A witness whose log goes further votes for none of those with data.
+  // A witness with a more up-to-date log would not vote for any member that has data.
   const electors = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0 && mayVoteFor(survey, kept.survey))
   requireLostQuorum(electors, configuration, force)
   const own = configuration.members.find(({ id }) => id === identity.memberId)
@@ -81,7 +81,7 @@ export function planRecovery(survivors: readonly Survivor[], force: boolean): Re
       learners: [],
       joining: [],
       witnesses: [],
-      // Whoever comes under one of these ids brings what the new cluster does not know.
+      // Ban the old IDs: those members may hold entries that the new cluster lacks.
       removed: [...new Set([...configuration.removed, ...others])].sort((a, b) => a - b).map(asMemberId),
     },
   }
@@ -175,8 +175,7 @@ function lossText({ survey, directory }: Survivor, survivors: readonly Survivor[
     (other) =>
       `${other.directory} (${roleOf(other.survey)}) has seen term ${other.survey.lastTerm}, index ${other.survey.lastIndex}: the entries in between are lost.`,
   )
-  // Whoever acknowledges stands in every majority: with so few missing, one of these has each acknowledged write, and so has the furthest
-  // log.
+  // An acknowledged write is on a majority. If the missing voters are a minority, a survivor has it, and so does the most up-to-date log.
   const complete = survivors.filter((other) => mayVoteFor(other.survey, survey))
   const covered = votersOutgoing.length === 0 && further.length === 0 && voters.length - present(voters, complete) < majority(voters)
   if (covered) return 'no acknowledged write: the missing voters are not a majority.'

@@ -8,14 +8,14 @@ export interface SelectionFlags {
   readonly to?: string
 }
 
-/** A key alone. Throws UsageError for the empty one, which no store has. */
+/** Decodes a single KEY argument. Throws UsageError if it is empty. */
 export function keyOf(text: string, encoding: Encoding): Uint8Array {
   const key = decodeBytes(text, encoding, 'KEY')
   if (key.length === 0) throw new UsageError('KEY is empty; add --prefix to select all keys')
   return key
 }
 
-/** What KEY, --prefix, --from and --to name. Without any of the three: the key alone. */
+/** The keys that KEY selects together with --prefix, --from or --to. Without those flags, the single key. */
 export function selectionOf(keyText: string, flags: SelectionFlags, encoding: Encoding): Selection {
   if (!isRange(flags)) return keyOf(keyText, encoding)
   const key = decodeBytes(keyText, encoding, 'KEY')

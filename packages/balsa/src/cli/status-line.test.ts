@@ -5,7 +5,7 @@ import { withStatusLine } from './status-line.js'
 it.each([
   [true, '\r\u001b[Kcopying: 7 keys (0 s)\r\u001b[Kcopying: 7 keys (1 s)\r\u001b[Kdone\n'],
   [false, 'done\n'],
-])('progress when standard error is a terminal: %s', async (stderrIsTerminal, expected) => {
+])('shows progress only if standard error is a terminal (%s)', async (stderrIsTerminal, expected) => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   let shown = ''

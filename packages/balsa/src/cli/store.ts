@@ -16,7 +16,7 @@ const common = ({ endpoints, timeoutMs, login }: Where) => ({
   deadlineMs: timeoutMs,
 })
 
-/** Runs `work` with a client and closes it, whatever happens. Throws UsageError before anybody is asked. */
+/** Runs `work` with a native client, and always closes it. Invalid TLS flags throw UsageError before any connection is made. */
 export async function withClient<T>(options: Where, work: (client: Client) => Promise<T>): Promise<T> {
   const given = common(options)
   const tls = memberTls(options)
@@ -24,7 +24,7 @@ export async function withClient<T>(options: Where, work: (client: Client) => Pr
   return closing(Client.open({ ...given, dialer, crc32 }), work)
 }
 
-/** The same with no more than the store: also over etcd's interface. Throws UsageError before anybody is asked. */
+/** Like `withClient`, for work that needs only the key/value API and so supports --etcd. */
 export async function withStore<T>(
   options: Where & Pick<CommonOptions, 'protocol'>,
   work: (store: KeyValueStore) => Promise<T>,
@@ -34,7 +34,7 @@ export async function withStore<T>(
   return closing(EtcdStore.open({ ...common(options), dialer: new NodeHttp2Dialer(tls) }), work)
 }
 
-/** The same members through etcd's API. Only there can their flags raise the limits of a request. */
+/** Options for reaching the same members through the etcd API, the only one whose request limits server flags can raise. */
 export const overEtcd = (options: CommonOptions): CommonOptions => ({
   ...options,
   protocol: 'etcd',
@@ -67,7 +67,7 @@ async function closing<Store extends KeyValueStore, T>(store: Store, work: (stor
   }
 }
 
-/** Runs `work` with single calls of etcd's interface, which members of Balsa have too: for what the store itself has no words for. */
+/** Runs `work` with a raw etcd RPC client, for calls that `KeyValueStore` does not have. Balsa members serve them too. */
 export async function withCalls<T>(options: Where & Pick<CommonOptions, 'protocol'>, work: (client: EtcdClient) => Promise<T>): Promise<T> {
   const tls = options.protocol === 'etcd' ? readTls(options.tls, options.endpoints) : memberTls(options)
   const client = EtcdClient.open({ ...common(options), endpoints: urlsOf(options), dialer: new NodeHttp2Dialer(tls ?? {}) })

@@ -6,7 +6,7 @@ import { json, jsonLine, table, tabbed } from './output.js'
 import { describeError, exitCodeOf, UsageError } from './text.js'
 
 describe('exitCodeOf', () => {
-  it('is 6 exactly when the outcome is unknown or this side failed fatally', () => {
+  it('is 6 for exactly the errors whose outcome is unknown', () => {
     for (const code of Object.keys(ERROR_FAMILIES) as ErrorCode[]) {
       expect(exitCodeOf(new BalsaError(code, 'x')) === 6, code).toBe(ERROR_FAMILIES[code] === 'unknown')
     }
@@ -21,7 +21,7 @@ describe('exitCodeOf', () => {
     [new BalsaError('CLUSTER_MISMATCH', 'x'), 1],
     [new TypeError('x'), 1],
     ['x', 1],
-  ])('%s is %i', (error, code) => expect(exitCodeOf(error)).toBe(code))
+  ])('maps %s to exit code %i', (error, code) => expect(exitCodeOf(error)).toBe(code))
 })
 
 describe('describeError', () => {
@@ -42,7 +42,7 @@ describe('describeError', () => {
 })
 
 describe('output', () => {
-  it('aligns columns, escapes what a terminal would obey, and marks what is empty', () => {
+  it('aligns columns, escapes control characters, and prints a dash for an empty cell', () => {
     const columns = [{ title: 'A' }, { title: 'NUMBER', right: true }]
     expect(
       table(columns, [
@@ -75,7 +75,7 @@ describe('bytes', () => {
     expect(encodingOf({})).toBe('text')
   })
 
-  it('are shown as what they are', () => {
+  it('are escaped for display, and labelled with their encoding in JSON', () => {
     expect(displayBytes(Uint8Array.of(0x41, 0x1b, 0xff), 'text')).toBe('A\\u001bÿ')
     expect(jsonBytes(Uint8Array.of(0x41), 'text')).toEqual({ text: 'A', encoding: 'utf8' })
     expect(jsonBytes(Uint8Array.of(0xff), 'text')).toEqual({ text: '/w==', encoding: 'base64' })
@@ -93,7 +93,7 @@ describe('commonOptions', () => {
     err: () => undefined,
   })
 
-  it('takes a flag over the environment over the default', () => {
+  it('prefers a flag to the environment, and the environment to the default', () => {
     expect(commonOptions({}, io(false))).toEqual({
       endpoints: ['127.0.0.1:2379'],
       output: 'plain',
@@ -118,7 +118,7 @@ describe('commonOptions', () => {
   })
 })
 
-it('JSON has nothing that a terminal would obey, and means what was given', () => {
+it('JSON output escapes control characters and parses back to the same value', () => {
   const given = { 'k\u009b31m': ['\u001b[2J', '\u202egnirts', '\u007f\n'] }
   for (const text of [json(given), jsonLine(given)]) {
     expect(text).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202e]/)
@@ -126,6 +126,6 @@ it('JSON has nothing that a terminal would obey, and means what was given', () =
   }
 })
 
-it('a table has any number of rows', () => {
+it('formats a table of 600,000 rows', () => {
   expect(table([{ title: 'K' }], new Array(600_000).fill(['k']))).toHaveLength(2 * 600_001)
 })

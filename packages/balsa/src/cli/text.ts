@@ -26,19 +26,19 @@ export function exitCodeOf(error: unknown): ExitCode {
   return UNREACHABLE.has(error.code) ? EXIT.unreachable : EXIT.failed
 }
 
-/** Who was asked, what happened and what to do next: one line for the reason and one for the next step. */
+/** Formats an error as two lines: the reason with the endpoints tried, and the next step. */
 export function describeError(error: unknown, context: { readonly command: string; readonly endpoints: readonly string[] }): string {
   const said = `balsactl ${context.command}`.trim()
   if (error instanceof UsageError) return `${said}: ${escapeControl(error.message)}\nSee: ${said} --help\n`
   if (!(error instanceof BalsaError)) return `${said}: ${escapeControl(messageOf(error))}\n`
   const endpoints = context.endpoints.join(',')
-  // What the cluster has refused would be refused by every member.
+  // Any member would give the same refusal, so the endpoints are not listed.
   const answered = error.family === 'refused' && !UNREACHABLE.has(error.code)
   const asked = endpoints === '' || answered ? '' : ` (asked ${escapeControl(endpoints)})`
   return `${said}: ${error.code}: ${escapeControl(error.message)}${asked}\nNext: ${nextStep(error, context.command, endpoints)}\n`
 }
 
-/** What shows the effect of commands that change no keys, by the first word of their names. */
+/** The command that shows whether a change was applied, by the first word of the command that made it. */
 const SHOWN_BY: ReadonlyMap<string, string> = new Map([
   ['member', 'member list'],
   ['transfer-leader', 'member list'],
@@ -50,7 +50,7 @@ const SHOWN_BY: ReadonlyMap<string, string> = new Map([
 ])
 
 function nextStep(error: BalsaError, command: string, endpoints: string): string {
-  // Between two clusters nobody is asked but what --from and --to say.
+  // migrate uses --from and --to, not --endpoints.
   if (command === 'migrate' && (error.family === 'unknown' || UNREACHABLE.has(error.code)))
     return 'check --from and --to, and run the same command again to resume'
   if (command === 'import' && error.family === 'unknown') return 'fix the cause and import again; that overwrites the keys imported so far'

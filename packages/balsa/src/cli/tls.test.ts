@@ -10,7 +10,7 @@ const [CA, CERT, KEY] = [pemFile('ca.pem'), pemFile('client.pem'), pemFile('clie
 const HTTPS = ['https://localhost:1']
 
 describe('readTls', () => {
-  it('reads what is given, and nothing for whoever gives nothing', () => {
+  it('reads the given files, and returns no options without flags', () => {
     expect(readTls({}, ['localhost:1'])).toEqual({})
     expect(readTls({ cacert: CA }, HTTPS)).toEqual({ ca: pem('ca.pem') })
     expect(readTls({ cert: CERT, key: KEY }, HTTPS)).toEqual({ cert: pem('client.pem'), key: pem('client.key') })
@@ -28,7 +28,7 @@ describe('readTls', () => {
     expect(() => readTls(flags, endpoints)).toThrow(text)
   })
 
-  it('names the flags of one side of two', () => {
+  it('uses the given flag prefix in its errors', () => {
     const read = (flags: TlsFlags, endpoints = HTTPS) => readTls(flags, endpoints, '--from-')
     expect(() => read({ cert: CERT })).toThrow('--from-cert and --from-key must be given together')
     expect(() => read({ cacert: '/no/such/file' })).toThrow(/^--from-cacert: \/no\/such\/file cannot be read: ENOENT/)
@@ -36,7 +36,7 @@ describe('readTls', () => {
   })
 })
 
-describe('a cluster behind TLS, for clients of one authority', () => {
+describe('a cluster that requires TLS client certificates', () => {
   let secure: LocalCluster
   let plain: LocalCluster
   const certificates = ['--cacert', CA, '--cert', CERT, '--key', KEY]
@@ -50,7 +50,7 @@ describe('a cluster behind TLS, for clients of one authority', () => {
   const balsactl = (timeout: string, ...args: readonly string[]) =>
     run([...args, '--endpoints', secure.endpoints.join(','), '--timeout', timeout])
 
-  it.each(['balsa', 'etcd'] as const)('is served by connect, protocol %s', async (protocol) => {
+  it.each(['balsa', 'etcd'] as const)('accepts connect() with protocol %s', async (protocol) => {
     const tls = { ca: pem('ca.pem'), cert: pem('client.pem'), key: pem('client.key') }
     const options = { endpoints: secure.endpoints, tls }
     await using store = protocol === 'etcd' ? await connect({ ...options, protocol }) : await connect(options)
@@ -58,12 +58,12 @@ describe('a cluster behind TLS, for clients of one authority', () => {
     expect((await store.get('a'))?.text()).toBe(protocol)
   })
 
-  it('is not spoken to in two ways at once, nor with certificates in the clear', async () => {
+  it('connect() rejects mixed schemes, and TLS options for plain endpoints', async () => {
     await expect(connect({ endpoints: [...secure.endpoints, ...plain.endpoints] })).rejects.toThrow(/cannot mix https/)
     await expect(connect({ endpoints: plain.endpoints, tls: {} })).rejects.toThrow(/tls option requires https:\/\/ endpoints/)
   })
 
-  it('says what is missing to whoever comes without https:// or a certificate', async () => {
+  it('explains a missing https:// or client certificate', async () => {
     const endpoints = secure.endpoints[0]?.replace('https://', '') ?? ''
     const inTheClear = (...args: readonly string[]) => run([...args, '--endpoints', endpoints, '--timeout', '1s'])
     expect((await inTheClear('get', 'a')).err).toContain('needs https://')
@@ -71,14 +71,14 @@ describe('a cluster behind TLS, for clients of one authority', () => {
     expect((await balsactl('5s', 'status', '--cacert', CA)).out).toMatch(/\ttlsv13 alert certificate required\n/)
   })
 
-  it.each([[[]], [['--etcd']]])('is served by balsactl %j', async (protocol) => {
+  it.each([[[]], [['--etcd']]])('serves balsactl with the flags %j', async (protocol) => {
     const flags = [...certificates, ...protocol]
     expect(await balsactl('20s', 'put', 'b', '2', ...flags)).toMatchObject({ code: 0, out: 'OK\n' })
     expect(await balsactl('20s', 'get', 'b', ...flags)).toMatchObject({ code: 0, out: '2\n' })
     expect((await balsactl('20s', 'watch', 'b', '--rev', '1', '--limit', '1', ...flags)).out).toMatch(/\tput\tb\t2\n$/)
   })
 
-  it('is looked after by balsactl', async () => {
+  it('supports the status, health and member commands', async () => {
     expect((await balsactl('20s', 'status', ...certificates)).out.match(/\tready\n/g)).toHaveLength(3)
     expect((await balsactl('20s', 'endpoint', 'health', ...certificates)).out.match(/\thealthy\t/g)).toHaveLength(3)
     const added = await balsactl('20s', 'member', 'add', 'n4', '127.0.0.1:9', '--learner', '--no-wait', ...certificates)
@@ -86,7 +86,7 @@ describe('a cluster behind TLS, for clients of one authority', () => {
     expect(await balsactl('20s', 'member', 'remove', 'n4', ...certificates)).toMatchObject({ code: 0 })
   })
 
-  it('is moved by balsactl migrate, and back with flags of one side that take the place of those of both', async () => {
+  it('can be migrated in both directions, with per-side flags overriding the common ones', async () => {
     const there = ['migrate', '--from', secure.endpoints.join(','), '--to', plain.endpoints.join(','), '--once', '--finish']
     expect(await run([...there, ...certificates])).toMatchObject({ code: 0, out: expect.stringContaining('both are equal') })
     expect((await run(['get', '--endpoints', plain.endpoints.join(','), 'b'])).out).toBe('2\n')
@@ -104,7 +104,7 @@ describe('a cluster behind TLS, for clients of one authority', () => {
     })
   })
 
-  it('is not trusted without its authority, and does not serve strangers; both are said', async () => {
+  it('reports an untrusted server certificate, and a missing client certificate', async () => {
     for (const protocol of [[], ['--etcd']]) {
       const get = ['get', 'b', ...protocol]
       expect(await balsactl('1s', ...get)).toMatchObject({ code: 4, err: expect.stringMatching(/unable to verify|self.signed/i) })

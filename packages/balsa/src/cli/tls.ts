@@ -6,8 +6,7 @@ import type { CommonOptions, TlsFlags } from './options.js'
 import { UsageError } from './text.js'
 
 /**
- * What the flags say of `https://` endpoints; all of it is looked at before anybody is asked. `flag`: how those of these endpoints begin.
- * Throws UsageError.
+ * Reads and validates the TLS files before any connection is made. `flag` is the prefix of the flag names, for errors. Throws UsageError.
  */
 export function readTls({ cacert, cert, key }: TlsFlags, endpoints: readonly string[], flag = '--'): TlsOptions {
   if (cacert === undefined && cert === undefined && key === undefined) return {}
@@ -28,7 +27,7 @@ export function readTls({ cacert, cert, key }: TlsFlags, endpoints: readonly str
   return tls
 }
 
-/** For members of Balsa. Null: in the clear. Throws UsageError. */
+/** The TLS options for the native protocol, or null for plaintext. Throws UsageError. */
 export function memberTls({ endpoints, secure, tls }: Pick<CommonOptions, 'endpoints' | 'secure' | 'tls'>): TlsOptions | null {
   const read = readTls(tls, secure ? ['https://'] : endpoints)
   return secure ? read : null

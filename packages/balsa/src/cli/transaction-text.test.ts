@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { parseTransaction } from './transaction-text.js'
 
 describe('transactions as text', () => {
-  it('takes # within a word, and options in quotes, as they stand', () => {
+  it('treats # inside a word, and quoted options, as literal text', () => {
     const text = ['if', 'version "--prefix" = 1', 'then', 'del --prefix cfg/#1/ #2', `put '--prev' "---"`, '#'].join('\n')
     expect(parseTransaction(text)).toMatchObject({
       compare: [{ key: '--prefix', version: 1 }],
@@ -11,7 +11,7 @@ describe('transactions as text', () => {
     expect(() => parseTransaction('del --prefix "cfg/"#1/')).toThrow('a space is missing')
   })
 
-  it('has conditions and two branches, comments and quotes', () => {
+  it('parses conditions, both branches, comments and quotes', () => {
     const text = `
       # move it
       if
@@ -50,7 +50,7 @@ describe('transactions as text', () => {
     })
   })
 
-  it('needs no section for operations that are always done, and takes JSON', () => {
+  it('puts operations outside a section in the then branch, and accepts JSON', () => {
     expect(parseTransaction('put a 1')).toMatchObject({ compare: [], success: [{ type: 'put', key: 'a' }] })
     const json = '{"success":[{"type":"put","key":"a","value":"1","lease":"ff"},{"type":"put","key":"b","value":"1","lease":"keep"}]}'
     expect(parseTransaction(json)).toMatchObject({ success: [{ lease: 255n }, { lease: 'keep' }] })

@@ -1,9 +1,9 @@
 /**
- * Transactions as text. Either JSON, as `KeyValueStore.transaction` takes it (leases as hexadecimal text), or lines:
+ * Parses a transaction from JSON, as `KeyValueStore.transaction` takes it (with leases as hexadecimal strings), or from lines:
  *
- *     if                              # all of these hold (left out: always)
+ *     if                              # all conditions must hold (optional)
  *       modified app/config = 42      # version, created, modified, lease or value; with =, !=, < or >
- *       created --prefix jobs/ = 0    # for every key that begins so
+ *       created --prefix jobs/ = 0    # for every key with this prefix
  *     then
  *       put app/config "new value"    # [--lease LEASE | --keep-lease] [--prev]
  *       del --prefix app/old/         # [--prev]
@@ -11,8 +11,8 @@
  *       get app/config                # [--prefix] [--keys-only] [--count] [--limit N] [--rev N]
  *       append log "too late"
  *
- * Words are divided by blanks; a word in double quotes is read as JSON has it, one in single quotes as it stands; neither is an option.
- * `#` at the beginning of a word begins a comment.
+ * Whitespace separates words. A double-quoted word is a JSON string, and a single-quoted one is literal. A quoted word is never an option.
+ * A `#` at the start of a word begins a comment.
  */
 import { type Condition, type Operation, type RangeSelection, type Selection, toTxn, type Transaction } from '@balsa/kv'
 import { BalsaError, messageOf } from '@balsa/raft'
@@ -23,7 +23,7 @@ import { UsageError } from './text.js'
 type Section = 'if' | 'then' | 'else'
 const isSection = (word: string): word is Section => word === 'if' || word === 'then' || word === 'else'
 
-/** Throws UsageError for all that no store would take. */
+/** Throws UsageError for a syntax error, or for an empty or invalid transaction. */
 export function parseTransaction(text: string): Transaction {
   const transaction = text.trimStart().startsWith('{') ? parseJson(text.trim()) : parseLines(text)
   try {
@@ -127,7 +127,7 @@ function conditionOf(words: readonly Word[]): Condition {
   }
 }
 
-/** Options, and what stands beside them. */
+/** An operation's switches, valued options and positional words. */
 interface Parts {
   readonly flags: ReadonlySet<string>
   readonly values: ReadonlyMap<string, string>

@@ -1,4 +1,4 @@
-/** The commands about who may do what, as commander sees them. */
+/** Declares the auth, user and role commands. Their implementation is loaded on demand. */
 import type { Command } from 'commander'
 import type { Io } from './io.js'
 import type { Choose, WithCommon } from './command-types.js'

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest'
 import { WindowsProcessTree } from './windows-process-tree.js'
 
 // Other systems have no taskkill, so there this covers the fallback.
-it('ends the command, and leaves its id alone afterwards', async () => {
+it('kills the command, and never signals its pid after it has exited', async () => {
   const child = spawn(process.execPath, ['-e', 'setTimeout(() => 0, 120_000)'], { stdio: 'ignore' })
   const tree = new WindowsProcessTree(child)
   const exited = once(child, 'exit')

@@ -12,7 +12,7 @@ afterAll(() => cluster.close())
 
 const balsactl = (...args: readonly string[]) => run(['--endpoints', cluster.endpoints.join(','), '--timeout', '20s', ...args])
 
-/** As etcd's own tools do it. */
+/** Raises an alarm through etcd's Maintenance API. */
 async function raise(alarm: string, memberID: string): Promise<void> {
   const body = JSON.stringify({ action: 'ACTIVATE', alarm, memberID })
   const { status } = await fetch(`http://${cluster.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body })
@@ -20,14 +20,14 @@ async function raise(alarm: string, memberID: string): Promise<void> {
 }
 
 describe('alarm', () => {
-  it('lists nothing when nothing is raised', async () => {
+  it('lists nothing when no alarm is active', async () => {
     expect(await balsactl('alarm', 'list')).toMatchObject({ code: 0, out: '' })
     expect(await balsactl('alarm', 'list', '-o', 'table')).toMatchObject({ code: 0, out: '', err: 'no alarms\n' })
     expect(await balsactl('alarm', 'list', '-o', 'json')).toMatchObject({ code: 0, out: '[]\n' })
     expect(await balsactl('alarm', 'disarm')).toMatchObject({ code: 0, out: '', err: 'no alarms\n' })
   })
 
-  it('shows what is raised, and clears it: then writes are taken again', async () => {
+  it('lists active alarms, and accepts writes again after disarm', async () => {
     await raise('NOSPACE', '0')
     await raise('CORRUPT', '171')
     const refused = await balsactl('put', 'a', '1')

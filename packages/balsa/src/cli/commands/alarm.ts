@@ -7,7 +7,7 @@ import { withClient } from '../store.js'
 
 const NAMES = { noSpace: 'NOSPACE', full: 'NOSPACE', corrupt: 'CORRUPT' } as const
 
-/** What it means for whoever uses the store. */
+/** The effect of each alarm on clients. */
 const EFFECTS = {
   noSpace: 'writes that add data are rejected',
   full: 'quota exceeded: writes that add data are rejected',
@@ -16,7 +16,6 @@ const EFFECTS = {
 
 const TITLES = ['ALARM', 'MEMBER', 'RAISED BY', 'MEANS'].map((title) => ({ title }))
 
-/** Every alarm of the cluster. */
 export function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io, 'table')
   return withClient(options, async (client) => {
@@ -29,7 +28,7 @@ export function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
   })
 }
 
-/** Clears what was raised by hand. Exit code 1 when alarms are left. */
+/** Clears the alarms that an operator raised. Exits with 1 if any alarm remains. */
 export function disarm(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   return withClient(options, async (client) => {
@@ -48,7 +47,7 @@ const REMEDIES = {
   corrupt: 'it lasts until the member is replaced: balsactl member replace MEMBER',
 } as const
 
-/** Operators may have raised one for no member at all. */
+/** An operator can raise an alarm with member ID 0. */
 const memberOf = ({ member }: AlarmDetail): string => (member === 0n ? 'no member' : formatId(member))
 const raisedBy = ({ byHand }: AlarmDetail): string => (byHand ? 'operator' : 'member')
 const meaning = ({ kind, byHand }: AlarmDetail): string =>

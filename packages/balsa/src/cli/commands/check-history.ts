@@ -11,7 +11,7 @@ export interface CheckHistoryFlags extends CommonFlags {
   readonly maxSteps?: string
 }
 
-/** A search that was cut off is no pass. */
+/** A search that reached its step limit does not count as a pass. */
 const EXIT_CODES: Readonly<Record<Verdict, ExitCode>> = { linearizable: EXIT.ok, 'not linearizable': EXIT.failed, undecided: EXIT.unknown }
 
 export async function checkHistory(file: string, flags: CheckHistoryFlags, io: Io): Promise<ExitCode> {

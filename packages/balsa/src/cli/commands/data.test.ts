@@ -25,7 +25,7 @@ const balsactl = (...args: readonly string[]) => ctl(args)
 const parsed = async (...args: readonly string[]) => JSON.parse((await balsactl(...args, '-o', 'json')).out) as Record<string, unknown>
 
 describe('get and del of ranges', () => {
-  it('prints keys and values, by prefix, from and to, in both orders, at old revisions', async () => {
+  it('selects keys by prefix, --from and --to, in either order and at past revisions', async () => {
     for (const key of ['r/a', 'r/b', 'r/c', 's']) await balsactl('put', key, `value of ${key}`)
     const { revision } = await parsed('get', 's')
     expect((await balsactl('get', '--prefix', 'r/')).out).toBe('r/a\tvalue of r/a\nr/b\tvalue of r/b\nr/c\tvalue of r/c\n')
@@ -57,7 +57,7 @@ describe('get and del of ranges', () => {
 })
 
 describe('an empty value', () => {
-  it('is printed as nothing, wherever keys and values are', async () => {
+  it('is printed as an empty string by get, watch, txn and put --prev', async () => {
     const first = (await parsed('put', 'empty', ''))['revision']
     expect((await balsactl('get', '--prefix', 'empty')).out).toBe('empty\t\n')
     expect((await balsactl('watch', 'empty', '--rev', String(first), '--limit', '1')).out).toBe(`${first}\tput\tempty\t\n`)
@@ -67,7 +67,7 @@ describe('an empty value', () => {
 })
 
 describe('leases', () => {
-  it('are granted, listed, kept alive and revoked; keys go with them', async () => {
+  it('can be granted, listed, kept alive and revoked, which deletes their keys', async () => {
     const lease = (await balsactl('lease', 'grant', '60s')).out.trim()
     expect(lease).toMatch(/^[0-9a-f]{16}$/)
     expect(await balsactl('put', '--lease', lease, 'leased', 'x', '--prev')).toMatchObject({ code: 0, out: 'OK\n' })
@@ -94,7 +94,7 @@ describe('leases', () => {
 })
 
 describe('a revision that cannot be read', () => {
-  it('is refused with what is known and what to do next', async () => {
+  it('is rejected with the newest revision and a hint', async () => {
     const { revision = 0 } = (await parsed('put', 'old', '1')) as { readonly revision?: number }
     await balsactl('put', 'old', '2')
     await balsactl('compact', String(revision + 1))
@@ -108,12 +108,12 @@ describe('a revision that cannot be read', () => {
 })
 
 describe('txn', () => {
-  it('stores nothing of a text that is not UTF-8', async () => {
+  it('rejects input that is not UTF-8', async () => {
     const ran = await ctl(['txn'], { stdin: Buffer.from('put latin caf\u00e9', 'latin1') })
     expect(ran).toMatchObject({ code: 2, err: expect.stringContaining('not UTF-8') })
   })
 
-  it('reads lines or JSON from a file or standard input; the exit code tells the branch', async () => {
+  it('reads lines or JSON from a file or standard input, and reports the branch in its exit code', async () => {
     const text = 'if\ncreated t = 0\nthen\nput t 1\nget --prefix t\nelse\nget t\ndel t'
     expect(await ctl(['txn'], { stdin: text })).toMatchObject({ code: 0, out: 'SUCCESS\nOK\nt\t1\n' })
     const file = join(directory, 'txn.txt')
@@ -137,7 +137,7 @@ describe('txn', () => {
 })
 
 describe('watch', () => {
-  it('prints changes one to a line, with what was there before, as JSON too', async () => {
+  it('prints one change per line, optionally with the previous value or as JSON', async () => {
     const first = (await parsed('put', 'w/a', '1'))['revision'] as number
     await balsactl('put', 'w/a', '2')
     await balsactl('put', 'w/b', '3')
@@ -154,7 +154,7 @@ describe('watch', () => {
     expect(await balsactl('watch', 'w/a', '--only', 'reads')).toMatchObject({ code: 2 })
   })
 
-  it('runs a command for each change, one after the other, and goes on when one fails', async () => {
+  it('runs a command for each change in order, and continues after the command fails', async () => {
     const first = (await parsed('put', 'x', 'one'))['revision'] as number
     await balsactl('put', 'x', 'two')
     const file = join(directory, 'seen')
@@ -169,7 +169,7 @@ describe('watch', () => {
     expect(none).toMatchObject({ code: 127, err: 'balsactl watch: /no/such/program: no such program\n' })
   })
 
-  it('gives a command a value that is too large for its environment as its input alone', async () => {
+  it('passes a value that is too large for the environment on standard input only', async () => {
     const { revision } = JSON.parse((await ctl(['put', 'large', '-', '-o', 'json'], { stdin: new Uint8Array(200_000) })).out)
     const script = 'assert(!process.env.BALSA_WATCH_VALUE && fs.readFileSync(0).length === 200000)'
     const environment = { PATH: process.env['PATH'] ?? '', BALSA_WATCH_VALUE: 'of an outer watch' }
@@ -181,7 +181,7 @@ describe('watch', () => {
 })
 
 describe('compact', () => {
-  it('forgets old revisions', async () => {
+  it('makes older revisions unreadable', async () => {
     const { revision } = await parsed('put', 'c', '1')
     await balsactl('put', 'c', '2')
     expect((await balsactl('compact', String(Number(revision) + 1))).out).toBe(`compacted to revision ${Number(revision) + 1}\n`)

@@ -18,11 +18,11 @@ interface Defragmented {
 }
 
 const { methods } = MaintenanceService
-/** It takes as long as the data need to be read and written once. */
+/** Defragmentation reads and writes all data once, which can take hours. */
 const LONGEST_MS = 6 * 3_600_000
 const MEGABYTE = 1e6
 
-/** Calls are repeated until their time is up; a member that is gone for good is told of at once. */
+/** Fails at once if the endpoint is down. A gRPC call would retry until its deadline. */
 async function requireListener(endpoint: string, options: CommonOptions): Promise<void> {
   const tls = memberTls(options)
   try {
@@ -32,7 +32,7 @@ async function requireListener(endpoint: string, options: CommonOptions): Promis
   }
 }
 
-/** gRPC has no place for the member's own hint. */
+/** Adds the hint again, because gRPC errors do not carry the member's own. */
 function withHint(error: BalsaError): BalsaError {
   if (!error.message.includes('the data file was not copied')) return error
   const hint = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'
@@ -51,7 +51,7 @@ async function defragment(endpoint: string, options: CommonOptions): Promise<Def
   })
 }
 
-/** One after the other, so that never more than one member has the work beside its own. */
+/** Defragments the endpoints in sequence, so that only one member at a time carries the extra load. */
 export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io, 'table')
   const done: Defragmented[] = []
@@ -61,7 +61,7 @@ export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCo
       done.push(await withStatusLine(io, `defragmenting ${endpoint}`, () => defragment(endpoint, options)))
     } catch (error) {
       if (!(error instanceof BalsaError)) throw error
-      // The others have no less to give back.
+      // Report the failure and continue with the other endpoints.
       io.err(describeError(withHint(error), { command: 'endpoint defrag', endpoints: urlsOf({ ...options, endpoints: [endpoint] }) }))
       code = exitCodeOf(error)
     }

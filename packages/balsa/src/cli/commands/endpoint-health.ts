@@ -13,7 +13,7 @@ interface Health {
   readonly reason: string
 }
 
-/** What the member itself finds when a majority has to confirm a read of it. Alarms are told by `balsactl alarm list`. */
+/** Makes the member run a linearizable read. Alarms are excluded: `balsactl alarm list` reports them. */
 const HEALTH_PAGE = '/health?exclude=NOSPACE&exclude=CORRUPT'
 
 async function probe(endpoint: string, options: CommonOptions): Promise<Health> {

@@ -15,7 +15,7 @@ const ctl = (args: readonly string[], options: RunOptions = {}) =>
 const balsactl = (...args: readonly string[]) => ctl(args)
 
 describe('--etcd', () => {
-  it('does what the commands about keys, leases and locks do, over etcd’s interface', async () => {
+  it('runs the key, lease and lock commands over the etcd API', async () => {
     expect(await balsactl('put', '--etcd', 'a', '1')).toMatchObject({ code: 0, out: 'OK\n' })
     expect(await balsactl('put', '--etcd', '--if-absent', 'a', '2')).toMatchObject({ code: 3 })
     expect(await balsactl('append', '--etcd', 'a', '2')).toMatchObject({ code: 0 })
@@ -37,7 +37,7 @@ describe('--etcd', () => {
     expect(await balsactl('del', '--etcd', 'a')).toMatchObject({ code: 0, out: '1\n' })
   })
 
-  it('is no option of what etcd has not', async () => {
+  it('is rejected by commands that etcd does not support', async () => {
     expect(await balsactl('member', 'list', '--etcd')).toMatchObject({ code: 2 })
   })
 })

@@ -38,7 +38,7 @@ export async function get(keyText: string, flags: GetFlags, io: Io): Promise<Exi
 async function print(found: KeyValue, encoding: Encoding, { output }: CommonOptions, io: Io): Promise<void> {
   if (output === 'json') return io.out(json({ ...entryJson(found, encoding), revision: found.revision, ageMs: found.ageMs }))
   if (output === 'table') return io.out(entryTable([found], encoding, tableWidth(io)))
-  // Into a pipe or a file go the bytes as they are; a terminal gets nothing that it would obey.
+  // A pipe or file receives the raw bytes. For a terminal, control characters are escaped.
   const bytes = encoding === 'text' && !io.stdoutIsTerminal ? found.value : Buffer.from(displayLines(found.value, encoding))
   await io.out(Buffer.concat([bytes, Buffer.from('\n')]))
 }
@@ -72,7 +72,7 @@ async function printCount(
   return EXIT.ok
 }
 
-/** Key and value on a line, with a tab between; page by page, so that any number of keys may be printed. */
+/** Prints one tab-separated key and value per line. Reads page by page, so the range can be of any size. */
 async function printLines(store: KeyValueStore, selection: Selection, cut: EntriesOptions, encoding: Encoding, io: Io): Promise<ExitCode> {
   for await (const entry of store.entries(selection, cut)) {
     await io.out(entryLines([entry], encoding, cut.keysOnly))

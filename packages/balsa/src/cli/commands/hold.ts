@@ -24,9 +24,9 @@ interface HoldOptions {
   readonly signal: AbortSignal
 }
 
-/** What is to be done when it is held. */
+/** A lock or leadership to acquire, and the command to run while holding it. */
 interface Work {
-  /** The command of balsactl. */
+  /** The balsactl subcommand, for messages. */
   readonly said: string
   readonly name: string
   readonly command: readonly string[]
@@ -34,8 +34,8 @@ interface Work {
 }
 
 /**
- * The signal fires a tenth of its time before the lease can end. After half of that the command is killed, so that it is gone before others
- * begin.
+ * The grace period before SIGKILL, as a fraction of the TTL. The holder's signal aborts a tenth of the TTL before the lease can expire, so
+ * the command is dead before the next holder starts.
  */
 const KILL_SHARE = 1 / 20
 const DEFAULT_TTL = '10s'
@@ -53,7 +53,7 @@ export function elect(name: string, command: readonly string[], flags: ElectFlag
   return hold({ said: 'elect', name, command, acquire }, flags, io)
 }
 
-/** 0 = only when it is free. */
+/** Parses --wait. 0 means to acquire only if the lock is free. */
 const readWait = (text: string): number => (/^0(?:ms|s|m|h)?$/.test(text) ? 0 : readDuration(text, '--wait'))
 
 const whoami = (): string => `${hostname()}/${process.pid}`
@@ -64,8 +64,8 @@ function holdOptions(flags: HoldFlags, signal: AbortSignal): HoldOptions {
 }
 
 /**
- * Waiting for others may take for ever, waiting for a cluster that is not there must not. It asks for a key that locks and elections need,
- * too: the user may have no right to others.
+ * Fails if the cluster is unreachable, because the wait that follows may have no deadline. Reads a key under the lock's own prefix, since
+ * the user may have no permission for others.
  */
 async function demandAnswer(store: KeyValueStore, name: string, signal: AbortSignal): Promise<void> {
   await store.get(`${name}/`, { signal })
@@ -91,7 +91,7 @@ async function hold(work: Work, flags: HoldFlags, io: Io): Promise<number> {
   }
 }
 
-/** Null = somebody else had it all the time; said who. */
+/** Returns null if --wait expires, after printing the current holder. */
 async function acquired(store: KeyValueStore, options: HoldOptions, { said, name, acquire }: Work, io: Io): Promise<Held | null> {
   try {
     return await acquire(store, options)
@@ -127,7 +127,7 @@ async function runWhileHeld(held: Held, { said, command }: Work, ttlMs: number, 
   }
 }
 
-/** Until a signal comes. */
+/** Prints each new leader until the process receives a signal. */
 async function listen(name: string, flags: ElectFlags, io: Io): Promise<number> {
   const controller = new AbortController()
   const common = commonOptions(flags, io)

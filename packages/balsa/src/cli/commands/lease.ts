@@ -42,7 +42,7 @@ export async function revoke(leaseText: string, flags: CommonFlags, io: Io): Pro
 
 const RETRY_MS = 500
 
-/** Renews three times in its time to live, through faults of the cluster too, until interrupted or until the lease is no more. */
+/** Renews the lease three times per TTL until it is gone or the user interrupts. Retries while the cluster is unavailable. */
 export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const id = parseLease(leaseText)
@@ -57,7 +57,7 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
           nextMs = ttlMs / 3
         } catch (error) {
           if (signal.aborted) return EXIT.ok
-          // One that never answers is said to.
+          // Retry only after one renewal has succeeded, so that a wrong endpoint is reported.
           if (!isKept || !mayPass(error)) throw error
           io.err(`balsactl lease keep-alive: ${escapeControl(messageOf(error))}; trying again\n`)
         }
@@ -67,13 +67,13 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
   )
 }
 
-/** The lease may well be there still: its time ends later than the first renewal that fails. */
+/** Whether the error may be transient. The lease can outlive a failed renewal, so a retry is worthwhile. */
 function mayPass(error: unknown): boolean {
   const code = exitCodeOf(error)
   return code === EXIT.unreachable || code === EXIT.unknown
 }
 
-/** False = interrupted. Not by setTimeout, which fires at once when it is set to more than 24 days. */
+/** Resolves with false if interrupted. Avoids a plain setTimeout, which fires at once for delays over 24 days. */
 function pause(ms: number, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
     const onAbort = (): void => {
@@ -96,7 +96,7 @@ export async function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
     const found: LeaseInfo[] = []
     for (let at = 0; at < ids.length; at += ASKED_AT_A_TIME) {
       const infos = await Promise.all(ids.slice(at, at + ASKED_AT_A_TIME).map((id) => store.leaseInfo(id, { keys: true })))
-      // Some may have ended since they were listed.
+      // A lease may have expired since it was listed.
       for (const info of infos) if (info !== null) found.push(info)
     }
     return found

@@ -37,7 +37,7 @@ const report = (name: string, members: MemberReport['members'], more: Partial<Me
 const listed = (name: string, clientAddress: string) => ({ id: `id-${name}`, name, address: 'peer', clientAddress })
 
 describe('status', () => {
-  it('warns of states that differ, as it sees them itself and as members report', async () => {
+  it('warns of divergence that a member reports or that the state hashes show', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     const divergence = { text: 'the state differs from that of n1 at index 4' }
     await serve(a, JSON.stringify(report('n1', [], { role: 'leader' })))
@@ -68,7 +68,7 @@ describe('status', () => {
 })
 
 describe('askCluster', () => {
-  it('finds members by the addresses that others know', async () => {
+  it('discovers members through the client addresses that other members report', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     const members = [listed('n1', `127.0.0.1:${a}`), listed('n2', `127.0.0.1:${b}`)]
     await serve(b, JSON.stringify(report('n2', members)))
@@ -79,7 +79,7 @@ describe('askCluster', () => {
     ])
   })
 
-  it('says of a member whose client address nobody knows that it is there', async () => {
+  it('lists a member whose client address is unknown', async () => {
     const [a = 0] = await freePorts(1)
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', ''), listed('n2', '')])))
     expect(await askCluster([first], 1000)).toMatchObject([
@@ -88,7 +88,7 @@ describe('askCluster', () => {
     ])
   })
 
-  it('shows one line, with its name, for the only member that is down', async () => {
+  it('merges the only unreachable endpoint and the only missing member into one named row', async () => {
     const [a = 0, closed = 0] = await freePorts(2)
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', ''), listed('n2', '')])))
     expect(await askCluster([first, `127.0.0.1:${closed}`], 1000)).toMatchObject([
@@ -98,8 +98,8 @@ describe('askCluster', () => {
   })
 })
 
-describe('a silent endpoint', () => {
-  it('has the name of the member that is known to be there', async () => {
+describe('an unreachable endpoint', () => {
+  it('is named after the member that has its address', async () => {
     const [a = 0, closed = 0] = await freePorts(2)
     const down = `127.0.0.1:${closed}`
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', `127.0.0.1:${a}`), listed('n2', down)])))
@@ -116,14 +116,14 @@ describe('askStatus', () => {
     ['<html>', 200, /not JSON/],
     ['x'.repeat(1_100_000), 200, /too long/],
     ['', 404, /HTTP 404/],
-  ])('does not believe %.10j with code %i', async (body, code, error) => {
+  ])('reports an error for the body %.10j with HTTP status %i', async (body, code, error) => {
     const [port = 0] = await freePorts(1)
     expect(await askStatus(await serve(port, body, code), 1000)).toMatchObject({ status: null, error: expect.stringMatching(error) })
   })
 })
 
 describe('lagOf', () => {
-  it('is what a member has not applied although somebody saw it committed', () => {
+  it("is the highest commit index of any member minus the member's applied index", () => {
     const of = (commitIndex: number, appliedIndex: number) => ({
       endpoint: 'e',
       name: 'n',

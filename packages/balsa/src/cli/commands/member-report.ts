@@ -1,7 +1,7 @@
 import type { TlsOptions } from '@balsa/host'
 import { httpGet } from '../../http-get.js'
 
-/** What /status of a member says; other fields are passed through to JSON output. */
+/** The response of a member's /status page. Other fields are passed through to JSON output. */
 export interface MemberReport {
   readonly clusterId: string
   readonly memberId: string
@@ -17,7 +17,7 @@ export interface MemberReport {
   readonly lastIndex: number
   readonly keys: number
   readonly logBytes: number
-  /** On the disk of its data directory; null or absent = unknown. */
+  /** Free space on the data directory's disk. Null or absent if unknown. */
   readonly diskFreeBytes?: number | null
   /** Absent on release 0.1.0. */
   readonly storage?: { readonly diskFull: boolean; readonly lastCorruption: string | null }
@@ -25,7 +25,7 @@ export interface MemberReport {
   readonly reason: string
   readonly stateHash: string
   readonly stateHashIndex: number
-  /** States that differ from this member's, as it has found out; null = none. */
+  /** Set if the member has detected that another member's state differs from its own. */
   readonly divergence?: { readonly text: string } | null
   readonly members: readonly {
     readonly id: string
@@ -48,7 +48,7 @@ export interface EndpointReport {
 const NUMBERS = ['term', 'commitIndex', 'appliedIndex', 'lastIndex', 'keys', 'logBytes', 'stateHashIndex'] as const
 const TEXTS = ['clusterId', 'memberId', 'name', 'version', 'role', 'reason', 'stateHash'] as const
 
-/** Whatever answered there: believed only when it has the shape of a member's status. */
+/** Checks the shape of a response, since the endpoint may not be a Balsa member. */
 function isReport(value: unknown): value is MemberReport {
   if (typeof value !== 'object' || value === null) return false
   const fields = new Map<string, unknown>(Object.entries(value))
@@ -76,7 +76,7 @@ export async function askStatus(endpoint: string, timeoutMs: number, tls: TlsOpt
   }
 }
 
-/** All given endpoints, and the members that those name. */
+/** Fetches the status of the given endpoints and of every member that they list. */
 export async function askCluster(
   endpoints: readonly string[],
   timeoutMs: number,
@@ -99,8 +99,8 @@ export async function askCluster(
 }
 
 /**
- * Adds the members whose client address nobody knows. Silent endpoints that belong to nobody known are most likely these members: then one
- * line for each is enough, and if there is one of each, it is also known which.
+ * Adds a row for each member whose client address is unknown, unless there are enough unreachable, unnamed endpoints to account for them
+ * all. If there is exactly one of each, the endpoint gets the member's name.
  */
 function withNowhere(reports: readonly EndpointReport[], nowhere: MemberReport['members']): readonly EndpointReport[] {
   const unnamed = reports.filter(({ status, name }) => status === null && name === '')

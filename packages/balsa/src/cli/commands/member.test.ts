@@ -31,7 +31,7 @@ const listed = async () =>
   JSON.parse((await balsactl('member', 'list', '-o', 'json')).out) as { leaderId: string; members: Record<string, unknown>[] }
 const memberNamed = async (name: string) => (await listed()).members.find((member) => member['name'] === name)
 
-/** Starts what the printed command says, in this process. */
+/** Starts a member in this process from a printed `balsad` command. */
 async function obey(command: string, folder: string): Promise<Member> {
   const [program, ...words] = command.trim().split(' ')
   expect(program).toBe('balsad')
@@ -59,7 +59,7 @@ function blackhole(host: string): void {
 }
 
 describe('member commands', () => {
-  it('add prints the command that starts the member, waits until it votes; remove ends its process', async () => {
+  it('add prints a command that starts a future voter, and remove stops that member', async () => {
     const { peer, client } = await addresses()
     const added = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client, '--no-wait')
     expect(added).toMatchObject({
@@ -67,13 +67,13 @@ describe('member commands', () => {
       err: expect.stringMatching(/n4 joins as a learner .* 4 voters, quorum 3, 1 may fail/),
     })
     expect(await memberNamed('n4')).toMatchObject({ role: 'learner', stage: 'joining', address: peer })
-    // Whoever has lost the command that was printed asks once more.
+    // Repeating the call prints the same command again.
     const again = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client, '--no-wait')
     expect(again).toMatchObject({ code: 0, out: added.out, err: expect.stringMatching(/n4 \([0-9a-f]{12}\) was already added/) })
     const member = await obey(added.out, 'n4')
     await member.whenReady()
     await expect.poll(async () => (await memberNamed('n4'))?.['role'], { timeout: 30_000 }).toBe('voter')
-    // Whoever asks only now, to wait for it, hears that all is done, and gets no command for an empty directory.
+    // Repeating it after the promotion reports success and prints no start command.
     const late = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client)
     expect(late, late.err).toMatchObject({ code: 0, out: 'n4 is a voter now\n' })
     expect((await balsactl('put', 'k', 'v')).code).toBe(0)
@@ -83,7 +83,7 @@ describe('member commands', () => {
     expect(await member.stopped).toMatchObject({ code: 'REMOVED', family: 'fatal' })
   })
 
-  it('says what a member on another machine could not reach, and does not send it to loopback when it knows better', async () => {
+  it('warns that a remote member cannot reach loopback addresses, and prefers other addresses for --join', async () => {
     blackhole('10.0.0.4')
     const added = await balsactl('member', 'add', 'far', 'http://10.0.0.4:2380', '--no-wait')
     expect(added).toMatchObject({ code: 0, err: expect.stringMatching(/Warning: other machines cannot reach n1 \(127\.0\.0\.1:\d+\), n2/) })
@@ -96,13 +96,13 @@ describe('member commands', () => {
     expect(joinFlag(view, ['10.0.0.1:2379'], '127.0.0.1:2380')).toBe(`--join ${endpoints}`)
   })
 
-  it('gives clients no port that another member of the same host has', () => {
+  it('picks a client port that no other member on the same host uses', () => {
     const others = [2379, 2380, 2381].map((port) => ({ address: `127.0.0.1:${port}`, clientAddress: `127.0.0.1:${port - 10}` }))
     expect(usualClientAddress('127.0.0.1:2382', others)).toBe('127.0.0.1:2378')
     expect(usualClientAddress('10.0.0.4:2382', others)).toBe('10.0.0.4:2381')
   })
 
-  it('replace puts a new one in the place of a member whose disk is gone, which is refused', async () => {
+  it('replace swaps in a new member after the cluster rejects one with a wiped disk', async () => {
     const [, , third] = cluster.members
     const config = cluster.configs[2]
     if (third === undefined || config === undefined) throw new Error('no third member')
@@ -114,7 +114,7 @@ describe('member commands', () => {
     await wiped.close()
     const replacing = balsactl('member', 'replace', 'n3', '--wait', '60s')
     await expect.poll(async () => (await listed()).members.length, { timeout: 30_000 }).toBe(4)
-    // The printed command comes with the rest of the output: this is what it says.
+    // `run` returns the output only at the end, so the test builds the printed command itself.
     const command = `balsad --name n3 --data-dir n3 --listen-peer-urls http://${config.advertisePeer} --listen-client-urls http://${config.advertiseClient} --join ${cluster.endpoints[0]}`
     await obey(command, 'n3-new')
     const replaced = await replacing
@@ -122,13 +122,13 @@ describe('member commands', () => {
     expect(replaced.out).toContain(`--listen-peer-urls http://${config.advertisePeer}`)
     const after = (await memberNamed('n3'))?.['id']
     expect(after).not.toBe(before)
-    // Once more, when all is done: the new one, which runs, is not to be replaced by yet another one at its address.
+    // Repeating the call afterwards must not replace the new member, which runs at the same address.
     const late = await balsactl('member', 'replace', 'n3', '--no-wait')
     expect(late).toMatchObject({ code: 1, err: expect.stringMatching(/n3 \([0-9a-f]{12}\) is still running [^]*nothing more is needed/) })
     expect((await listed()).members).toHaveLength(3)
   })
 
-  it('add --learner once more prints the command again, and add without it is refused', async () => {
+  it('repeating add --learner prints the command again, but fails without --learner', async () => {
     const { peer } = await addresses()
     const first = await balsactl('member', 'add', 'copy', peer, '--learner', '--no-wait')
     expect(await balsactl('member', 'add', 'copy', peer, '--learner', '--no-wait')).toMatchObject({ code: 0, out: first.out })
@@ -139,7 +139,7 @@ describe('member commands', () => {
     expect(await balsactl('member', 'remove', 'copy')).toMatchObject({ code: 0 })
   })
 
-  it('add --learner is refused for one that is to become a voter', async () => {
+  it('add --learner is refused for a member that is joining as a voter', async () => {
     const { peer } = await addresses()
     expect(await balsactl('member', 'add', 'soon', peer, '--no-wait')).toMatchObject({ code: 0 })
     const asLearner = await balsactl('member', 'add', 'soon', peer, '--learner', '--no-wait')
@@ -147,7 +147,7 @@ describe('member commands', () => {
     expect(asLearner).toMatchObject({ code: 1, err: expect.stringContaining('MEMBER_EXISTS') })
   })
 
-  it('replace once more prints the command again, and goes on; another machine is refused until the first one is given up', async () => {
+  it('repeating replace resumes it, and a different address is refused until the first replacement is cancelled', async () => {
     const first = await balsactl('member', 'replace', 'n3', '--no-wait', '--force')
     const again = await balsactl('member', 'replace', 'n3', '--no-wait')
     expect(again).toMatchObject({
@@ -163,7 +163,7 @@ describe('member commands', () => {
     expect((await listed()).members).toHaveLength(3)
   })
 
-  it('transfer-leader, by name and by itself', async () => {
+  it('transfer-leader moves leadership to a named voter, or picks one', async () => {
     const { leaderId } = await listed()
     const other = (await listed()).members.find((member) => member['id'] !== leaderId)
     const moved = await balsactl('transfer-leader', String(other?.['name']))
@@ -172,7 +172,7 @@ describe('member commands', () => {
     expect((await listed()).leaderId).not.toBe(other?.['id'])
   })
 
-  it('demote and promote', async () => {
+  it('demote turns a voter into a learner, and promote reverses it', async () => {
     const { leaderId, members } = await listed()
     const name = String(members.find((member) => member['id'] !== leaderId)?.['name'])
     expect(await balsactl('member', 'demote', name)).toMatchObject({ code: 0, out: `${name} is a learner now\n` })
@@ -185,7 +185,7 @@ describe('member commands', () => {
     expect(await balsactl('member', 'promote', name)).toMatchObject({ code: 0, out: `${name} is a voter now\n` })
   })
 
-  it('what the cluster would refuse is refused before anything is announced', async () => {
+  it('rejects an invalid change before announcing it', async () => {
     const { leaderId, members } = await listed()
     const { name, id } = members.find((member) => member['id'] !== leaderId) ?? {}
     const refusal = (command: string, reason: string): object => ({
@@ -207,18 +207,18 @@ describe('member commands', () => {
     await alone.close()
   })
 
-  it('promote says what a learner lacks, not what another member said that was asked last', async () => {
+  it('promote reports why the learner is not ready, not the error of the last endpoint tried', async () => {
     const { peer } = await addresses()
     expect(await balsactl('member', 'add', 'late', peer, '--learner', '--no-wait')).toMatchObject({ code: 0 })
     const promote = () => run(['--endpoints', endpoints, '--timeout', '1s', 'member', 'promote', 'late', '--no-wait'])
-    // The time may be up while a request is on its way: then the outcome is unknown, rightly.
+    // If the timeout expires with a request in flight, the outcome is unknown, so poll for the other case.
     await expect
       .poll(promote, { timeout: 20_000 })
       .toMatchObject({ code: 4, err: expect.stringMatching(/DEADLINE: late (?:is not responding|is catching up)/) })
     expect(await balsactl('member', 'remove', 'late')).toMatchObject({ code: 0 })
   })
 
-  it('names that nobody has get all names, not the advice to take another member; ids work too, and what clashes is refused', async () => {
+  it('lists the members for an unknown name, accepts IDs, and rejects duplicates and invalid arguments', async () => {
     expect(await balsactl('member', 'remove', 'n9')).toMatchObject({
       code: 3,
       err: expect.stringMatching(/MEMBER_UNKNOWN: the cluster has no member n9, only n1, n2, n3/),
@@ -231,7 +231,7 @@ describe('member commands', () => {
     expect(await balsactl('member', 'update', String(own?.['id']), '--peer', String(own?.['address']))).toMatchObject({ code: 0 })
   })
 
-  it('the last line of the list counts who is silent already among those that may fail', () => {
+  it('subtracts unreachable voters from the failures that the summary line says are tolerated', () => {
     const words = [quorumWords(3), quorumWords(3, 1), quorumWords(5, 1), quorumWords(5, 3)].map((text) => text.replace(/.*quorum \d, /, ''))
     expect(words).toEqual([
       '1 may fail',
@@ -241,7 +241,7 @@ describe('member commands', () => {
     ])
   })
 
-  it('list in every form', async () => {
+  it('list prints a table or plain lines', async () => {
     const table = await balsactl('member', 'list', '-o', 'table')
     expect(table.out).toMatch(/^NAME +ID +ROLE +HEALTH +LAG +PEER ADDRESS +CLIENT ADDRESS\n/)
     expect(table.err).toMatch(/3 voters, quorum 2, 1 may fail/)

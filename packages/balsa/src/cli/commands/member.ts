@@ -49,10 +49,10 @@ export interface UpdateFlags extends ChangeFlags {
   readonly client?: string
 }
 
-/** How long a member that is to be silent may still be taken for alive: twice an election time-out, and some room. */
+/** How long a stopped member may still be reported as healthy: two election timeouts plus a margin. */
 const SILENCE_MS = 5000
 
-/** One run of a command that changes something. */
+/** The context of one command that changes the membership. */
 class Change {
   readonly io: Io
   readonly options: CommonOptions
@@ -81,7 +81,7 @@ class Change {
     })
   }
 
-  /** What is going to happen, before it does. */
+  /** Prints a progress message to standard error. */
   say(text: string): void {
     this.io.err(`${text}\n`)
   }
@@ -99,7 +99,7 @@ class Change {
     }
   }
 
-  /** Waits, tells progress, and ends the command. `final` is what was reached. */
+  /** Waits until `remaining` returns null, prints progress, and returns the exit code. `final` gives the success message. */
   async finish(
     remaining: (view: MembersView) => string | null,
     result: object,
@@ -124,7 +124,7 @@ function waitOf({ wait }: ChangeFlags): number {
   return readDuration(typeof wait === 'string' ? wait : DEFAULT_WAIT, '--wait')
 }
 
-/** Codes of a change with the command that helps. */
+/** Adds a hint with the command to run next to errors that have one. */
 function withAdvice(error: unknown, path: string, endpoints: readonly string[]): unknown {
   if (!(error instanceof BalsaError)) return error
   const list = `balsactl --endpoints ${endpoints.join(',')} member list`
@@ -173,7 +173,7 @@ function rowOf(member: MemberDetail, view: MembersView): readonly string[] {
   return [name, formatId(id), roleWords(member, view), healthWords(member), String(lag), address, clientAddress]
 }
 
-/** A star for the leader, as in status: it survives a pipe and a colour-blind eye. */
+/** Marks the leader with a star, as `status` does. Unlike colour, it survives a pipe and suits colour-blind users. */
 function roleWords({ id, role, stage, replaces, rounds }: MemberDetail, view: MembersView): string {
   if (id === view.leaderId) return 'leader *'
   if (stage === 'settled') return role
@@ -197,7 +197,7 @@ const rowJson = ({ id, replaces, ...member }: MemberDetail): object => ({
 
 // --- changes ---
 
-/** The member that a change has brought in, and the entry since which that holds. */
+/** The ID of the added member, and a log index at which it is in the configuration. */
 interface Made {
   readonly id: number
   readonly index: number
@@ -217,7 +217,7 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
     const { id, index } = waiting === undefined ? await beginAdding(change, member, flags) : goOnAdding(change, waiting)
     const command = joinCommand(change, member, view)
     const introduction = `${describe({ name, id })} was added. Start it on its machine, with an empty data directory:`
-    // One that votes has been started since, and is not to be started again on an empty directory.
+    // A voter has already been started, and must not be started again on an empty directory.
     if (waiting === undefined || waiting.stage === 'joining' || waiting.role === 'learner') await tellCommand(change, command, introduction)
     const done = flags.learner === true ? (seen: MembersView) => learns(seen, id) : (seen: MembersView) => progressOf(seen, id)
     return change.finish(
@@ -228,7 +228,10 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
     )
   })
 
-/** By the same command, or as good as that. A voter that is silent may have lost its disk: that takes another command. */
+/**
+ * Whether an earlier, equivalent `member add` created this member. An unreachable voter does not count: it may have lost its disk, which
+ * needs `member replace`.
+ */
 const wasAdded = ({ stage, role, healthy }: MemberDetail, { learner = false }: AddFlags): boolean =>
   (stage === 'joining' && !learner) || (stage === 'settled' && (role === 'learner') === learner && (learner || healthy))
 
@@ -245,7 +248,7 @@ async function beginAdding(change: Change, member: Member, { learner, witness = 
   return { id: ids[0] ?? 0, index }
 }
 
-/** The same command once more, by somebody who has lost what the first one printed. */
+/** Resumes an earlier `member add`, for example because the user lost its output. */
 function goOnAdding(change: Change, waiting: MemberDetail): Made {
   change.say(`${describe(waiting)} was already added. To cancel: balsactl member remove ${formatId(waiting.id)}`)
   return { id: waiting.id, index: change.view.commitIndex }
@@ -290,11 +293,11 @@ async function beginReplacing(change: Change, old: MemberDetail, member: Member,
   return { id: ids[0] ?? 0, index }
 }
 
-/** Two members cannot run at one address. Often the one that runs there is the new one: somebody has asked once more when all was done. */
+/** Throws if the old member still runs at its replacement's address. This often means that the user repeated a finished replacement. */
 async function demandSilence({ client, io, options, forced }: Change, { id, name, address }: MemberDetail): Promise<void> {
   if (forced) return
   const runs = (view: MembersView) => (view.members.some((member) => member.id === id && member.healthy) ? 'it runs' : null)
-  // One that was stopped just now is taken for alive for a moment.
+  // A member that has just stopped is still reported as healthy for a moment.
   const { view } = await waitUntil(client, runs, { waitMs: SILENCE_MS, callMs: options.timeoutMs, news: new News(io, true) })
   if (view === null || runs(view) === null) return
   throw new BalsaError('INVALID', `${describe({ id, name })} is still running at the address of its replacement, ${address}`, {
@@ -302,7 +305,7 @@ async function demandSilence({ client, io, options, forced }: Change, { id, name
   })
 }
 
-/** As `goOnAdding`. */
+/** Resumes an earlier `member replace`. Throws MEMBERSHIP_PENDING if that one has another name or address. */
 function goOnReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): Made {
   const undo = `balsactl member remove ${formatId(pending.id)}`
   const words = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
@@ -312,7 +315,7 @@ function goOnReplacing(change: Change, old: MemberDetail, member: Member, pendin
   return { id: pending.id, index: change.view.commitIndex }
 }
 
-/** What the cluster would refuse is refused before anything is announced. */
+/** Rejects a change that the cluster would refuse, before it is announced. */
 function demand(condition: boolean, reason: string): void {
   if (!condition) throw new BalsaError('INVALID', reason, { hint: 'balsactl member list shows who votes.' })
 }
@@ -347,7 +350,7 @@ export const promote = (which: string, flags: ChangeFlags, io: Io): Promise<Exit
     )
   })
 
-/** A learner that is behind is waited for. */
+/** Retries the promotion while the learner lags, for up to --wait. */
 async function promoteWhenReady(change: Change, member: MemberDetail): Promise<MembershipChanged> {
   const untilMs = performance.now() + change.waitMs
   const news = new News(change.io, false)
@@ -357,7 +360,7 @@ async function promoteWhenReady(change: Change, member: MemberDetail): Promise<M
     } catch (error) {
       const behind = error instanceof BalsaError && (error.code === 'UNAVAILABLE' || error.code === 'DEADLINE')
       if (!behind) throw error
-      // The newest error may be of another member that was asked, and say nothing about this one.
+      // The last error may come from another endpoint and say nothing about the learner.
       const view = await change.client.admin.members().catch(() => null)
       const missing = (view === null ? null : learns(view, member.id)) ?? error.message
       if (performance.now() >= untilMs) throw new BalsaError(error.code, missing, { cause: error })
@@ -405,7 +408,7 @@ export const update = (which: string, flags: UpdateFlags, io: Io): Promise<ExitC
 
 const roleIn = (view: MembersView | null, id: number): string => view?.members.find((member) => member.id === id)?.role ?? 'member'
 
-/** A learner that nobody promotes is done when it answers and lacks nothing worth mentioning. */
+/** Returns what a permanent learner is still waiting for, or null once it is healthy and replicating normally. */
 function learns(view: MembersView, id: number): string | null {
   const member = view.members.find((candidate) => candidate.id === id)
   if (member?.healthy === true && member.sending === 'replicate') return null
@@ -422,11 +425,11 @@ function checkName(name: string): void {
   if (fault !== null) throw new UsageError(`the name must be ${fault}`)
 }
 
-/** The command that starts a member that joins these others. */
+/** The `balsad` command that starts `member` and joins `others`. */
 const joinCommand = ({ options }: Change, member: Member, others: MembersView): string =>
   startCommand(member, { secure: options.secure, others: joinFlag(others, options.endpoints, member.address) })
 
-/** The command goes to standard output alone, to be taken by a script; the rest is for people. */
+/** Prints only the start command to standard output, so that a script can capture it. The explanations go to standard error. */
 async function tellCommand(change: Change, command: string, introduction: string): Promise<void> {
   change.say(introduction)
   if (change.options.output === 'json') change.say(command)

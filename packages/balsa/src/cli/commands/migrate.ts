@@ -31,11 +31,11 @@ export interface MigrateFlags extends CommonFlags {
   readonly allowLowerRevisions?: boolean
 }
 
-/** What etcd allows in a transaction, less the note of the migration. */
+/** etcd's default limit of operations per transaction, minus one for the migration's progress record. */
 const MOST_BATCHED = 127
-/** Unless told otherwise: a call may carry many keys. */
+/** The default timeout per call. It is long because one call may carry many keys. */
 const CALL_MS = 15_000
-/** Between two lines about progress: where each takes the place of the last, and where they are kept. */
+/** Intervals between progress lines: on a terminal, where each overwrites the last, and in a log. */
 const TERMINAL_LINE_MS = 250
 const LOG_LINE_MS = 5000
 const NOT_COMPACTED = 'Warning: the target was not compacted. Restart clients that resume watches or lists from a revision of the source.\n'
@@ -43,7 +43,7 @@ const NO_AUTHENTICATION =
   'Warning: the source has authentication, but the target has none: any client that reaches it can read and write all keys. ' +
   'Users and roles are not copied.\n'
 
-/** Null if the cluster does not say, as etcd 3.4. */
+/** Returns null if the cluster cannot tell, as with etcd 3.4. */
 async function hasAuthentication(client: EtcdClient): Promise<boolean | null> {
   try {
     return (await client.call(AuthService.methods.AuthStatus, {})).enabled
@@ -128,7 +128,7 @@ async function run(migration: Migration, once: boolean, io: Io): Promise<Compari
       })
     }
   })
-  // What was changed since is little. Where changes came one by one, this finds also what no event has told, and so the end is certain.
+  // A final pass copies the few remaining changes. It also finds any differences that no watch event reported.
   return migration.copyAndCompare()
 }
 

@@ -12,7 +12,7 @@ let directory: string
 let clusterText: string
 const opened: Member[] = []
 
-/** Three members that have stopped; tests take copies of their directories. */
+/** Leaves three stopped members. The tests work on copies of their directories. */
 beforeAll(async () => {
   cluster = await LocalCluster.start(3)
   directory = await temporaryDirectory()
@@ -46,7 +46,7 @@ async function startOn(dataDir: string, at: number, ...more: readonly string[]):
 }
 
 describe('balsactl recover', () => {
-  it('shows what is left and which to keep, and changes nothing without the typed confirmation', async () => {
+  it('prints the survivors and the plan, and changes nothing without typed confirmation', async () => {
     const path = await copyOf(0, 'shown')
     const before = await readdir(path)
     const dry = await recover(['--data-dir', path, '--dry-run'])
@@ -71,7 +71,7 @@ describe('balsactl recover', () => {
     expect(await readdir(path)).toEqual(before)
   })
 
-  it('makes a cluster of one member with all data; new ones join, old ones are refused', async () => {
+  it('creates a single-member cluster with all data, which accepts new members and refuses old ones', async () => {
     const path = await copyOf(1, 'recovered')
     const done = await recover(['--data-dir', path], `${clusterText}\n`)
     expect(done, done.err).toMatchObject({ code: 0 })
@@ -111,14 +111,14 @@ describe('balsactl recover', () => {
     opened.push(await Member.start({ ...config, ...(await startingPoint(config, { logger })) }))
     expect(await adding).toMatchObject({ code: 0 })
     expect(await run(['get', 'kept', '--endpoints', `127.0.0.1:${client}`])).toMatchObject({ out: 'yes\n' })
-    // An old member cannot join with what it has.
+    // A member of the old cluster cannot join with its old directory.
     await expect(startOn(await copyOf(0, 'old'), 0, `--join=${endpoint}`)).rejects.toMatchObject({
       code: 'IDENTITY_MISMATCH',
       message: expect.stringContaining(`of cluster ${clusterText}`),
     })
   })
 
-  it('for scripts: --yes and JSON', async () => {
+  it('runs without a prompt when given --yes, and prints JSON', async () => {
     const path = await copyOf(2, 'scripted')
     const { code, out } = await recover(['--data-dir', path, '-o', 'json', '--yes', clusterText])
     expect(code).toBe(0)
@@ -128,14 +128,14 @@ describe('balsactl recover', () => {
       recovered: true,
       newClusterId: expect.stringMatching(/^[0-9a-f]{12}$/),
     })
-    // It is a whole cluster now: there is nothing to recover.
+    // The new cluster has its quorum, so there is nothing to recover.
     expect(await recover(['--data-dir', path, '--yes', clusterText])).toMatchObject({
       code: 1,
       err: expect.stringMatching(/NOT_RECOVERABLE: nothing is lost/),
     })
   })
 
-  it('says what is wrong with a directory, and what to do', async () => {
+  it('explains each unusable directory and gives a hint', async () => {
     const path = await copyOf(0, 'wrong')
     expect(await recover([])).toMatchObject({ code: 2, err: expect.stringMatching(/--data-dir is needed/) })
     expect(await recover(['--data-dir', path, '--data-dir', `${path}/`])).toMatchObject({

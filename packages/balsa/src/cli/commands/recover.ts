@@ -16,7 +16,7 @@ import { recoverRollback } from './recover-rollback.js'
 
 const fileSystem = new NodeFileSystem()
 
-/** Makes a cluster of one survivor's data directory, offline. */
+/** Turns one survivor's data directory into a new single-member cluster, offline. */
 export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const directories = flags.dataDir ?? []
@@ -46,7 +46,7 @@ export async function recover(flags: RecoverFlags, io: Io): Promise<ExitCode> {
   }
 }
 
-/** Locks the directory of a member that is not running. Never makes one: what does not exist was mistyped. */
+/** Locks the directory of a stopped member. Never creates it, because a missing directory means a mistyped path. */
 async function open(directory: string): Promise<DataDirectory> {
   const found = await stat(directory).catch(() => null)
   if (found === null) {
@@ -129,7 +129,7 @@ async function make(plan: RecoveryPlan, path: string, commands: readonly Uint8Ar
   return identity
 }
 
-/** How the member starts again, as far as its log knows: of certificates it says nothing. */
+/** The command that restarts the member, built from the configuration in its log. The log does not record TLS settings. */
 function startLine({ kept, configuration }: RecoveryPlan, secure = false): string {
   const [own] = configuration.members
   if (own === undefined || own.name === '' || own.address === '') return `balsad --data-dir ${escapeControl(kept.directory)}`

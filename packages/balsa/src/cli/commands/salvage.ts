@@ -42,7 +42,7 @@ const fileSystem = new NodeFileSystem()
 export async function salvage(path: string, flags: SalvageFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const { dataDir = '' } = flags
-  // It could be the last good backup.
+  // Never overwrite the file: it could be the last good backup.
   if (existsSync(path)) throw new UsageError(`${path} exists; choose another path`)
   const lock = await openDataDirectory(dataDir, { inspectOnly: true })
   try {

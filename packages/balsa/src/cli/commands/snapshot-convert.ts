@@ -39,7 +39,7 @@ export async function convert(source: string, target: string, flags: ConvertFlag
       throw new UsageError(`${source} is a backup of replicate(), which has no keys; only a store can move to etcd`)
     if ((await realpath(source)) === (await realpath(partial).catch(() => null)))
       throw new UsageError(`${source} has the name of the temporary file for ${target}; rename it, or choose another target`)
-    // A killed conversion leaves this file. A new one is created, because its owner could read the password hashes in the old one.
+    // A killed conversion leaves this file behind. Do not reuse it: it may belong to another user, who could then read the password hashes.
     await rm(partial, { force: true })
     const file = await open(partial, 'wx', 0o600)
     try {

@@ -31,7 +31,7 @@ export interface RestoreFlags extends CommonFlags, BumpFlags {
   readonly initialAdvertisePeerUrls?: string
 }
 
-/** Writes the state of one member into a file. The file has its name only when it is whole, checked and durable. */
+/** Saves one member's state to a file. The file gets its name only when it is complete, verified and durable. */
 export async function save(path: string, flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const { output } = options
@@ -49,10 +49,10 @@ export async function save(path: string, flags: CommonFlags, io: Io): Promise<Ex
   }
 }
 
-/** From the first member that has it to give: a backup must not fail because one is down, or is a witness. */
+/** Tries the endpoints in turn, so that a backup succeeds even if one of them is down or a witness. */
 async function fetchFromAny(path: string, options: CommonOptions, io: Io, signal: AbortSignal): Promise<void> {
   const asked = await Promise.all(options.endpoints.map(async (endpoint) => ({ endpoint, behind: await whyBehind(endpoint, options) })))
-  // One that is cut off gives what it has, which may be days old: only when no other can.
+  // Try members that are not ready last: a partitioned member's state may be days old.
   const endpoints = asked.sort((a, b) => Number(a.behind !== null) - Number(b.behind !== null)).map(({ endpoint }) => endpoint)
   for (const [at, endpoint] of endpoints.entries()) {
     try {
@@ -68,7 +68,7 @@ async function fetchFromAny(path: string, options: CommonOptions, io: Io, signal
   }
 }
 
-/** Null = the member knows a leader, and has what was committed. */
+/** Returns why the member may be out of date, or null if it knows a leader and has caught up. */
 async function whyBehind(endpoint: string, options: CommonOptions): Promise<string | null> {
   const { status, error } = await askStatus(endpoint, options.timeoutMs, memberTls(options))
   return status?.ready === true ? null : (status?.reason ?? error)
@@ -76,7 +76,7 @@ async function whyBehind(endpoint: string, options: CommonOptions): Promise<stri
 
 const fetchFrom = (path: string, options: CommonOptions, signal: AbortSignal): Promise<void> =>
   withCalls(options, async (client) => {
-    // Whoever has made a file of this name before could read what goes into it, also the secret that tokens are made with.
+    // Never reuse an existing file: its owner could read the backup, which includes the token secret.
     await rm(path, { force: true })
     const file = await open(path, 'wx', 0o600)
     try {
@@ -87,7 +87,7 @@ const fetchFrom = (path: string, options: CommonOptions, signal: AbortSignal): P
     }
   })
 
-/** The rename puts the file in the place of whatever is there: for root that was /dev/stdout, gone for every process of the machine. */
+/** Refuses anything but a regular file, because the final rename replaces the path. As root it could even replace /dev/stdout. */
 async function requireReplaceable(path: string): Promise<void> {
   const present = await lstat(path).catch(() => null)
   if (present !== null && !present.isFile()) throw new UsageError(`${path} exists and is not a regular file; choose another path`)
@@ -102,12 +102,12 @@ export async function status(path: string, flags: RestoreFlags, io: Io): Promise
 }
 
 /**
- * What one leaves that was interrupted: the next begins anew in the same place. With the file `identity` it is done, and the directory a
- * member's.
+ * The files that an interrupted restore leaves, and that the next one may overwrite. `identity` is not among them: it marks a finished
+ * restore.
  */
 const LEFT_BY_A_RESTORE = /^(?:store-1|etcd-import\.tmp|identity\.tmp|lock|lock-.*\.sock)$/
 
-/** Makes the data directory of one member of a new cluster that begins with what the snapshot holds. */
+/** Creates the data directory of one member of a new cluster, with the snapshot as its initial state. */
 export async function restore(path: string, flags: RestoreFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const clusterVersion = Math.min(MAX_CLUSTER_VERSION, wholeNumber(flags.maxClusterVersion, '--max-cluster-version') ?? MAX_CLUSTER_VERSION)
@@ -151,10 +151,10 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
 
 const HTTPS = /\bhttps:\/\//gi
 
-/** Flags of balsad, with their meaning there. A token of its own gives the new cluster another id than that of the old one. */
+/** Interprets the flags as `balsad` does. The default token gives the new cluster a different ID from the old one. */
 function configOf(flags: RestoreFlags, { sha256 }: SavedSnapshot): ServerConfig {
   const { name, dataDir = `${name ?? 'default'}.balsa`, initialClusterToken = `restored-${sha256.slice(0, 16)}` } = flags
-  // Whether they have certificates is of interest only when they run.
+  // Certificates matter only when the member runs, so https:// URLs are parsed as http://.
   const initialCluster = flags.initialCluster?.replace(HTTPS, 'http://')
   const initialAdvertisePeerUrls = flags.initialAdvertisePeerUrls?.replace(HTTPS, 'http://')
   const own = initialCluster
@@ -204,7 +204,7 @@ function done(path: string, saved: SavedSnapshot, { name, dataDir, clusterId, me
   const { initialCluster, initialAdvertisePeerUrls } = flags
   const member = { name, address: members.find((one) => one.name === name)?.address ?? '', clientAddress: '' }
   const secure = [initialCluster, initialAdvertisePeerUrls].some((urls) => urls !== undefined && urls.search(HTTPS) >= 0)
-  // Should its directory be missing one day, it must not found a cluster of its own.
+  // The command repeats --initial-cluster, so that the member cannot bootstrap a cluster of its own if its directory is lost.
   const passed = Object.entries({
     'initial-cluster': initialCluster,
     'max-cluster-version': flags.maxClusterVersion,

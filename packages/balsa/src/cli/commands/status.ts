@@ -6,7 +6,7 @@ import { type Column, json, table, tabbed } from '../output.js'
 import { memberTls } from '../tls.js'
 import { askCluster, type EndpointReport } from './member-report.js'
 
-/** `detail`: not for the table, which fits into 80 columns without them while all is well. */
+/** The table omits the `detail` columns, so that a healthy cluster fits in 80 characters. */
 const COLUMNS: readonly (Column & { readonly detail?: true })[] = [
   { title: 'ENDPOINT' },
   { title: 'NAME' },
@@ -24,7 +24,7 @@ const COLUMNS: readonly (Column & { readonly detail?: true })[] = [
 ]
 const withoutDetails = <T>(cells: readonly T[]): readonly T[] => cells.filter((_, at) => COLUMNS[at]?.detail !== true)
 
-/** Entries that this member has not applied although somebody has seen them committed. */
+/** The number of entries that some member reports as committed and this member has not applied. */
 export const lagOf = (report: EndpointReport, reports: readonly EndpointReport[]): number => {
   const newest = Math.max(...reports.map(({ status }) => status?.commitIndex ?? 0))
   return report.status === null ? 0 : Math.max(0, newest - report.status.appliedIndex)
@@ -42,9 +42,9 @@ function rowOf(report: EndpointReport, reports: readonly EndpointReport[]): read
     status.keys,
     status.logBytes,
   ]
-  // A star, not only a colour: it survives a pipe and a colour-blind eye.
+  // The leader gets a star as well as a colour, for pipes and colour-blind users.
   const kind = status.members.find(({ id }) => id === status.memberId)?.role
-  // What does not vote, or holds no data, is called so: follower would hide it.
+  // Learners and witnesses are shown as such, because "follower" would hide the difference.
   const role = status.role === 'leader' ? 'leader *' : kind === 'learner' || kind === 'witness' ? kind : status.role
   return [
     endpoint,
@@ -92,10 +92,10 @@ function versionSummary(reports: readonly EndpointReport[]): { readonly text: st
   return { text: `cluster version ${version}${waiting}\n`, isUpgrading: behind.length > 0 }
 }
 
-/** The log may take so much more, or a unit of changes on its way to the tables. */
+/** Below this much free space, `status` and `doctor` warn. The log, or one flush of the tables, can need as much. */
 export const LITTLE_FREE_BYTES: number = 256 * 1024 * 1024
 
-/** What a person should look into. */
+/** Describes problems for the operator: mixed clusters, no leader, divergence and low disk space. */
 export function warnings(reports: readonly EndpointReport[]): readonly string[] {
   const found: string[] = []
   const alive = reports.flatMap(({ status }) => (status === null ? [] : [status]))

@@ -12,7 +12,7 @@ import { withCalls } from '../store.js'
 import { UsageError } from '../text.js'
 
 export interface NewUserFlags extends CommonFlags {
-  /** False: --no-password. */
+  /** False with --no-password. */
   readonly password?: boolean
 }
 
@@ -20,7 +20,7 @@ export type RangeFlags = CommonFlags & SelectionFlags & EncodingFlags
 
 const { methods } = AuthService
 
-/** Something that is only done. */
+/** Runs a call that has no result, and prints `done` when it succeeds. */
 async function change(flags: CommonFlags, io: Io, done: string, work: (client: EtcdClient) => Promise<unknown>): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   await withCalls(options, work)
@@ -43,7 +43,7 @@ export const disable = (flags: CommonFlags, io: Io): Promise<ExitCode> =>
   change(flags, io, 'disabled', (client) => client.call(methods.AuthDisable, {}))
 
 export async function addUser(name: string, flags: NewUserFlags, io: Io): Promise<ExitCode> {
-  // As etcdctl takes it. --user could never tell such a name from its password.
+  // etcdctl accepts NAME:PASSWORD here. A name with a colon could not log in, because --user splits at the first colon.
   if (name.includes(':')) throw new UsageError('a user name cannot contain a colon; enter the password at the prompt or on standard input')
   const noPassword = flags.password === false
   const password = noPassword ? '' : await newPassword(io, name)

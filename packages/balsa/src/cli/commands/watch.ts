@@ -20,12 +20,12 @@ export interface WatchFlags extends CommonFlags, EncodingFlags, SelectionFlags {
   readonly limit?: string
 }
 
-/** Linux starts no program with a variable of 128 KiB. */
+/** Linux refuses to start a program with an environment variable of 128 KiB or more. */
 const MOST_VARIABLE_BYTES = 64 * 1024
 
 type Change = Exclude<WatchEvent, { readonly type: 'progress' }>
 
-/** Prints every change, or runs the command for it, one after the other; ends with SIGINT, or after `--limit` events. */
+/** Prints each change, or runs the command for it, in order. Ends on SIGINT or after `--limit` events. */
 export async function watch(keyText: string, command: readonly string[], flags: WatchFlags, io: Io): Promise<number> {
   const options = commonOptions(flags, io)
   const encoding = encodingOf(flags)
@@ -36,8 +36,8 @@ export async function watch(keyText: string, command: readonly string[], flags: 
     untilInterrupted(async (signal) => {
       let seen = 0
       try {
-        // Whoever follows a cluster goes on through its faults; but one that never answers is said to. Any member will do.
-        // It asks for one of the keys watched: the user may have no right to others.
+        // A watch retries forever, so first check that any member is reachable. Read from the watched range, since the user may have no
+        // permission for other keys.
         await store.entries(selection, { consistency: 'stale', keysOnly: true, limit: 1, signal })[Symbol.asyncIterator]().next()
         for await (const event of store.watch(selection, { ...how, signal })) {
           if (event.type === 'progress') continue
@@ -68,7 +68,7 @@ function watchOptions({ rev, prev, only }: WatchFlags): WatchOptions {
   }
 }
 
-/** One line for each event, whatever the format. */
+/** Formats an event as one line, in every output format. */
 function shown(event: Change, encoding: Encoding, { output }: CommonOptions): string {
   const previous = event.previous === null ? null : entryJson(event.previous, encoding)
   if (output === 'json') {
@@ -82,8 +82,8 @@ function shown(event: Change, encoding: Encoding, { output }: CommonOptions): st
 }
 
 /**
- * The command sees the event in its environment, and the new value as its standard input. What it fails with is said, and the next event
- * goes on; a program that cannot be started never can: answers the exit code to end with.
+ * Runs the command with the event in its environment and the new value on standard input. A failure is printed, and the watch continues.
+ * Returns an exit code only if the program cannot be started, which ends the watch.
  */
 async function run(
   [program = '', ...args]: readonly string[],
@@ -102,11 +102,11 @@ async function run(
   }
   const { text, code } = await new Promise<{ readonly text: string | null; readonly code: number | null }>((resolve) => {
     const child = spawn(program, args, { stdio: ['pipe', 'inherit', 'inherit'], env: { ...io.environment, ...environment } })
-    // Ctrl-C has gone to everybody at the terminal.
+    // Only SIGTERM is forwarded: the terminal has already sent Ctrl-C to the child.
     const passOn = (): boolean => stop.reason === 'SIGTERM' && child.kill('SIGTERM')
     stop.addEventListener('abort', passOn)
     child.once('close', () => stop.removeEventListener('abort', passOn))
-    // A command that does not read its input is no failure.
+    // Ignore EPIPE: the command need not read its input.
     child.stdin.on('error', () => undefined)
     child.stdin.end(value)
     child.once('error', (error) => resolve(notStarted(program, error)))

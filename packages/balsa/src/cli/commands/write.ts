@@ -116,14 +116,14 @@ export async function del(keyText: string, flags: DeleteFlags, io: Io): Promise<
 const KEYS_OF_PIECE = 10_000
 
 /**
- * Each piece at a revision of its own: what one command deletes lies in the memory of every member until it is durable, and other writes
- * wait for its end.
+ * Deletes a range in batches, each at its own revision. One large delete would stay in every member's memory until it is durable, and would
+ * block other writes.
  */
 async function deletePieces(store: KeyValueStore, selection: Selection, progress: (detail: string) => void): Promise<DeleteResult> {
   for (let count = 0; ; ) {
     const { isLast, result } = await deletePiece(store, selection).catch((cause: unknown) => {
       if (count === 0) throw cause
-      // Its own code would say that nothing was changed.
+      // The exit code of the cause would claim that nothing was changed.
       throw new BalsaError('OUTCOME_UNKNOWN', `${count} keys are deleted; run it again for the rest: ${messageOf(cause)}`, { cause })
     })
     count += result.count
@@ -150,7 +150,7 @@ interface Written {
   readonly entries?: readonly KeyValue[]
 }
 
-/** `plain` is for people and for `if`; what a script wants to read is in JSON. */
+/** Prints the result of a write. The plain format shows only a summary; JSON has all fields. */
 async function report(plain: string, result: Written, encoding: Encoding, { output }: CommonOptions, io: Io): Promise<void> {
   const { entries, previous } = result
   if (output === 'json') {
