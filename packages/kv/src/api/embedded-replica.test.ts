@@ -21,7 +21,7 @@ const id = asMemberId(1)
 const member = { id, address: 'peer', clientAddress: '', name: '' }
 const configuration = foundingConfiguration([member])
 
-/** A cluster of one: real consensus, real log, in memory and in virtual time. */
+/** A one-member cluster with real consensus and storage, on an in-memory file system and virtual time. */
 class OneMember {
   readonly clock = new ManualClock()
   readonly random = new SeededRandom(7)
@@ -88,7 +88,7 @@ describe('the embedded store over a real replica', () => {
     }
   })
 
-  it('carries the largest request', async () => {
+  it('accepts the largest request', async () => {
     const cluster = new OneMember()
     const store = await cluster.open()
     const value = new Uint8Array(1536 * 1024 - 1).fill(5)

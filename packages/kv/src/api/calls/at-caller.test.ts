@@ -2,11 +2,11 @@ import { BalsaError } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { atCaller } from './at-caller.js'
 
-/** As every call of the store: settled by something that knows nothing of who waits. */
+/** Settles from a later task whose stack lacks the caller, as every store call does. */
 const answeredWith = (error: BalsaError): Promise<void> => new Promise((resolve) => void setImmediate(() => resolve(atCaller(error))))
 
 describe('atCaller', () => {
-  it('names whoever awaits, each of those who are given the same error', async () => {
+  it('gives each caller of a shared error a stack that names that caller', async () => {
     const shared = new BalsaError('FENCED', 'not any more', { hint: 'Stop.', cause: 'c' })
     async function first(): Promise<void> {
       await answeredWith(shared)

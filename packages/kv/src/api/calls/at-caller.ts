@@ -1,13 +1,13 @@
 import { BalsaError } from '@balsa/raft'
 
 /**
- * Rejects with the error, made anew where its stack names who awaits it. A refusal, or the end of a time limit, comes in a turn of its own
- * that knows nothing of the caller; a step of the promise that he awaits does. And several callers may have been given the same error.
+ * Rejects with a copy of the error whose async stack names the awaiting caller. A refusal or timeout is created in another task, whose
+ * stack lacks the caller, and one error may be shared by several calls.
  */
 export async function atCaller(error: BalsaError): Promise<never> {
-  // The engine knows who awaits this promise only when it is bound to theirs, a step later.
+  // V8 can trace the awaiting function only after this promise has been chained to the caller's, which takes extra microtasks.
   await Promise.resolve()
   await Promise.resolve()
-  // What is fatal is about this store, not about the call: where it was found matters.
+  // A fatal error concerns the whole store, so it keeps the stack of the place that detected it.
   throw error.family === 'fatal' ? error : new BalsaError(error.code, error.message, error)
 }

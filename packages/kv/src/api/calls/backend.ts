@@ -8,26 +8,26 @@ import type { WatchedEvents } from '../../protocol/watching.js'
 import type { CommandResult } from '../../model/result.js'
 import type { WatchRequest } from '../../watch/types.js'
 
-/** What a call asks of a cluster. Retries repeat the same object. */
+/** A request to the cluster. Retries reuse the same object. */
 export type StoreRequest =
   | { readonly type: 'write'; readonly command: Uint8Array }
   | ({ readonly type: 'get'; readonly key: Uint8Array } & ReadMode)
   | ({ readonly type: 'query'; readonly query: ClientQuery } & ReadMode)
-  /** Status of the member at `endpoint`, or of the one that is asked for everything else. Only over a network. */
+  /** The status of the member at `endpoint`, or of the current member if it is null. Network backends only. */
   | { readonly type: 'status'; readonly endpoint: string | null }
-  /** What operators ask of the leader. Only over a network. */
+  /** An administrative request for the leader. Network backends only. */
   | { readonly type: 'admin'; readonly admin: LeaderRequest }
 
 export type StoreAnswer =
   | { readonly type: 'result'; readonly result: CommandResult }
-  /** The value belongs to the receiver. */
+  /** The receiver owns the value's bytes. */
   | {
       readonly type: 'value'
       readonly revision: number
       readonly ageMs: number | null
       readonly record: KeyRecord | null
     }
-  /** Values may be views of something larger. */
+  /** Values may be views into a larger buffer. */
   | { readonly type: 'answer'; readonly ageMs: number | null; readonly answer: ClientQueryAnswer }
   | { readonly type: 'status'; readonly status: MemberStatus }
   | { readonly type: 'admin'; readonly admin: AdminAnswer }
@@ -36,34 +36,33 @@ export type StoreAnswer =
 export interface AttemptHandlers {
   onAnswer(answer: StoreAnswer): void
   /**
-   * The attempt is over. Family `refused` = it certainly had no effect and never will; anything else = it may have. `retryAfterMs` says
-   * when to try again, null = never.
+   * The attempt has failed. An error of family `refused` means that it had no effect and never will; after any other it may have.
+   * `retryAfterMs` is the delay before a retry, or null for no retry.
    */
   onError(error: BalsaError, retryAfterMs: number | null): void
 }
 
 export interface Attempt {
-  /** Nobody listens any more. True = the request has not left and never will; false = it may still take effect. */
+  /** Stops waiting for the response. Returns true if the request was never sent, and false if it may still take effect. */
   cancel(): boolean
   /**
-   * Nothing was heard for the attempt time-out. The attempt stays valid; answers the ms after which another may begin. Null = the question
-   * or its answer is large and still on its way, or the member is at work on it: this is asked again after another time-out.
+   * Called when the attempt times out; it can still succeed. Returns the delay in ms before another attempt may start. Returns null to wait
+   * for another timeout, because a large request or response is in transit or the member is still working on it.
    */
   silent(): number | null
 }
 
 export interface WatchHandlers {
   onEvents(watched: WatchedEvents): void
-  /** The attempt is over. `retryAfterMs` says when to try again, null = never. */
+  /** The attempt has failed. `retryAfterMs` is the delay before a retry, or null for no retry. */
   onError(error: BalsaError, retryAfterMs: number | null): void
 }
 
 export interface WatchAttempt {
-  /** So many more bytes of events may come. */
+  /** Allows the member to send this many more bytes of events. */
   credit(bytes: number): void
-  /** Nobody listens any more. */
   cancel(): void
-  /** Nothing was heard of it for too long: the caller cancels it. Answers the ms after which another attempt may begin. */
+  /** Called when the watch has been silent for too long, before `cancel`. Returns the delay in ms before the next attempt. */
   silent(): number
 }
 
@@ -74,7 +73,7 @@ export interface BackendListener {
   onFailure(error: BalsaError): void
 }
 
-/** Where attempts go: a cluster behind a network, or a replica in this process. */
+/** The transport of a store's requests: a cluster over the network, or a replica in this process. */
 export interface StoreBackend {
   /** The server's flags may raise its limits, so only requests beyond the highest ones are refused without asking it. */
   readonly hasAdjustableLimits?: boolean
@@ -82,9 +81,9 @@ export interface StoreBackend {
   readonly clusterVersion?: number | undefined
   /** Whether the cluster is known to check the order of a session's writes. Absent for a server that has no sessions. */
   readonly checksOrder?: boolean
-  /** Begins one attempt. At most one of the handlers is called, once; never before this returns. */
+  /** Starts one attempt. At most one handler is called, once, and never synchronously. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
-  /** Begins one attempt of a watch; `credit`: bytes of events that may come. The handlers are never called before this returns. */
+  /** Starts one attempt of a watch, which may deliver `credit` bytes of events. Handlers are never called synchronously. */
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt
   /** Called once, before the first attempt. */
   listen?(listener: BackendListener): void

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { CallMap } from './call-map.js'
 
-it('a CallMap has the entries and the order of a Map', () => {
+it('CallMap keeps the same entries and order as a Map', () => {
   const calls = Array.from({ length: 8 }, (_, id) => ({ id }))
   fc.assert(
     fc.property(fc.array(fc.constantFrom(...calls), { maxLength: 60 }), (toggled) => {

@@ -1,4 +1,4 @@
-/** Which options each call of the store takes: a misspelt one, passed over, would be a write without its condition. */
+/** The options that each call accepts. Ignoring a misspelt option could turn a conditional write into an unconditional one. */
 import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/raft'
 import type { CampaignOptions, LeadOptions, LockOptions } from '../coordination/types.js'
 import type { GetManyOptions, IncrementOptions, UpdateOptions } from '../convenience/types.js'
@@ -88,7 +88,7 @@ const OPTIONS = {
 
 export type CallName = keyof typeof OPTIONS
 
-/** Throws INVALID (refused) for options that the call does not know, or that are of another type. */
+/** Throws INVALID for an unknown option or a value of the wrong type. */
 export const checkCall = (call: CallName, options: object): void => checkOptions(call, options, OPTIONS[call])
 
 const TRANSACTION: OptionKinds<Transaction> = { compare: 'any', success: 'any', failure: 'any' }
@@ -103,7 +103,7 @@ const OPERATIONS: Readonly<Record<Operation['type'], Readonly<Record<string, Opt
 
 export const checkTransaction = (transaction: Transaction): void => checkOptions('transaction', transaction, TRANSACTION)
 
-/** One of an unknown type is not looked at. */
+/** Ignores an operation of an unknown type. */
 export function checkOperation(operation: Operation): void {
   const { type } = operation
   if (Object.hasOwn(OPERATIONS, type)) checkOptions(`${type} in a transaction`, operation, OPERATIONS[type])

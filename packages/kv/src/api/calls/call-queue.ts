@@ -17,7 +17,7 @@ const DEFAULT_MAX_IN_FLIGHT = 1024
 const DEFAULT_MAX_CALLS = 20_000
 const DEFAULT_MAX_CALL_BYTES = 64 * 1024 * 1024
 
-/** What a call wants to do when its turn comes, and the bytes that it holds. */
+/** A queued read request or write, and the bytes that it counts against `maxCallBytes`. */
 type Work = Read | { readonly draft: Draft; readonly bytes: number }
 type Read = { readonly request: StoreRequest; readonly bytes: number }
 
@@ -66,7 +66,7 @@ export class CallQueue {
     return [...this.#waitingReads.keys(), ...this.#reads.keys(), ...this.#writes.calls]
   }
 
-  /** Checks everything that can be refused at once, then queues the call. An error of `prepare` rejects. */
+  /** Validates the call and queues it. An error thrown by `prepare` rejects the call. */
   run<Result>(
     name: CallName,
     options: CallOptions,
@@ -109,7 +109,7 @@ export class CallQueue {
     return this.#keeper.close()
   }
 
-  /** Resolves when no such call is under way, and nobody who waited for one has made another. */
+  /** Resolves when `calls()` is 0 and remains so after the callers' continuations have run. */
   async #idle(calls: () => number): Promise<void> {
     for (;;) {
       await new Promise<void>((resolve) => this.#environment.clock.defer(resolve))
@@ -120,7 +120,7 @@ export class CallQueue {
     }
   }
 
-  /** Waiting or under way. */
+  /** The number of calls waiting or in flight. */
   get #size(): number {
     return this.#waitingReads.size + this.#reads.size + this.#writes.size
   }
@@ -135,7 +135,7 @@ export class CallQueue {
     this.#bytes += work.bytes
   }
 
-  /** Begins whatever may begin now. */
+  /** Starts as many waiting calls as the limits allow. */
   #pump(hasWritten = false): void {
     for (let next = this.#waitingReads.first; next !== null && this.#reads.size < this.#maxInFlight; next = this.#waitingReads.first) {
       this.#waitingReads.remove(next.key)

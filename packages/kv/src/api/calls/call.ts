@@ -8,20 +8,20 @@ import { refusalError } from '../../model/refusal-error.js'
 export interface CallEnvironment {
   readonly clock: Clock
   readonly backend: StoreBackend
-  /** Silence for so long makes a call try elsewhere; Infinity = never. */
+  /** A call tries another member after this long without a response. Infinity disables it. */
   readonly attemptTimeoutMs: number
   readonly defaultDeadlineMs: number
 }
 
 export interface CallOwner {
   /**
-   * The call was settled: its place is free. `inVain`: without an answer. Time limits and signals end many calls in the same moment, and
-   * those among them that still wait must not be begun on the way: their outcome would be unknown.
+   * The call has settled, which frees its slot. `inVain` means that it got no response. A deadline or signal often ends many calls at once,
+   * and those that are still queued must not start in between, because their outcome would become unknown.
    */
   finished(call: Call, inVain: boolean): void
-  /** Why a call that has made no attempt could not. */
+  /** Returns the error that has kept a call from making its first attempt. */
   blockedBy(call: Call): BalsaError | null
-  /** The call's session has expired. It was certainly not applied when `again`, and waits for a stamp of another session. */
+  /** The call's session has expired. If `again`, the write was certainly not applied, and waits to be sent in a new session. */
   sessionExpired(call: Call, session: ClientSession, again: boolean): void
   /** An attempt has failed or timed out, and the call will be retried. */
   attemptFailed(call: Call): void
@@ -29,10 +29,10 @@ export interface CallOwner {
   retryDue(call: Call): void
 }
 
-/** More unanswered attempts of one call than this are not listened to any more, oldest first. */
+/** The most pending attempts per call. Beyond this, the oldest is cancelled. */
 const MAX_OPEN_ATTEMPTS = 8
 
-/** Said before the session is asked, or by it, and not kept as the answer: an earlier attempt may have been executed all the same. */
+/** Refusals that the session does not record as the write's result, so an earlier attempt may still have been applied. */
 const NOT_REMEMBERED: ReadonlySet<string> = new Set([
   'SESSION_EXPIRED',
   'SESSION_LIMIT',
@@ -44,22 +44,22 @@ const NOT_REMEMBERED: ReadonlySet<string> = new Set([
 const SESSION_EXPIRED_HINT = 'The session expired during a retry. Read the key to see whether the write was applied.'
 const UNKNOWN_HINT = 'The write may have been applied, or may still be. Read the key before writing again.'
 
-/** A replica in this process that has stopped for good: there is nobody else to ask, and callers hear what has ended it. */
+/** Unwraps the fatal error that stopped an in-process replica, so that callers see the cause instead of STOPPED. */
 const endOf = (error: BalsaError): BalsaError =>
   error.code === 'STOPPED' && error.cause instanceof BalsaError && error.cause.family === 'fatal' ? error.cause : error
 
 let lastId = 0
 
 /**
- * One request from its first attempt to its only outcome. The rule behind every rejection: `undecided` counts the attempts that were made
- * and not refused for certain. A refusal is reported only when it is 0, because any of those attempts may have taken effect, or may yet.
+ * One request, from its first attempt to its outcome. `undecided` counts the attempts that were sent and not definitely refused. A write
+ * reports a refusal only if that count is 0, because any of those attempts may have taken effect or still can.
  */
 export class Call {
   /** Its key in a CallMap. Nothing else may depend on it, because all stores share the counter. */
   readonly id: number = ++lastId
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
-  /** The request changes something when it is repeated: its outcome can be unknown. */
+  /** Whether the request changes state, so that its outcome can be unknown. */
   readonly #isWrite: boolean
   readonly #deadlineMs: number
   readonly #resolve: (answer: StoreAnswer) => void
@@ -74,7 +74,7 @@ export class Call {
   #request: StoreRequest | null = null
   #lastError: BalsaError | null = null
   #done = false
-  /** Where the write is remembered, for exactly once; null for everything else. */
+  /** The session and sequence number that deduplicate this write; null for other requests. */
   stamp: { readonly session: ClientSession; readonly sequence: number } | null = null
 
   constructor(
@@ -96,7 +96,7 @@ export class Call {
     this.#deadlineTimer = Number.isFinite(this.#deadlineMs) ? environment.clock.setTimer(this.#deadlineMs, () => this.#expired()) : null
   }
 
-  /** What the newest failed attempt said. */
+  /** The error of the latest failed attempt. */
   get lastError(): BalsaError | null {
     return this.#lastError
   }
@@ -112,7 +112,7 @@ export class Call {
     this.#try()
   }
 
-  /** Settles the call because everything ends. */
+  /** Rejects the call because the store is closing. */
   stop(): void {
     this.#giveUp(
       new BalsaError('STOPPED', 'the store was closed', { hint: 'Await all calls before `close()`.' }),
@@ -125,7 +125,7 @@ export class Call {
     this.#giveUp(error, `${error.code}: ${error.message}`)
   }
 
-  /** Settles a call that has made no attempt. */
+  /** Rejects a call that has made no attempt. */
   refuse(error: BalsaError): void {
     this.#settle(() => this.#reject(error), true)
   }
@@ -178,7 +178,7 @@ export class Call {
     if (error.family === 'refused') this.#undecided -= 1
     this.#lastError = error
     if (retryAfterMs === null) this.fail(endOf(error))
-    // An older attempt that fails late says nothing about the newest one, which has its own timer.
+    // A late failure of an older attempt schedules no retry: the newest attempt has its own timer.
     else if (id === this.#nextAttempt - 1) this.#tryAgainIn(retryAfterMs)
   }
 
@@ -194,7 +194,7 @@ export class Call {
   #refusedByStateMachine(result: CommandResult & { readonly type: 'refused' }): void {
     const { code } = result
     const error = refusalError(code)
-    // Remembered under the sequence: every other attempt of it gets the same answer.
+    // The session has recorded this refusal, so every other attempt gets the same result.
     if (this.stamp !== null && !NOT_REMEMBERED.has(code)) return this.#settle(() => this.#reject(error))
     this.#undecided -= 1
     if (code === 'SESSION_EXPIRED' && this.stamp !== null) return this.#sessionExpired(this.stamp.session, error)
@@ -229,7 +229,7 @@ export class Call {
     this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause }), 'the call was aborted before the response arrived')
   }
 
-  /** Ends the call without an answer: as `refusal` when it is certain that nothing happened. Reads have no effect that could be unknown. */
+  /** Rejects with `refusal`, or with OUTCOME_UNKNOWN if this is a write that may have been applied. */
   #giveUp(refusal: BalsaError, reason: string): void {
     for (const id of [...this.#attempts.keys()]) this.#forget(id)
     const unknown = this.#isWrite && this.#undecided > 0

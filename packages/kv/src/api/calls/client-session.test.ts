@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { ClientSession } from './client-session.js'
 
 describe('ClientSession', () => {
-  it('knows the first unanswered number, whatever order answers come in', () => {
+  it('tracks the lowest unanswered sequence number when responses arrive out of order', () => {
     const session = new ClientSession(7, 1000)
     const [first, second, third] = [session.nextSequence(), session.nextSequence(), session.nextSequence()]
     expect([first, second, third]).toEqual([1, 2, 3])

@@ -1,4 +1,4 @@
-/** The client's side of a session: numbers for its writes, and which of them have no answer yet. */
+/** The client's side of a session: assigns sequence numbers to writes and tracks which have no response yet. */
 export class ClientSession {
   readonly id: number
   readonly ttlMs: number
@@ -6,9 +6,9 @@ export class ClientSession {
   #firstUnanswered = 1
   /** Answered sequences above the first unanswered one. */
   readonly #answered = new Set<number>()
-  /** False once the cluster has said that it expired. */
+  /** False once the cluster has reported the session as expired. */
   alive = true
-  /** A write was answered since this was last reset: the cluster knows that the session is in use. */
+  /** Set by every response to a write, which also renews the session. The keep-alive timer resets it. */
   used = false
 
   constructor(id: number, ttlMs: number) {
@@ -20,7 +20,7 @@ export class ClientSession {
     return this.#firstUnanswered
   }
 
-  /** Numbers given out from the first unanswered one on; the cluster keeps at most as many answers. */
+  /** The number of sequences assigned from `firstUnanswered` on. The cluster keeps at most that many results. */
   get span(): number {
     return this.#next - this.#firstUnanswered
   }
@@ -29,7 +29,7 @@ export class ClientSession {
     return this.#next++
   }
 
-  /** Nobody will ask for this one again, whatever came of it. */
+  /** Marks a sequence as finished: the client will not retry it, whatever its outcome. */
   answered(sequence: number): void {
     if (sequence === this.#firstUnanswered) this.#firstUnanswered += 1
     else this.#answered.add(sequence)

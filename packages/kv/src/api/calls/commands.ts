@@ -4,7 +4,7 @@ import type { CommandResult } from '../../model/result.js'
 import type { CallOptions } from '../store-types.js'
 import type { CallName } from './call-options.js'
 
-/** A write without its stamp, which it gets when it leaves. */
+/** A write command before it is given its session and sequence number. */
 export type Draft = WriteCommand & { readonly stamp: null }
 
 /** A place in the order of writes, for a call that has to prepare its write with other requests. Later writes wait for it. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import { allLeases, leaseInfo } from './leases.js'
 
-/** Answers with these, in their order. */
+/** A fake query function that returns these responses in order. */
 function answering(answers: readonly ClientQueryAnswer[]) {
   const asked: ClientQuery[] = []
   const ask = async <Result>(query: () => ClientQuery, map: (answer: ClientQueryAnswer) => Result): Promise<Result> => {
@@ -19,8 +19,8 @@ const page = (keys: readonly string[], more: boolean): ClientQueryAnswer => ({
   lease: { ttlMs: 1000, remainingMs: 500, keys, more },
 })
 
-describe('leases of a client', () => {
-  it('are listed page by page', async () => {
+describe('lease queries', () => {
+  it('lists leases page by page', async () => {
     const { asked, ask } = answering([
       { type: 'leases', revision: 5, leases: [1n, 2n], more: true },
       { type: 'leases', revision: 6, leases: [-1n], more: false },
@@ -29,7 +29,7 @@ describe('leases of a client', () => {
     expect(asked).toMatchObject([{ from: 0n }, { from: 3n }])
   })
 
-  it('have all their keys, or are gone when they end on the way', async () => {
+  it('returns all keys of a lease, or null if it expires between pages', async () => {
     const { asked, ask } = answering([page(['a', 'b'], true), page(['c'], false)])
     const info = await leaseInfo(7n, { keys: true }, ask)
     expect(info?.keys.map((key) => new TextDecoder().decode(key))).toEqual(['a', 'b', 'c'])
@@ -38,7 +38,7 @@ describe('leases of a client', () => {
     expect(await leaseInfo(7n, { keys: true }, gone.ask)).toBeNull()
   })
 
-  it('refuse an answer to another question', async () => {
+  it('rejects a response of the wrong type', async () => {
     const { ask } = answering([page([], false), { type: 'leases', revision: 5, leases: [], more: false }])
     await expect(allLeases(ask)).rejects.toMatchObject({ code: 'MALFORMED' })
     await expect(leaseInfo(7n, {}, ask)).rejects.toMatchObject({ code: 'MALFORMED' })

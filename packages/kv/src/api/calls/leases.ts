@@ -9,7 +9,7 @@ import { toLease } from './selection.js'
 
 type Ask = <Result>(query: () => ClientQuery, map: (answer: ClientQueryAnswer) => Result) => Promise<Result>
 
-/** Page by page, each as of when it is read. Null also when the lease has ended meanwhile. */
+/** Reads the lease's keys page by page, each at the then current revision. Returns null if the lease is missing on any page. */
 export async function leaseInfo(id: bigint, options: LeaseInfoOptions, ask: Ask): Promise<LeaseInfo | null> {
   checkCall('leaseInfo', options)
   const { keys: withKeys = false } = options

@@ -9,7 +9,7 @@ import { cutOf, restOf, toKeyRange, toNumber, toRangeRequest } from './selection
 import { toKeyValue } from './transactions.js'
 import { PLAIN_RANGE } from '../../model/key-range.js'
 
-/** Entries of one page while all are read one after the other. */
+/** The page size of `entries`. */
 const PAGE_ENTRIES = 1000
 
 export const rangeQuery = (selection: Selection, options: RangeSelection, counted: boolean): RangeQuery => ({
@@ -18,7 +18,7 @@ export const rangeQuery = (selection: Selection, options: RangeSelection, counte
   maxBytes: MAX_PAGE_BYTES,
 })
 
-/** Throws what the range was refused with. */
+/** Converts a range response to a page, or throws its refusal. */
 export function pageOf(answer: ClientQueryAnswer, ageMs: number | null): RangePage {
   if (answer.type !== 'range') throw new BalsaError('INVALID', `a range was answered with ${answer.type}`)
   const { refusal, result, revision } = answer
@@ -35,7 +35,7 @@ export function pageOf(answer: ClientQueryAnswer, ageMs: number | null): RangePa
   return { entries, more: result.more, count: result.count ?? entries.length, revision }
 }
 
-/** Page by page, at the revision of the first one. */
+/** Yields the entries page by page, all at the revision of the first page. */
 export async function* entriesOf(
   selection: Selection,
   options: EntriesOptions,

@@ -1,4 +1,4 @@
-/** What callers get of the answers to calls about one key or lease. Each throws when the answer does not fit its question. */
+/** Converts responses to the results of single-key and lease calls. Each function throws on a response of the wrong type. */
 import {
   type AppendResult,
   type CompactResult,

@@ -1,4 +1,4 @@
-/** What users say about keys, as the model has it. Everything throws INVALID (refused) for what makes no sense. */
+/** Converts users' keys, selections and options to the model's types. Bad input throws INVALID. */
 import { BalsaError } from '@balsa/raft'
 import { keyFromString, keyToString } from '../../backend/byte-string.js'
 import type { BytesLike, Cut, ReadOptions, RangeSelection, Selection, WatchOptions } from '../store-types.js'
@@ -10,16 +10,16 @@ import { CONSISTENCIES, type ReadMode } from '../../protocol/read-mode.js'
 
 const textEncoder = new TextEncoder()
 const EMPTY = new Uint8Array(0)
-/** Up to here a loop is faster than the platform's encoder, which is reached through a call out of the engine. */
+/** Up to this length a loop is faster than TextEncoder, which needs a native call. */
 const SHORT_TEXT = 64
-/** As the start of a range: from the first key on. As its end: to the last one. */
+/** As the start of a range it means the first key; as the end, no upper bound. */
 const ZERO = Uint8Array.of(0)
 
 export const invalid = (text: string): BalsaError => new BalsaError('INVALID', text)
 
 /** Always a copy: the caller may reuse its bytes while the call waits or is retried. */
 export function toBytes(value: BytesLike, name: string): Uint8Array {
-  // Not by its own slice(): that of a Buffer of Node.js copies nothing.
+  // Not `value.slice()`, which does not copy a Node.js Buffer.
   if (value instanceof Uint8Array) return new Uint8Array(value)
   if (typeof value !== 'string') throw noBytes(value, name)
   const short = value.length <= SHORT_TEXT ? asciiOf(value) : null
@@ -33,7 +33,7 @@ const noBytes = (value: unknown, name: string): BalsaError =>
     hint: 'Convert it with String() or JSON.stringify(), or use store.json().',
   })
 
-/** The bytes of a text of ASCII, null of any other. */
+/** Returns the bytes of an ASCII string, or null if it has other characters. */
 function asciiOf(text: string): Uint8Array | null {
   const bytes = new Uint8Array(text.length)
   for (let at = 0; at < text.length; at++) {
@@ -51,13 +51,13 @@ export function toKey(value: BytesLike): Uint8Array {
   return key
 }
 
-/** A safe integer from `least` on. */
+/** Requires a safe integer of at least `least`. */
 export function toNumber(value: number, name: string, least = 0): number {
   if (Number.isSafeInteger(value) && value >= least) return value
   throw invalid(`${name} must be an integer of at least ${least}, not ${describeValue(value)}`)
 }
 
-/** An id of 64 bits, of either sign. */
+/** Requires a signed 64-bit id. */
 export function toLease(value: bigint): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
   throw invalid(`a lease id must be a 64-bit bigint, not ${typeof value === 'bigint' ? value : typeof value}`)
@@ -76,7 +76,7 @@ export function toKeyRange(selection: Selection): KeyRange {
   return range
 }
 
-/** All keys that begin so; every key for the empty prefix. */
+/** The range of all keys with this prefix. The empty prefix selects every key. */
 export function prefixRange(prefix: Uint8Array): KeyRange {
   const behind = behindPrefix(keyToString(prefix))
   return { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: behind === null ? ZERO : keyFromString(behind) }
@@ -91,7 +91,7 @@ function boundedRange({ from, to }: { readonly from: BytesLike; readonly to: Byt
   return { key, rangeEnd }
 }
 
-/** The rest of the range, behind (or, in descending order, before) a key that was seen. Null = nothing is left. */
+/** Returns the part of the range after `lastKey` (before it, if descending), or null if nothing is left. */
 export function restOf(range: KeyRange, lastKey: Uint8Array, descending: boolean): KeyRange | null {
   if (range.rangeEnd.length === 0) return null
   if (descending) return keyToString(lastKey) > keyToString(range.key) ? { key: range.key, rangeEnd: lastKey } : null

@@ -9,11 +9,11 @@ import { ClientSession } from './client-session.js'
 
 export interface SessionKeeperHandlers {
   onOpen(): void
-  /** No session can be opened: for good, not only now. */
+  /** Opening a session has failed, and will not be retried. */
   onFailed(error: BalsaError): void
 }
 
-/** Keep-alives leave when no write was answered for a third of the ttl, so that two may be lost. */
+/** A keep-alive is sent after a third of the TTL without a response to a write, so the session survives two lost ones. */
 const KEEP_ALIVE_FRACTION = 3
 const CLOSE_DEADLINE_MS = 1000
 
@@ -35,14 +35,14 @@ export class SessionKeeper {
     this.#handlers = handlers
   }
 
-  /** The open session, or null: then one is being opened. */
+  /** Returns the open session. If there is none, starts opening one and returns null. */
   need(): ClientSession | null {
     if (this.#session !== null) return this.#session
     if (this.#opening === null) this.#open()
     return null
   }
 
-  /** Nobody waits for a session any more. */
+  /** Cancels a pending open, because no write is waiting for it. */
   needNone(): void {
     this.#opening?.stop()
   }
@@ -66,7 +66,7 @@ export class SessionKeeper {
     for (const call of [...this.#running]) call.stop()
   }
 
-  /** Closes the open session as well as it can within a second. */
+  /** Closes the session on a best-effort basis, waiting at most one second. */
   async close(): Promise<void> {
     const session = this.#session
     this.abandon()
@@ -87,7 +87,7 @@ export class SessionKeeper {
   }
 
   #open(): void {
-    // The same for all attempts: the cluster answers a repetition with the same session.
+    // All attempts carry the same nonce, so that a retry gets the same session.
     const clientNonce = new Uint8Array(CLIENT_NONCE_BYTES)
     for (let at = 0; at < clientNonce.length; at++) clientNonce[at] = Math.floor(this.#random.next() * 256)
     const command = encodeCommand({ type: 'openSession', ttlMs: this.#ttlMs, clientNonce })
@@ -131,7 +131,7 @@ export class SessionKeeper {
       () => undefined,
       (error) => {
         if (error.code === 'SESSION_EXPIRED') this.expired(session)
-        // Any other failure: the next keep-alive or write tries again, and an expiry is answered as such.
+        // After other errors, the next keep-alive or write renews the session or learns that it has expired.
       },
     )
   }
@@ -148,7 +148,7 @@ export class SessionKeeper {
       if (answer.type === 'result') resolve(answer.result)
       else reject(new BalsaError('MALFORMED', `a command was answered with ${answer.type}`))
     }
-    // Repeating a session's command changes nothing, so its outcome is never unknown.
+    // Session commands are idempotent, so their outcome is never reported as unknown.
     const call: Call = new Call(this.#environment, owner, false, options, resolveResult, reject)
     this.#running.add(call)
     call.begin({ type: 'write', command })

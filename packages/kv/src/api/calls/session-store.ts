@@ -89,15 +89,15 @@ export type { SessionStoreOptions }
 
 const DEFAULT_DEADLINE_MS = 10_000
 
-/** Members tell of every watch a few times within this time: then it, or its connection, is lost. */
+/** Members report every watch's progress several times in this period. A longer silence means the watch or connection is lost. */
 const WATCH_SILENCE_MS = 35_000
 
-/** Enough for a change of the leader, and less than a process has that is told to end. */
+/** Long enough for a leader change, and shorter than the usual grace period of a terminating process. */
 const CLOSING_MS = 3000
 
 /**
- * The store's interface over anything that takes attempts: sessions, retries, deadlines, limits and the rules about outcomes are here,
- * once, for the network client and for embedded use.
+ * Implements {@link Store} over a {@link StoreBackend}. The network client and the embedded store share its sessions, retries, deadlines,
+ * limits and outcome rules.
  */
 export class SessionStore implements Store {
   readonly queue: Jobs['queue']
@@ -373,7 +373,7 @@ export class SessionStore implements Store {
     return this.close()
   }
 
-  /** A request that is not part of the common interface, and takes no place in the session. `changes`: its outcome can be unknown. */
+  /** Sends a status or admin request, outside the session. `changes` means that it changes state, so its outcome can be unknown. */
   protected ask(request: StoreRequest, options: CallOptions, changes = false): Promise<StoreAnswer> {
     return this.#calls.run(request.type === 'status' ? 'status' : 'admin', options, changes, (resolve) => ({
       work: { request, bytes: 0 },
@@ -383,7 +383,7 @@ export class SessionStore implements Store {
 
   #fail(error: BalsaError): void {
     this.#failure = error
-    // Calls first: a write that still waited for its session would be refused with STOPPED when the session is abandoned.
+    // Fail the calls first: abandoning the session would reject the writes that wait for it with STOPPED.
     for (const call of this.#calls.all) call.fail(error)
     for (const watch of [...this.#watches]) watch.end(error)
     this.#coordinator.fail(error)
@@ -400,7 +400,7 @@ export class SessionStore implements Store {
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(CLOSING_MS, resolve)
       void this.#coordinator
-        // A slow read must not keep others from a lock: only writes can need a lease.
+        // Only writes can need a lease, so a slow read does not delay the release of locks.
         .close(() => this.#calls.writesFinished())
         .then(() => this.#calls.allFinished())
         .then(() => {
@@ -414,7 +414,7 @@ export class SessionStore implements Store {
     await backend.close()
   }
 
-  /** While the store closes, what is held can still be given back. */
+  /** A closing store still accepts `revokeLease`, so that it can release its leases and locks. */
   #requireOpen(call: CallName): void {
     if (this.#failure !== null) throw new BalsaError(this.#failure.code, this.#failure.message, this.#failure)
     if (this.#state === 'open' || (this.#state === 'closing' && call === 'revokeLease')) return
@@ -452,13 +452,13 @@ export class SessionStore implements Store {
   }
 }
 
-/** Throws what the state machine would refuse the command for whatever its state is. */
+/** Throws the refusal that the state machine would return for this command in any state. */
 function demandAllowed(command: Draft, backend: StoreBackend): void {
   const refusal = refusalOf(command, backend.hasAdjustableLimits === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
 }
 
-/** Settles with what `map` makes of the answer; an answer that does not fit the question rejects. */
+/** Resolves with `map(answer)`, or rejects if `map` throws. */
 function mapped<Result>(resolve: (result: Result) => void, reject: Reject, map: (answer: StoreAnswer) => Result): Resolve {
   return (answer) => {
     try {

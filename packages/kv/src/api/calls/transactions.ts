@@ -1,4 +1,4 @@
-/** Transactions between the words of users and those of the model; and the transactions that writes with conditions become. */
+/** Converts transactions between the public API and the model, and builds the transactions behind conditional writes. */
 import { BalsaError } from '@balsa/raft'
 import { keyFromString } from '../../backend/byte-string.js'
 import {
@@ -36,7 +36,7 @@ const OPERATORS: ReadonlyMap<string, CompareResult> = new Map([
 ])
 const EMPTY = new Uint8Array(0)
 
-/** As the model has it; throws INVALID (refused) for what is none, without asking anybody. */
+/** Converts a transaction to the model's form. Throws INVALID if it is malformed. */
 export function toTxn(transaction: Transaction): Txn {
   checkTransaction(transaction)
   const { compare = [], success = [], failure = [] } = transaction
@@ -63,7 +63,7 @@ function toCompare(condition: Condition): Compare {
   const given = Object.entries(condition).filter(([name, value]) => name !== 'key' && name !== 'is' && value !== undefined)
   const [name, operand]: readonly [string?, unknown?] = given[0] ?? []
   const target = TARGETS.find((one) => one === name)
-  // Of two, one would be passed over; the compiler lets them through.
+  // The type allows two targets, but one of them would be ignored.
   if (target === undefined || given.length > 1)
     throw invalid(
       `a condition must name exactly one of ${TARGETS.join(', ')}, not ${given.map(([other]) => other).join(' and ') || 'nothing'}`,
@@ -105,7 +105,7 @@ function toOperation(operation: Operation): TxnOperation {
 const isKept = (value: (Operation & { readonly type: 'put' })['value']): value is { readonly keep: true } =>
   typeof value === 'object' && value !== null && 'keep' in value
 
-/** An entry as the user gets it: with bytes of its own. */
+/** Copies the bytes, so that the user owns them. */
 export const toKeyValue = (entry: KeyEntry, revision: number, ageMs: number | null = 0): KeyValue =>
   new KeyValue(keyFromString(entry.key), entry.value.slice(), entry, revision, ageMs)
 
@@ -113,7 +113,7 @@ export const unfitting = (type: string): BalsaError => new BalsaError('OUTCOME_U
 
 type TxnResult = CommandResult & { readonly type: 'txn' }
 
-/** The answer of a transaction. A repetition may find that it was too long to be kept. */
+/** Requires a result with its responses. On a retry they are missing if they were too large for the session to keep. */
 function wholeTxn(result: CommandResult): TxnResult & { readonly responses: readonly OperationOutcome[] } {
   if (result.type !== 'txn') throw unfitting(result.type)
   if (result.responses !== null) return { ...result, responses: result.responses }
@@ -124,13 +124,13 @@ function wholeTxn(result: CommandResult): TxnResult & { readonly responses: read
   )
 }
 
-/** `keys` are those of the operations that were done: answers do not repeat them. */
+/** Takes the keys of puts from `txn`, because responses do not repeat them. */
 export function toTransactionResult(result: CommandResult, txn: Txn): TransactionResult {
   const whole = wholeTxn(result)
   return { revision: whole.revision, ...toOutcome(whole, txn, whole.revision) }
 }
 
-/** The same of a transaction that went around the log. Throws what it was refused with. */
+/** Converts the response to a read-only transaction, which bypasses the log, or throws its refusal. */
 export function toReadResult(answer: ClientQueryAnswer, txn: Txn): TransactionResult {
   if (answer.type !== 'txn') throw new BalsaError('INVALID', `a transaction was answered with ${answer.type}`)
   const { revision, refusal, outcome } = answer
@@ -197,7 +197,7 @@ export interface Guards {
 export const isGuarded = ({ fence, ifAbsent, ifModRevision }: Guards): boolean =>
   fence !== undefined || ifAbsent === true || ifModRevision !== undefined
 
-/** `operation` when what the guards demand holds; else what is there instead is answered. In front of it: the key as it was. */
+/** Builds a transaction that reads the key's metadata, then runs `operation` if the guards hold, or else reads the fence's key. */
 export function guardedTxn(key: Uint8Array | null, guards: Guards, operation: TxnOperation): Txn {
   const { fence, ifAbsent = false, ifModRevision } = guards
   const compares = fence === undefined ? [] : [fenceCompare(fence)]
@@ -223,7 +223,7 @@ interface Guarded {
   readonly outcome: OperationOutcome
 }
 
-/** What a guarded write came to. Throws FENCED or COMPARE_FAILED (refused). */
+/** Decodes the result of {@link guardedTxn}. Throws FENCED or COMPARE_FAILED if a guard failed. */
 export function guardedResult(result: CommandResult, { fence }: Guards, hasKey: boolean): Guarded {
   const { succeeded, responses, revision } = wholeTxn(result)
   const before = hasKey ? metadataIn(responses[0]) : null
@@ -273,7 +273,7 @@ export function guardedDelete({ revision, before, outcome }: Guarded): DeleteRes
   return { deleted: outcome.deleted > 0, count: outcome.deleted, revision, previous: before, entries }
 }
 
-/** Whether one command without a transaction does it. Null, which JavaScript may give, is refused later, where all options are. */
+/** Whether a plain command suffices, without a transaction. Null options from JavaScript are rejected later, by `checkCall`. */
 export const isPlainDelete = (selection: Selection, options: DeleteOptions | null): boolean =>
   isSingle(selection) && options?.fence === undefined && options?.previous !== true
 

@@ -1,4 +1,4 @@
-/** Watches over connections that break are in watching.test.ts of @balsa/client; conformance/key-value-store.ts has all else. */
+/** See also watching.test.ts in @balsa/client for broken connections, and conformance/key-value-store.ts for everything else. */
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import type { StoreEvent } from '../../model/key-record.js'
@@ -6,7 +6,7 @@ import type { StoreBackend, WatchHandlers } from './backend.js'
 import { toWatchRequest } from './selection.js'
 import { WatchCall } from './watch-call.js'
 
-it('tells no progress between the events of one transaction', async () => {
+it('reports no progress between the events of one transaction', async () => {
   const attempts: WatchHandlers[] = []
   const watch: StoreBackend['watch'] = (_request, _credit, handlers) => {
     attempts.push(handlers)

@@ -10,23 +10,23 @@ import type { StoreBackend, WatchAttempt } from './backend.js'
 export interface WatchEnvironment {
   readonly clock: Clock
   readonly backend: StoreBackend
-  /** A watch that hears nothing for so long begins anew elsewhere; Infinity = never. */
+  /** A watch reconnects after this long without a message. Infinity disables it. */
   readonly silenceMs: number
 }
 
 export interface WatchCallOptions {
   readonly progress: boolean
   readonly signal: AbortSignal | undefined
-  /** The call is over: its place is free. */
+  /** Called once, when the watch has ended. */
   readonly onEnd: (call: WatchCall) => void
 }
 
-/** Bytes of events that may be on their way or wait to be taken. */
+/** The flow-control window: bytes of events in transit or queued. */
 const WINDOW_BYTES = 256 * 1024
 
 interface Queued {
   readonly event: StoreEvent | null
-  /** Of the progress, when there is no event. */
+  /** The event's revision, or the progress revision if `event` is null. */
   readonly revision: number
   readonly more: boolean
   readonly bytes: number
@@ -38,8 +38,8 @@ interface Waiter {
 }
 
 /**
- * One watch over all its attempts: each goes on behind the last revision that came whole, so that nothing is missed and nothing comes
- * twice. What was received of a revision that did not come whole is skipped when it comes again: its events have one order.
+ * A watch across reconnections. Each attempt resumes after the last complete revision, so no event is lost or repeated. If a revision
+ * arrived in part, those events are skipped when it is resent: their order within a revision is fixed.
  */
 export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   readonly #environment: WatchEnvironment
@@ -52,14 +52,14 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   #attemptNumber = 0
   #timer: Timer | null = null
   #silence: Timer | null = null
-  /** What comes next; 0 = whatever happens next. */
+  /** The next revision to deliver; 0 to start at the store's next revision. */
   #nextRevision: number
-  /** Events of `#nextRevision` that have come already, because a part of it has. */
+  /** How many events of `#nextRevision` have been delivered. */
   #seen = 0
-  /** Events of it that this attempt has repeated. */
+  /** How many events of `#nextRevision` the current attempt has received. */
   #skipped = 0
   #queuedBytes = 0
-  /** What the other side may still send. */
+  /** Bytes that the member may still send. */
   #window = 0
   #error: BalsaError | null = null
   #ended = false
@@ -108,7 +108,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
     return Promise.resolve({ done: true, value: undefined })
   }
 
-  /** Over: what waits is thrown away. The error is for the next one who asks; null = nobody is told. */
+  /** Ends the watch and drops queued events. The pending or next call of `next` rejects with `error`, unless it is null. */
   end(error: BalsaError | null): void {
     if (this.#ended) return
     this.#ended = true
@@ -158,7 +158,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
     if (Number.isFinite(silenceMs)) this.#silence = clock.setTimer(silenceMs, () => this.#unheard())
   }
 
-  /** Its member may be gone without a word. A client that only watches has nothing else that would find that out. */
+  /** Reconnects after a silence. A client that only watches has no other way to notice that its member is gone. */
   #unheard(): void {
     const delayMs = this.#attempt?.silent() ?? 0
     this.#stopAttempt()
@@ -202,7 +202,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
     return true
   }
 
-  /** Everything up to this revision has come. */
+  /** Records that all events up to this revision have arrived. */
   #passed(revision: number): void {
     if (revision < this.#nextRevision) return
     this.#nextRevision = revision + 1
@@ -213,7 +213,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   #push(queued: Queued): void {
     const waiter = this.#waiters.shift()
     if (waiter !== undefined) return waiter.resolve({ done: false, value: shown(queued) })
-    // Of several that say how far it is, the last one says it all.
+    // Of consecutive progress events, only the last is kept.
     if (queued.event === null && this.#queue.at(-1)?.event === null) this.#queue.pop()
     this.#queue.push(queued)
     this.#queuedBytes += queued.bytes
@@ -227,7 +227,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   }
 }
 
-/** With bytes of its own: what was received may be a part of something larger, or belong to the store. */
+/** Copies the bytes, which may be views into a frame or belong to the store. */
 function shown({ event, revision, more }: Queued): WatchEvent {
   if (event === null) return { type: 'progress', revision }
   const key = event.key.slice()

@@ -5,7 +5,7 @@ import type { KeyValueStore } from '../key-value-store.js'
 import type { CallOptions } from '../store-types.js'
 import type { Commands } from '../calls/commands.js'
 
-/** What the calls that take several requests are built on. */
+/** The dependencies of calls that take several requests. */
 export interface ConvenienceEnvironment {
   readonly store: KeyValueStore
   readonly commands: Commands

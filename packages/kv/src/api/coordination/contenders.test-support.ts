@@ -20,16 +20,16 @@ import type { CommandResult } from '../../model/result.js'
 import type { WatchHub } from '../../watch/hub.js'
 import type { CoordinationEnvironment } from './environment.js'
 
-/** How often the leader of a real cluster lets time go on at least. */
+/** The longest interval at which a real leader advances cluster time. */
 const ADVANCE_EVERY_MS = 50
 
-/** A cluster without consensus: one log, applied as it comes, in the time of a clock of its own. */
+/** A cluster without consensus: one state machine that applies commands at once, on a manual clock. */
 export class OneLog {
   readonly clock = new ManualClock()
   readonly machine = new KvStateMachine({ clock: this.clock })
   readonly random: SeededRandom
   readonly commands: Command['type'][] = []
-  /** Nothing is answered; nothing is taken; or there is no cluster for a while, whose time stands still. */
+  /** `silent`: no responses. `refuses`: every request gets NO_LEADER. `away`: the same, and cluster time stands still. */
   fault: 'silent' | 'refuses' | 'away' | null = null
   #awayMs = 0
 
@@ -55,7 +55,7 @@ export class OneLog {
     return result
   }
 
-  /** Keys below a prefix, with their values. */
+  /** Returns `key=value` for each key with the prefix, oldest first. */
   keys(prefix: string): string[] {
     const text = (bytes: Uint8Array | string): string => (typeof bytes === 'string' ? bytes : String.fromCharCode(...bytes))
     const bytes = (from: string): Uint8Array => Uint8Array.from(from, (character) => character.charCodeAt(0))
@@ -79,7 +79,7 @@ export class OneLog {
   }
 }
 
-/** A process with a clock that may run at another speed, which can be paused: then no timer of it fires and no answer reaches it. */
+/** A client process with its own clock rate. While it is paused, its timers do not fire and it receives no responses. */
 export class Process implements EmbeddedReplica {
   readonly log: OneLog
   readonly clock: Clock
@@ -87,11 +87,11 @@ export class Process implements EmbeddedReplica {
   readonly leases: CoordinationEnvironment['leases'] = new Set()
   isClosing = false
   readonly watches: WatchHub
-  /** Its watches are those of the log, as slow as its calls, and silent while it is paused or cut off. */
+  /** Its watches have the same latency as its calls, and deliver nothing while the process is paused or partitioned. */
   readonly store: KeyValueStore
-  /** Times that its keys were looked at. */
+  /** The number of range reads that it has made. */
   ranges = 0
-  /** It alone is cut off. */
+  /** Whether this process is partitioned from the cluster. */
   cutOff = false
   #paused: (() => void)[] | null = null
 
@@ -126,7 +126,7 @@ export class Process implements EmbeddedReplica {
     this.#paused ??= []
   }
 
-  /** What waited happens at once. */
+  /** Runs the deferred timers and responses at once. */
   resume(): void {
     const waiting = this.#paused ?? []
     this.#paused = null
@@ -171,7 +171,7 @@ export class Process implements EmbeddedReplica {
     }
   }
 
-  /** There and back, each a few ms. */
+  /** Simulates a round trip of a few ms each way. */
   async #call<T>(run: () => T): Promise<T> {
     await this.#travel()
     if (this.log.fault === 'refuses' || this.log.fault === 'away') throw new BalsaError('NO_LEADER', 'as the test says')

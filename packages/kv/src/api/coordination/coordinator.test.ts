@@ -19,7 +19,7 @@ function setup(count: number) {
   return { log, contenders: Array.from({ length: count }, () => new Contender(log)) }
 }
 
-/** The first n contenders. */
+/** Returns the first two contenders. */
 function pair(contenders: readonly Contender[]): readonly [Contender, Contender] {
   const [first, second] = contenders
   if (first === undefined || second === undefined) throw new Error('two are needed')
@@ -31,7 +31,7 @@ function refuseOnce({ store }: Contender, call: 'range' | 'revokeLease'): void {
 }
 
 describe('a lock', () => {
-  it('is held by one at a time, in the order of arrival, and wakes one waiter alone', async () => {
+  it('has one holder at a time, in arrival order, and a release wakes only one waiter', async () => {
     const { log, contenders } = setup(8)
     const order: number[] = []
     const tokens: number[] = []
@@ -51,7 +51,7 @@ describe('a lock', () => {
       const before = ranges()
       await log.run(held[turn]?.release() ?? Promise.resolve())
       await log.pass(1000)
-      // The next one looks once whether it is first; nobody else does anything.
+      // Only the next waiter reads the queue, once.
       expect(ranges() - before).toBeLessThanOrEqual(1)
     }
     expect(order).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
@@ -59,7 +59,7 @@ describe('a lock', () => {
     expect(log.keys('jobs/')).toEqual([])
   })
 
-  it('has the keys of etcd: the name, a slash, the lease in hexadecimal digits', async () => {
+  it("uses etcd's key format: name, slash, lease id in hexadecimal", async () => {
     const { log, contenders } = setup(1)
     const held = await log.run(contenders[0]?.coordinator.lock('a/b', { value: 'me' }) ?? Promise.reject(new Error('none')))
     const [lease] = log.machine.query({ type: 'leases', from: 0n }).leases
@@ -67,7 +67,7 @@ describe('a lock', () => {
     expect(held.fence).toEqual({ key: held.key, createRevision: held.fencingToken })
   })
 
-  it('is lost by a holder that was paused too long: it knows when it wakes up, and its fenced writes are refused', async () => {
+  it('is lost by a holder that pauses too long, which sees this on waking and has its fenced writes refused', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs', { ttlMs: 2000 }))
@@ -79,7 +79,7 @@ describe('a lock', () => {
     const next = await log.run(waiting, 5000)
     expect(next.fencingToken).toBeGreaterThan(held.fencingToken)
     await log.run(second.store.put('result', 'second', { fence: next.fence }))
-    // What it does first after the pause, before any timer.
+    // The holder sees the loss right after the pause, before any timer has run.
     expect(held.isHeld).toBe(false)
     expect(codeOf(held.signal.reason)).toBe('LEASE_LOST')
     first.resume()
@@ -88,7 +88,7 @@ describe('a lock', () => {
     expect((await log.run(second.store.get('result')))?.text()).toBe('second')
   })
 
-  it('stops waiting when it is told to, or when the time is over, and leaves the queue', async () => {
+  it('leaves the queue on abort, deadline or waitMs', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -109,7 +109,7 @@ describe('a lock', () => {
     expect(log.keys('jobs/')).toEqual([])
   })
 
-  it('is waited for no longer than was asked, also when the place in the queue is lost meanwhile', async () => {
+  it('honours waitMs even if the waiter loses its place in the queue', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     await log.run(first.coordinator.lock('jobs'))
@@ -119,7 +119,7 @@ describe('a lock', () => {
     expect(await log.run(waiting, 5500)).toBe('DEADLINE')
   })
 
-  it('is waited for through faults of the cluster, and by a waiter that lost its place', async () => {
+  it('keeps waiting through cluster faults, and requeues after losing its place', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs', { ttlMs: 60_000 }))
@@ -139,7 +139,7 @@ describe('a lock', () => {
     expect(next.isHeld).toBe(true)
   })
 
-  it('goes to whoever came first also when the cluster is away for longer than a call waits just then', async () => {
+  it("keeps the arrival order through an outage longer than a call's deadline", async () => {
     const { log, contenders } = setup(3)
     const [holder, ...waiters] = contenders
     const held = await log.run(holder?.coordinator.lock('jobs') ?? Promise.reject(new Error('none')))
@@ -156,7 +156,7 @@ describe('a lock', () => {
     expect(order).toEqual([0])
   })
 
-  it('is free as soon as a cluster is back that was away, when nobody holds it any more', async () => {
+  it('is free right after an outage during which its holder released it', async () => {
     const { log, contenders } = setup(3)
     const [holder, waiter, other] = contenders as [Contender, Contender, Contender]
     const held = await log.run(holder.coordinator.lock('jobs', { ttlMs: 20_000 }))
@@ -171,7 +171,7 @@ describe('a lock', () => {
     await log.run(other.coordinator.lock('jobs'), 1000)
   })
 
-  it('is free when it was released, also when the answer to that was lost', async () => {
+  it('is freed even if the first revocation has an unknown outcome', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -182,7 +182,7 @@ describe('a lock', () => {
     await log.run(second.coordinator.lock('jobs'), 500)
   })
 
-  it('is free soon when it was released while its client took no more calls', async () => {
+  it('is freed soon even if the revocation is first rejected with OVERLOADED', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -191,7 +191,7 @@ describe('a lock', () => {
     await log.run(second.coordinator.lock('jobs'), 500)
   })
 
-  it('is known to be broken although its client took no more calls just then', async () => {
+  it('notices its deleted key even if the check is first rejected with OVERLOADED', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -200,7 +200,7 @@ describe('a lock', () => {
     await log.until(() => held.signal.aborted, 500)
   })
 
-  it('is broken by whoever deletes its key, and its holder hears of it', async () => {
+  it("aborts the holder's signal when its key is deleted", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -208,7 +208,7 @@ describe('a lock', () => {
     await log.until(() => held.signal.aborted, 200)
   })
 
-  it('is broken in this way also when its holder had waited for longer than the history reaches', async () => {
+  it('notices its deleted key even if the history was compacted while it waited', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -225,7 +225,7 @@ describe('a lock', () => {
     await log.until(() => next.signal.aborted, 200)
   })
 
-  it('says whether others had it or nobody answered when the time is over', async () => {
+  it('says in a deadline error whether it waited for the holder or for the cluster', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     await log.run(first.coordinator.lock('jobs'))
@@ -236,7 +236,7 @@ describe('a lock', () => {
     await expect(log.run(second.coordinator.lock('free', { deadlineMs: 500 }))).rejects.toThrow('waiting for the cluster')
   })
 
-  it('is not waited for by a user who may not have it, nor in a store that takes nothing until somebody repairs it', async () => {
+  it('fails at once on a permission error, a full store or a corruption alarm', async () => {
     const refusals = (['PERMISSION_DENIED', 'UNAUTHENTICATED', 'NO_SPACE', 'CORRUPT_ALARM'] as const).map((code) => refusalError(code))
     const ofEtcd = new BalsaError('OUTCOME_UNKNOWN', 'as its interface has it', { cause: refusalError('NO_SPACE') })
     for (const error of [...refusals, ofEtcd]) {
@@ -249,7 +249,7 @@ describe('a lock', () => {
     }
   })
 
-  it('is not mixed up with other keys below its name, nor with locks of longer names', async () => {
+  it('ignores other keys under its name, and locks with longer names', async () => {
     const { log, contenders } = setup(3)
     const [first, second] = pair(contenders)
     for (let at = 0; at < 20; at++) await log.run(first.store.put(`jobs/${at}`, 'a key of a user'))
@@ -263,13 +263,13 @@ describe('a lock', () => {
     await log.run(longer.release())
   })
 
-  it('refuses names that are none', async () => {
+  it('rejects an invalid name', async () => {
     const { contenders } = setup(1)
     expect(await rejected(contenders[0]?.coordinator.lock('\ud800') ?? Promise.resolve())).toBe('INVALID')
   })
 })
 
-/** Who leads, as an observer is told until `end`. */
+/** Records the leaders that an observer sees until `end`. */
 function observe({ coordinator }: Contender): { readonly seen: readonly string[]; readonly end: () => Promise<void> } {
   const seen: string[] = []
   const controller = new AbortController()
@@ -287,7 +287,7 @@ function observe({ coordinator }: Contender): { readonly seen: readonly string[]
 }
 
 describe('an election', () => {
-  it('shows observers who leads, what is proclaimed, and when nobody does', async () => {
+  it('shows observers each leader, proclamation and vacancy', async () => {
     const { log, contenders } = setup(3)
     const [first] = pair(contenders)
     const [second, third] = pair(contenders.slice(1))
@@ -315,7 +315,7 @@ describe('an election', () => {
     expect(await log.run(first.coordinator.election('boss').leader())).toBeNull()
   })
 
-  it('shows its leader however large the values of all candidates are', async () => {
+  it("returns the leader even if the candidates' values are too large for one range", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const large = new Uint8Array(1_100_000)
@@ -326,7 +326,7 @@ describe('an election', () => {
     expect([leader?.createRevision, leader?.value.length]).toEqual([fencingToken, large.length])
   })
 
-  it('is observed as soon as the cluster answers, however long that takes', async () => {
+  it('starts observing after an outage of any length', async () => {
     const { log, contenders } = setup(1)
     const [observer] = contenders as [Contender]
     log.fault = 'refuses'
@@ -337,7 +337,7 @@ describe('an election', () => {
     await log.run(end())
   })
 
-  it('goes on for observers after the cluster has not answered for long, just when another one is to lead', async () => {
+  it('keeps observing through a long outage during a change of leader', async () => {
     const { log, contenders } = setup(2)
     const [first, observer] = pair(contenders)
     const { seen, end } = observe(observer)
@@ -357,7 +357,7 @@ describe('an election', () => {
 })
 
 describe('lead', () => {
-  it('answers what the body answers, and hands over at once', async () => {
+  it("returns the body's result, and lets the next candidate lead at once", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const started: number[] = []
@@ -373,7 +373,7 @@ describe('lead', () => {
     expect(started.length).toBe(1)
   })
 
-  it('hands the error of a leading body to its caller, after the next one may lead', async () => {
+  it('resigns and rethrows when the body throws while leading', async () => {
     const { log, contenders } = setup(1)
     const work = contenders[0]?.coordinator.lead('boss', () => Promise.reject(new TypeError('a bug')))
     await expect(log.run(work ?? Promise.resolve())).rejects.toThrow('a bug')
@@ -394,7 +394,7 @@ describe('lead', () => {
         throw new BalsaError('OUTCOME_UNKNOWN', 'aborted', { cause: new BalsaError('ABORTED', 'aborted', { cause: signal.reason }) })
       },
     ],
-  ])('ends without an error when the body ends by the reason of its signal: %s', async (_, end) => {
+  ])("returns undefined when the body throws its signal's reason: %s", async (_, end) => {
     const { log, contenders } = setup(1)
     const [{ coordinator }] = contenders as [Contender]
     const controller = new AbortController()
@@ -409,7 +409,7 @@ describe('lead', () => {
     expect(log.keys('boss/')).toEqual([])
   })
 
-  it('runs again when it was lost and won again', async () => {
+  it('runs the body again after losing and regaining the leadership', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const tokens: number[] = []
@@ -434,7 +434,7 @@ describe('lead', () => {
     expect(await log.run(second.coordinator.lead('boss', async () => 7, { signal: controller.signal }))).toBeUndefined()
   })
 
-  it('runs again when a write of the body is the first to find that its key was deleted', async () => {
+  it('runs the body again when its fenced write notices the deleted key before the watch does', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     Object.assign(first.store, { watch: () => second.store.watch('nothing') })
@@ -447,14 +447,14 @@ describe('lead', () => {
     expect(await log.run(leading)).toBe(2)
   })
 
-  it('hands FENCED to its caller when the fence was of another lock', async () => {
+  it('rethrows FENCED if the fence belongs to another lock', async () => {
     const { log, contenders } = setup(1)
     const [{ store, coordinator }] = contenders as [Contender]
     const fence = { key: Uint8Array.of(1), createRevision: 1 }
     expect(await log.run(rejected(coordinator.lead('boss', () => store.put('work', 'done', { fence }))))).toBe('FENCED')
   })
 
-  it('keeps the leadership until a body that was asked to end has ended', async () => {
+  it('keeps the leadership until an aborted body has returned', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const controller = new AbortController()
@@ -480,8 +480,8 @@ describe('lead', () => {
   })
 })
 
-describe('a store that closes', () => {
-  it('ends its elections, and hands over as soon as the leading body has ended', async () => {
+describe('closing a store', () => {
+  it('ends its elections, and resigns as soon as the leading body returns', async () => {
     const { log, contenders } = setup(3)
     const [{ store }, other] = pair(contenders)
     let end = (): void => undefined
@@ -515,14 +515,14 @@ describe('a store that closes', () => {
     })()
     await log.pass(100)
     await log.run(store.close())
-    // The watches of these processes know nothing of their stores.
+    // The fake watches do not end with their store, so wake this one with a write.
     log.apply(encodeCommand({ type: 'put', stamp: null, key: new TextEncoder().encode('boss/'), value: new Uint8Array() }))
     await log.run(observing)
     expect(seen).toEqual([null])
     expect(await rejected(store.election('boss').observe()[Symbol.asyncIterator]().next())).toBe('STOPPED')
   })
 
-  it('gives back leases at once, and locks when their holders have had the time to stop', async () => {
+  it("revokes leases at once, and locks after their holders' grace period", async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     const lease = await log.run(store.lease(60_000))
@@ -538,11 +538,11 @@ describe('a store that closes', () => {
     await log.pass(200)
     expect(log.keys('job/')).toEqual([])
     await log.run(closing)
-    // Six seconds are too long to wait, and its holder may need them.
+    // This lock's grace period of six seconds is too long to wait for, so it is left to expire.
     expect(log.keys('long/').length).toBe(1)
   })
 
-  it('waits no longer than the holder of a lock needs, and refuses those who wait for one', async () => {
+  it('finishes as soon as the holder releases its lock, and rejects waiters with STOPPED', async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     const held = await log.run(store.lock('job'))
@@ -554,7 +554,7 @@ describe('a store that closes', () => {
     expect(await log.run(waiting)).toBe('STOPPED')
   })
 
-  it('gives back its leases although a read takes too long, and waits for reads that do not', async () => {
+  it('revokes leases despite a slow read, and waits only for reads that finish in time', async () => {
     const { log, contenders } = setup(1)
     const [first] = contenders as [Contender]
     const lease = await log.run(first.store.lease(60_000))
@@ -568,7 +568,7 @@ describe('a store that closes', () => {
     expect([log.keys('here'), await Promise.all(reads)]).toEqual([[], ['resolved', 'STOPPED']])
   })
 
-  it('does not wait for ever for a cluster that is silent', async () => {
+  it('finishes even if the cluster does not respond', async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     await log.run(store.lock('job'))

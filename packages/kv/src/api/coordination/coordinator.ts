@@ -7,7 +7,7 @@ import { isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQu
 import type { CampaignOptions, Coordination, Election, Held, Lead, Leadership, LeadOptions, Lease, LockOptions } from './types.js'
 import { Waiting } from './waiting.js'
 
-/** Somebody else's errors may be each other's cause. */
+/** Bounds the walk along `cause`, because an application's errors may form a cycle. */
 const MOST_CAUSES = 10
 const WATCH_AGAIN_MS = 200
 /** Most locks are released sooner and need no watch. A later watch misses nothing, because it starts at the key's revision. */
@@ -22,11 +22,11 @@ export class Coordinator implements Coordination {
     this.#environment = { store, commands, clock, random, leases: new Set(), isClosing: false }
   }
 
-  /** The store is about to close: resolves when it has given back what it holds. `idle` resolves when no write is under way. */
+  /** Releases all leases and locks of a closing store. `idle` resolves when no write is in flight. */
   async close(idle: () => Promise<void>): Promise<void> {
     const { leases } = this.#environment
     this.#environment.isClosing = true
-    // More than once for those that were just being granted.
+    // Repeat for leases whose grants were in flight.
     do {
       const ended = idle()
       await Promise.all([ended, ...[...leases].map((lease) => lease.close(ended))])
@@ -58,7 +58,7 @@ export class Coordinator implements Coordination {
 
   async lead<Result>(name: BytesLike, body: (lead: Lead) => Promise<Result>, options: LeadOptions = {}): Promise<Result | undefined> {
     checkCall('lead', options)
-    // Otherwise it would show after the election, which may be days later.
+    // Check now, because the election may be won days later.
     if (typeof body !== 'function') throw new BalsaError('INVALID', 'lead: the second argument must be the function to run while leading')
     const { signal, value = '', ttlMs } = options
     const environment = this.#environment
@@ -78,10 +78,10 @@ export class Coordinator implements Coordination {
         const result = await body(leadOf(leadership, waiting.signal))
         if (leadership.isHeld || signal?.aborted === true || environment.isClosing) return result
       } catch (error) {
-        // The body may hear before the watch does that its key was deleted. Or the fence was of another lock.
+        // A fenced write can notice the deleted key before the watch does. The fence may also belong to another lock.
         if (error instanceof BalsaError && error.code === 'FENCED') await leadership.lookAtKey(waiting.signal).catch(() => undefined)
         if (leadership.isHeld && !isAbort(error, waiting.signal)) throw error
-        // It was stopped because its time was over; or it failed, and the time was over, too.
+        // The body was aborted, or it failed after the leadership was lost: ignore the error.
       } finally {
         waiting.close()
         await leadership.release()
@@ -91,7 +91,7 @@ export class Coordinator implements Coordination {
   }
 }
 
-/** What ends without an error when the store closes must not seem to do so when it begins too late. */
+/** `lead` and `observe` end quietly when the store closes, but must throw if they are called after that. */
 function requireOpen({ isClosing }: CoordinationEnvironment): void {
   if (isClosing) throw new BalsaError('STOPPED', 'the store is closed')
 }
@@ -101,10 +101,7 @@ function isWantedEnd({ isClosing }: CoordinationEnvironment, signal: AbortSignal
   return (signal?.aborted === true && error.code === 'ABORTED') || (isClosing && error.code === 'STOPPED')
 }
 
-/**
- * Whatever is given a signal ends by its reason, or by an error that was caused by it: in more than one step when it is a write whose
- * outcome is not known then.
- */
+/** Whether the error is the signal's reason or was caused by it. A write with an unknown outcome wraps the reason twice. */
 function isAbort(error: unknown, { aborted, reason }: AbortSignal): boolean {
   let cause = error
   for (let step = 0; aborted && step < MOST_CAUSES; step++) {
@@ -169,24 +166,24 @@ class HeldPlace implements Leadership {
     await this.#environment.store.put(this.fence.key, value, { ...options, lease: this.#lease.id, fence: this.fence })
   }
 
-  /** It is lost when its key has gone. Answers the revision at which it looked. */
+  /** Marks the lock as lost if its key is gone. Returns the revision of the read. */
   async lookAtKey(signal: AbortSignal): Promise<number> {
     const now = await this.#environment.store.range(this.fence.key, { signal, keysOnly: true, deadlineMs: Number.POSITIVE_INFINITY })
     if (now.entries[0]?.createRevision !== this.fencingToken) this.#lease.lose('the key was deleted')
     return now.revision
   }
 
-  /** An operator may break a lock by deleting its key: then the holder should know soon. */
+  /** Watches the lock's key, so that the holder soon learns if an operator breaks the lock by deleting it. */
   async #watchOwnKey(): Promise<void> {
     const { signal } = this
     const waiting = new Waiting(this.#environment.clock, 'holding', { signal })
-    // Whoever has waited for long begins behind what the history has forgotten.
+    // After a long wait the key's revision may be compacted. The watch then resumes from the revision of the check.
     for (let revision = this.fencingToken; !signal.aborted; ) {
       try {
         await untilDeleted(this.#environment, this.fence, revision, signal)
         if (!signal.aborted) revision = await this.lookAtKey(signal)
       } catch (error) {
-        // Otherwise the keep-alives decide alone.
+        // After a permanent error, only the keep-alives detect a loss.
         if (!(error instanceof BalsaError && PASSING.has(error.code))) break
         await waiting.pause(WATCH_AGAIN_MS)
       }
@@ -228,9 +225,9 @@ class QueueElection implements Election {
     let isVacant = false
     try {
       for (;;) {
-        // It waits for a cluster that does not answer, as a watch does.
+        // No deadline: like a watch, this waits through outages.
         const { leader, revision } = await this.#first({ ...options, deadlineMs: Number.POSITIVE_INFINITY })
-        // Other keys below the name change nothing.
+        // A write to an unrelated key under the name must not report the vacancy again.
         if (leader !== null || !isVacant) yield leader
         isVacant = leader === null
         const watched = leader === null ? { prefix: this.#prefix } : leader.key
@@ -255,13 +252,13 @@ class QueueElection implements Election {
     } catch (error) {
       if (!(error instanceof BalsaError && error.code === 'TOO_LARGE')) throw error
     }
-    // The values of several keys are more than a sorted range has room for.
+    // The values exceed the size limit of a sorted range, so find the leader by keys and read its value separately.
     for (;;) {
       const found = await this.#search({ ...options, keysOnly: true })
       if (found.leader === null) return found
       const { entries, revision } = await this.#environment.store.range(found.leader.key, options)
       const [leader] = entries
-      // Nobody can have come before him meanwhile.
+      // If the key is still there it is still the oldest, because new keys have higher revisions.
       if (leader?.createRevision === found.leader.createRevision) return { leader, revision }
     }
   }

@@ -4,14 +4,14 @@ import type { Commands } from '../calls/commands.js'
 
 export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
 
-/** What coordination needs: a store, time, and chance for its pauses after failures. */
+/** The dependencies of leases, locks and elections. `random` jitters retries and picks lease ids. */
 export interface CoordinationEnvironment {
   readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'>
   /** Without it, locks use only the calls of `store`. */
   readonly commands?: Commands | undefined
   readonly clock: Clock
   readonly random: Random
-  /** Those that are kept alive. */
+  /** The leases that this store is renewing. */
   readonly leases: Set<{ close(idle: Promise<void>): Promise<void>; renewNow?(): void; abort?(reason: BalsaError): void }>
   /** The store is closing, or closed. */
   isClosing: boolean

@@ -14,7 +14,7 @@ async function setup(ttlMs = 3000, rate = 1) {
 const codeOf = (reason: unknown): unknown => (reason instanceof BalsaError ? reason.code : reason)
 
 describe('a lease', () => {
-  it('keeps itself alive until it is released, and leaves no timer behind', async () => {
+  it('renews itself until it is released, and is then revoked', async () => {
     const { log, lease, livesInCluster } = await setup()
     await log.pass(60_000)
     expect([lease.signal.aborted, livesInCluster()]).toEqual([false, true])
@@ -28,21 +28,21 @@ describe('a lease', () => {
 
   for (const fault of ['silent', 'refuses'] as const) {
     for (const rate of [0.95, 1, 1.05]) {
-      it(`fires before the cluster can end it when the cluster is ${fault}, with a clock that runs at ${rate}`, async () => {
+      it(`aborts before the cluster can expire it (fault: ${fault}, clock rate: ${rate})`, async () => {
         const { log, lease, livesInCluster } = await setup(3000, rate)
         await log.pass(2500)
         log.fault = fault
         await log.until(() => lease.signal.aborted, 4000)
         log.fault = null
         await log.pass(0)
-        // The cluster's time goes on with the next command: it still has it.
+        // The cluster still has the lease.
         expect(livesInCluster()).toBe(true)
         expect(codeOf(lease.signal.reason)).toBe('LEASE_LOST')
       })
     }
   }
 
-  it('goes on after a fault that was short enough', async () => {
+  it('survives short faults', async () => {
     const { log, lease } = await setup()
     for (let round = 0; round < 5; round++) {
       log.fault = round % 2 === 0 ? 'silent' : 'refuses'
@@ -53,7 +53,7 @@ describe('a lease', () => {
     expect(lease.signal.aborted).toBe(false)
   })
 
-  it('knows after a pause that it is lost, before anything else had its turn', async () => {
+  it('reports its loss right after a pause, before any timer has run', async () => {
     const { log, process, lease } = await setup()
     process.pause()
     await log.pass(10_000)
@@ -65,7 +65,7 @@ describe('a lease', () => {
     expect(lease.remainingMs).toBe(0)
   })
 
-  it('fires soon when somebody revokes it, and at once when the store is closed', async () => {
+  it('aborts soon after another client revokes it, and at once when the store closes', async () => {
     const { log, process, lease } = await setup()
     const other = new Process(log)
     await log.run(other.store.revokeLease(lease.id))

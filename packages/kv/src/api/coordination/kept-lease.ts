@@ -4,26 +4,24 @@ import type { CoordinationEnvironment, LeaseCalls } from './environment.js'
 import type { Lease } from './types.js'
 import { settledWithin } from './waiting.js'
 
-/**
- * Share of the time to live that a holder does without: for clocks that run at different speeds, and for stopping what the lease protects.
- */
+/** The share of the TTL that a holder gives up, to allow for clock drift and for stopping the protected work. */
 const MARGIN_SHARE = 0.1
-/** A keep-alive is sent when this share of the time has passed since the one before. */
+/** The interval between keep-alives, as a share of the TTL. */
 const RENEW_SHARE = 1 / 3
-/** And after a failed one, when this share has passed. */
+/** The delay after a failed keep-alive, as a share of the TTL. */
 const RETRY_SHARE = 1 / 20
-/** A keep-alive that is not answered for this share is sent again: it may have been lost, and then only time would tell. */
+/** The timeout of one keep-alive, as a share of the TTL. It is then sent again, because it may have been lost. */
 const PATIENCE_SHARE = 1 / 4
 
-/** Closing a store waits no longer for a holder of a lock. */
+/** The longest that a closing store waits for a lock's holder. */
 const LONGEST_STOP_MS = 2000
-/** Whoever releases waits no longer for the cluster: enough for a change of the leader, and less than a process has that is told to end. */
+/** The longest that `release` waits: enough for a leader change, and less than the usual grace period of a terminating process. */
 const RELEASING_MS = 3000
 const REVOKE_AGAIN_MS = 200
 
 /** After these errors no keep-alive will succeed. */
 const FINAL: ReadonlySet<string> = new Set(['LEASE_NOT_FOUND', 'STOPPED', 'INVALID'])
-/** After these the same call may succeed a little later. */
+/** Transient errors: the same call may succeed a little later. */
 export const PASSING: ReadonlySet<string> = new Set(['DEADLINE', 'OVERLOADED'])
 
 /** See {@link Lease}. */
@@ -38,9 +36,9 @@ export class KeptLease implements Lease {
   #reason: (() => BalsaError) | null = null
   #holderTimer: Timer | null = null
   readonly #leases: CoordinationEnvironment['leases']
-  /** Others wait for its end, and it protects something from them. */
+  /** A lock's holder gets a grace period when the store closes. */
   readonly #isLock: boolean
-  /** Until then nobody can take it away, unless somebody revokes it. */
+  /** The lease cannot expire before this time, although it can be revoked. */
   #certainUntilMs: number
   #expiryTimer: Timer | null = null
   #renewalTimer: Timer | null = null
@@ -96,7 +94,7 @@ export class KeptLease implements Lease {
     return this.release()
   }
 
-  /** Whoever sees from something else that it is gone says so. */
+  /** Marks the lease as lost, with LEASE_LOST as the signal's reason. */
   lose(message: string, cause?: unknown): void {
     this.#end(() => new BalsaError('LEASE_LOST', message, { cause }))
   }
@@ -121,8 +119,8 @@ export class KeptLease implements Lease {
   }
 
   /**
-   * The store closes: it is lost now, and ends when the writes under way, which may need it, have ended. The holder of a lock may be at
-   * work: it ends when he releases it, or when he has had the time for stopping that he always has; if that is too long, with its own time.
+   * Aborts the lease because the store is closing, and revokes it after the writes in flight, which may use it. A lock is revoked when its
+   * holder releases it or its grace period ends. If that period exceeds `LONGEST_STOP_MS`, the lock is left to expire.
    */
   async close(idle: Promise<void>): Promise<void> {
     this.lose('the store was closed')
@@ -132,7 +130,7 @@ export class KeptLease implements Lease {
     if (stopMs <= LONGEST_STOP_MS) await this.release()
   }
 
-  /** Resolves when the holder releases it, or after so many ms. */
+  /** Resolves when the holder releases the lease, or after `limitMs`. */
   #released(limitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(limitMs, resolve)
@@ -149,8 +147,8 @@ export class KeptLease implements Lease {
   }
 
   /**
-   * For as long as it takes: the time of a cluster that is away stands still, and when it is back others would wait for all that is left of
-   * the lease, although nobody holds it.
+   * Retries without a time limit. Cluster time can stand still during an outage, and afterwards waiters would wait for the rest of the TTL
+   * although the lock has no holder.
    */
   async #revoke(): Promise<void> {
     for (;;) {
@@ -158,7 +156,7 @@ export class KeptLease implements Lease {
         await this.#store.revokeLease(this.id)
         return
       } catch (error) {
-        // To revoke it twice does no harm. After any other error it has ended, or does so by itself.
+        // Revoking twice is harmless. After any other error the lease is gone, or will expire.
         if (!(error instanceof BalsaError && (error.family === 'unknown' || PASSING.has(error.code)))) return
       }
       await new Promise<void>((resolve) => void this.#clock.setTimer(REVOKE_AGAIN_MS, resolve))
@@ -189,7 +187,7 @@ export class KeptLease implements Lease {
 
   #renew(): void {
     this.#renewalTimer = null
-    // After a pause of the process this timer may come before the other one.
+    // After a process pause, this timer may run before the expiry timer.
     const { remainingMs } = this
     if (remainingMs === 0) return
     const sentMs = this.#clock.now()

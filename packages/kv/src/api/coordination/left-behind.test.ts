@@ -5,7 +5,7 @@ import { OneLog, Process } from './contenders.test-support.js'
 
 const FAULTS = ['silent', 'refuses', 'away'] as const
 
-/** Locks, leads and gives up at any moment, until it is told to end. */
+/** Locks, leads and aborts at random until `isOver`. */
 async function work({ log, store }: Process, random: SeededRandom, isOver: () => boolean): Promise<void> {
   const pause = (mostMs: number): Promise<void> => new Promise((resolve) => void log.clock.setTimer(random.int(mostMs), resolve))
   while (!isOver()) {
@@ -41,7 +41,7 @@ async function disturb(log: OneLog, processes: readonly Process[], random: Seede
   }
 }
 
-it('a lock that nobody holds is free soon, whatever happened to those who waited for it, held it and gave it back', async () => {
+it('a lock without a holder is soon free, after random faults of holders and waiters', async () => {
   const run = async (seed: number): Promise<void> => {
     const log = new OneLog(seed)
     const random = log.random.fork()
@@ -50,7 +50,7 @@ it('a lock that nobody holds is free soon, whatever happened to those who waited
     const ended = processes.map((process) => work(process, random, () => isOver))
     await disturb(log, processes, random)
     isOver = true
-    // Longer than any lease, whose time stands still meanwhile.
+    // An outage longer than any TTL, during which cluster time stands still.
     log.fault = 'away'
     await log.pass(15_000)
     log.fault = null

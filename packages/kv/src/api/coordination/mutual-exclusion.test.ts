@@ -7,7 +7,7 @@ import type { Held } from './types.js'
 
 const RUN_MS = 40_000
 
-/** Takes the lock again and again, and writes down its token, with the fence, for as long as it believes that it holds it. */
+/** Repeatedly acquires the lock, and appends its fencing token to a key with fenced writes. */
 class Worker extends Process {
   readonly coordinator = new Coordinator(this)
   held: Held | null = null
@@ -19,7 +19,7 @@ class Worker extends Process {
       const held = await this.coordinator.lock('jobs', { ttlMs: 1000 + random.int(2000) })
       this.held = held
       this.acquired += 1
-      // The careless ones never look: the fence alone stops them.
+      // A careless worker never checks `isHeld`, so only the fence stops it.
       const careless = random.int(2) === 0
       let writes = random.int(30)
       while (writes > 0 && (careless || held.isHeld)) writes = (await this.#write(held)) ? writes - 1 : 0
@@ -28,7 +28,7 @@ class Worker extends Process {
     }
   }
 
-  /** False = refused, because it is not the holder any more. */
+  /** Returns false if the write was fenced. */
   async #write({ fence, fencingToken }: Held): Promise<boolean> {
     try {
       await this.store.append('log', `${fencingToken} `, { fence, deadlineMs: 5000 })
@@ -41,7 +41,7 @@ class Worker extends Process {
   }
 }
 
-/** Pauses and cuts off workers, most of all the holder, and makes the cluster fail. */
+/** Pauses or partitions a worker, preferably the holder, or makes the cluster fail. */
 function disturb(log: OneLog, workers: readonly Worker[], random: SeededRandom): void {
   const holder = random.int(2) === 0 ? workers.find(({ held }) => held !== null) : undefined
   const worker = holder ?? workers[random.int(workers.length)]
@@ -68,7 +68,7 @@ async function run(seed: number): Promise<{ readonly acquired: number; readonly 
   disturb(log, workers, log.random.fork())
   for (let passed = 0; passed < RUN_MS; passed += 10) {
     await log.pass(10)
-    // Also those who are paused would find out if they woke up now.
+    // This includes paused workers, because `isHeld` reads the clock.
     expect(workers.filter(({ held }) => held?.isHeld === true).length).toBeLessThanOrEqual(1)
   }
   const tokens = log.keys('log')[0]?.slice('log='.length).trim().split(' ').map(Number) ?? []
@@ -77,15 +77,15 @@ async function run(seed: number): Promise<{ readonly acquired: number; readonly 
   return { acquired: sum(({ acquired }) => acquired), fenced: sum(({ fenced }) => fenced) }
 }
 
-describe('locks under pauses, cuts and failures, with clocks at different speeds', () => {
-  it('are held by one at a time, and fenced writes are in the order of their tokens', async () => {
+describe('locks under pauses, partitions, outages and clock drift', () => {
+  it('have one holder at a time, and fenced writes are in token order', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), async (seed) => void (await run(seed))),
       { numRuns: 2, endOnFailure: true },
     )
   })
 
-  it('are lost and won again meanwhile, or nothing would be shown', async () => {
+  it('change hands and fence writes often enough for the test to be meaningful', async () => {
     const { acquired, fenced } = await run(1)
     expect(acquired).toBeGreaterThan(10)
     expect(fenced).toBeGreaterThan(0)

@@ -1,6 +1,6 @@
 /**
- * The queue behind locks and elections, as etcd's clients have it: everybody puts a key of its own, `name/lease`, and whoever has the
- * smallest create revision is first. The others watch the key before their own alone, so an end wakes one of them and not all.
+ * The queue behind locks and elections, compatible with etcd's clients. Each contender puts a key `name/lease`, and the key with the lowest
+ * create revision is the holder. Each waiter watches only its predecessor, so a release wakes one waiter.
  */
 import { BalsaError } from '@balsa/raft'
 import { bytesEqual } from '../../backend/byte-string.js'
@@ -23,19 +23,19 @@ export interface Place {
 export interface QueueOptions extends WaitingLimits {
   readonly ttlMs?: number | undefined
   readonly value?: BytesLike | undefined
-  /** Most ms behind others. */
+  /** The time limit for waiting behind other contenders. */
   readonly waitMs?: number | undefined
 }
 
 const DEFAULT_TTL_MS = 10_000
 const SLASH = 0x2f
-/** Contenders are looked for in so many keys at a time. Nearly always the first one is. */
+/** The page size when searching for contenders. The first key is nearly always one. */
 export const PAGE_KEYS = 8
 const FIRST_PAUSE_MS = 20
 const LEAVING_MS = 250
 const LONGEST_PAUSE_MS = 2000
 
-/** After these nothing will be better the next time, or not before somebody does something about it. */
+/** Errors that a retry cannot fix, at least not without an operator. */
 const FINAL: ReadonlySet<string> = new Set([
   'NO_SPACE',
   'CORRUPT_ALARM',
@@ -49,7 +49,7 @@ const FINAL: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
 ])
 
-/** All keys of a queue begin with it. */
+/** The prefix of all keys in the queue. */
 export function queuePrefix(name: BytesLike): Uint8Array {
   const bytes = toBytes(name, 'name')
   const prefix = new Uint8Array(bytes.length + 1)
@@ -58,7 +58,7 @@ export function queuePrefix(name: BytesLike): Uint8Array {
   return prefix
 }
 
-/** Waits in the queue until the place is the first. Begins anew, at the end, when its lease was lost on the way. */
+/** Waits until this contender is first. If it loses its lease, it joins the end of the queue again. */
 export async function waitInQueue(environment: CoordinationEnvironment, prefix: Uint8Array, options: QueueOptions): Promise<Place> {
   const { clock, random } = environment
   const waiting = new Waiting(clock, 'waiting for the cluster', options)
@@ -75,7 +75,7 @@ export async function waitInQueue(environment: CoordinationEnvironment, prefix: 
   }
 }
 
-/** Null = it did not work this time. */
+/** Returns null if the attempt failed and may be retried. */
 async function tryOnce(
   environment: CoordinationEnvironment,
   prefix: Uint8Array,
@@ -95,15 +95,15 @@ async function tryOnce(
     if (!waiting.isOver && lease.remainingMs > 0) return place
   } catch (error) {
     if (!(error instanceof BalsaError)) throw error
-    // Over etcd's interface a full store is no more than the cause of an unknown outcome.
+    // Over the etcd API, NO_SPACE arrives as the cause of OUTCOME_UNKNOWN.
     const refusal = error.cause instanceof BalsaError && error.cause.code === 'NO_SPACE' ? error.cause : error
     if (FINAL.has(refusal.code) || refusal.family === 'fatal') {
       void lease?.release()
       throw refusal
     }
   }
-  // Whoever gives up waits a little, so that a program that ends now leaves nothing in the queue; but not for a cluster that does not
-  // answer: the key ends with its lease anyway.
+  // Wait briefly for the release, so that a program that exits now leaves no key in the queue. If the cluster does not respond, the key
+  // expires with its lease.
   if (lease !== null) await settledWithin(environment.clock, LEAVING_MS, lease.release())
   return null
 }
@@ -160,7 +160,7 @@ async function untilFirst(
   }
 }
 
-/** Whoever gave up when the cluster is away would lose the place. His lease says when that is gone. */
+/** Retries after DEADLINE, so that an outage does not cost the waiter its place. The lease's signal reports if the place is lost. */
 async function answered<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
   for (;;) {
     try {
@@ -171,7 +171,7 @@ async function answered<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
   }
 }
 
-/** The contender that came just before; null = nobody. LEASE_LOST (refused) when the own key is gone. */
+/** Finds the preceding contender, or null if there is none. Throws LEASE_LOST if this contender's key is gone. */
 async function lookBefore(
   { store }: CoordinationEnvironment,
   prefix: Uint8Array,
@@ -192,12 +192,12 @@ async function lookBefore(
   }
 }
 
-/** Other keys may lie below the same prefix: of locks with longer names, or of users. Their keys do not end with their leases. */
+/** A contender's key ends with its own lease id. Users' keys and locks with longer names can share the prefix, but do not. */
 export function isContender(prefix: Uint8Array, { key, lease }: KeyValue): boolean {
   return lease !== 0n && bytesEqual(key, queueKey(prefix, lease))
 }
 
-/** Returns when the key was deleted after `revision`, and perhaps for no reason: whoever calls looks again. */
+/** Returns when the key is deleted after `revision`. It may also return spuriously, so the caller must check again. */
 export async function untilDeleted(
   { store }: CoordinationEnvironment,
   { key }: Pick<KeyValue, 'key'>,
@@ -209,7 +209,7 @@ export async function untilDeleted(
       if (event.type === 'delete') return
     }
   } catch (error) {
-    // Gone from the history: whether it was deleted is seen in the present.
+    // After a compaction, the caller's next read shows whether the key was deleted.
     if (error instanceof BalsaError && (error.code === 'COMPACTED' || error.code === 'ABORTED')) return
     throw error
   }

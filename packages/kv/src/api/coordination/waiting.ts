@@ -2,11 +2,11 @@ import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/ra
 
 export interface WaitingLimits {
   readonly signal?: AbortSignal | undefined
-  /** Most ms; Infinity = no limit. */
+  /** Default: no limit. */
   readonly deadlineMs?: number | undefined
 }
 
-/** Joins whatever may end a wait into one signal, and knows which it was. To be closed. */
+/** Combines a deadline and any number of signals into one signal, and records which ended the wait. Must be closed. */
 export class Waiting {
   readonly #clock: Clock
   /** Created on first use: a signal and its listeners are a large part of the cost of a free lock. */
@@ -14,7 +14,7 @@ export class Waiting {
   readonly #sources: (readonly [AbortSignal, () => void])[] = []
   readonly #timer: Timer | null
   #patience: Timer | null = null
-  /** What is going on, for whoever is told that it took too long. */
+  /** Describes the wait in error messages. */
   what: string
 
   constructor(clock: Clock, what: string, { signal, deadlineMs = Number.POSITIVE_INFINITY }: WaitingLimits) {
@@ -46,14 +46,14 @@ export class Waiting {
     return this.#controller.signal
   }
 
-  /** ABORTED, DEADLINE or LEASE_LOST (refused): why it is over. */
+  /** Why the wait ended: ABORTED, DEADLINE or LEASE_LOST. */
   get error(): BalsaError {
     const { reason } = this.signal
     if (reason instanceof BalsaError && (reason.code === 'DEADLINE' || reason.code === 'LEASE_LOST')) return reason
     return new BalsaError('ABORTED', `${this.what}: aborted`, { cause: reason })
   }
 
-  /** From now on also when this one fires. */
+  /** Also ends the wait when this signal aborts. */
   endWith(signal: AbortSignal): void {
     const end = (): void => this.#controller.abort(signal.reason)
     if (signal.aborted) return end()
@@ -61,14 +61,14 @@ export class Waiting {
     this.#sources.push([signal, end])
   }
 
-  /** Over with DEADLINE so many ms after this was first called: a place that is lost and taken anew gives no more time. */
+  /** Ends the wait with DEADLINE `ms` after the first call. Later calls, such as after requeueing, do not extend it. */
   giveUpAfter(ms: number, why: string): void {
     const giveUp = (): void => this.#controller.abort(new BalsaError('DEADLINE', why))
     if (ms <= 0) giveUp()
     else if (Number.isFinite(ms)) this.#patience ??= this.#clock.setTimer(ms, giveUp)
   }
 
-  /** Resolves after so many ms, or when it is over. */
+  /** Resolves after `delayMs`, or when the wait ends. */
   async pause(delayMs: number): Promise<void> {
     if (this.signal.aborted) return
     await new Promise<void>((resolve) => {
@@ -89,7 +89,7 @@ export class Waiting {
   }
 }
 
-/** Resolves when the work, which never rejects, has ended, or after so many ms: then it goes on by itself. */
+/** Resolves when `work` does, or after `limitMs` while it continues in the background. `work` must not reject. */
 export function settledWithin(clock: Clock, limitMs: number, work: Promise<void>): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.setTimer(limitMs, resolve)
