@@ -130,7 +130,7 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
   return { token, founding, own, joins, waitForAllMembersMs, listen, secret, previousSecret, tls, tlsFiles }
 }
 
-/** Without a CA of its own, a port would accept every publicly signed certificate. Throws CONFIG. */
+/** Requires a CA, because without one the port would accept every publicly signed certificate. Throws CONFIG. */
 export function requireMutualTls(option: string, tls: TlsOptions): void {
   if (!(tls.ca && tls.cert && tls.key)) throw configError(`${option} needs ca, cert and key`)
   requireTls(tls, 'CONFIG')
@@ -142,13 +142,13 @@ export function readTlsPaths(option: string, contents: TlsOptions | undefined, p
   if (contents !== undefined) throw configError(`${option} and ${option}Files are both set`, 'Use one of them.')
   checkOptions(`${option}Files`, paths, { ca: 'string', cert: 'string', key: 'string', crl: 'string' })
   const { ca, cert, key, crl } = paths
-  // An error about a missing file would quote the private key.
+  // Reject PEM contents in place of a path, because the "file not found" error would quote the private key.
   if ([ca, cert, key].some((path) => !path || path.includes('-----BEGIN')))
     throw configError(`${option}Files needs the paths ca, cert and key`)
   return { ca: resolve(ca), cert: resolve(cert), key: resolve(key), ...(crl === undefined ? {} : { crl: resolve(crl) }) }
 }
 
-/** Null: plain TCP. */
+/** The socket layer for peer connections, or null for plain TCP. */
 export function peerSocketsOf({ secret, previousSecret, tls, tlsFiles, certificates }: Cluster): PeerSockets | null {
   if (secret !== undefined) return pskPeerSockets(secret, previousSecret)
   if ((tls ?? tlsFiles) === undefined) return null

@@ -10,7 +10,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 describe('connect', () => {
-  it('needs one endpoint of any member, and finds the leader from there', async () => {
+  it('finds the leader from the endpoint of any member', async () => {
     for (const [at, endpoint] of cluster.endpoints.entries()) {
       await using store = await connect({ endpoints: [endpoint] })
       await store.put(`from ${at}`, endpoint)
@@ -19,7 +19,7 @@ describe('connect', () => {
     }
   })
 
-  it('rejects when nobody answers in time, when it is aborted, and without endpoints', async () => {
+  it('rejects on a timeout, on an abort, and without endpoints', async () => {
     const [closed = 0] = await freePorts(1)
     await expect(connect({ endpoints: [`127.0.0.1:${closed}`], deadlineMs: 200 })).rejects.toMatchObject({
       code: 'DEADLINE',
@@ -29,7 +29,7 @@ describe('connect', () => {
     await expect(connect({ endpoints: [] })).rejects.toMatchObject({ code: 'INVALID' })
   })
 
-  it('says of the port for other members that it may be none for clients', async () => {
+  it('suggests checking the port when it is given a peer address', async () => {
     const endpoints = [cluster.configs[0]?.advertisePeer ?? '']
     await expect(connect({ endpoints, deadlineMs: 500 })).rejects.toMatchObject({
       message: expect.stringMatching(/check that this is a client port/),
@@ -37,7 +37,7 @@ describe('connect', () => {
   })
 
   it.each([[['localhost']], [['127.0.0.1:2379', 'n2:port']], ['127.0.0.1:2379'], [[2379]], [[]], [undefined]])(
-    'refuses endpoints %j at once, whatever is spoken there',
+    'rejects the endpoints %j at once, with either protocol',
     async (given) => {
       const endpoints = given as string[]
       for (const protocol of ['balsa', 'etcd'] as const)
@@ -45,7 +45,7 @@ describe('connect', () => {
     },
   )
 
-  it('refuses options that are none, and says what was probably meant', async () => {
+  it('rejects invalid options, and suggests the closest name for an unknown one', async () => {
     const endpoints = ['127.0.0.1:2379']
     for (const [options, message] of [
       [undefined, 'connect: options must be an object, not undefined'],

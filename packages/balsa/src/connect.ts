@@ -88,7 +88,7 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
   }
 }
 
-/** `host:port`, or `https://host:port`. Looked at now: dialled, one that is no address would be tried until the time is up. */
+/** Validates each endpoint as `host:port` or `https://host:port`. An invalid one would otherwise be retried until the deadline. */
 function readEndpoints(given: unknown): { readonly endpoints: readonly string[]; readonly secure: number } {
   if (!Array.isArray(given) || !given.every((endpoint) => typeof endpoint === 'string'))
     throw new BalsaError('INVALID', 'endpoints must be a list of addresses, such as ["127.0.0.1:2379"]')

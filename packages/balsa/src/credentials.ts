@@ -61,7 +61,10 @@ async function open(
   return source
 }
 
-/** A peer with an expired certificate looks like one that is down, so a timeout is followed by one more handshake with each. */
+/**
+ * Adds certificate failures to a DEADLINE error. A peer with an expired certificate looks like one that is down, so this tries one more
+ * handshake with each peer.
+ */
 async function explained(error: unknown, cluster: Cluster | null): Promise<unknown> {
   if (!(error instanceof BalsaError) || error.code !== 'DEADLINE' || cluster?.certificates === undefined) return error
   const port = peerPortFor(cluster, () => null)

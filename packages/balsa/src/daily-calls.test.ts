@@ -32,7 +32,7 @@ describe.each([
     expect((await events.next()).value).toMatchObject({ type: 'delete' })
   })
 
-  it('an updater that hangs ends with the deadline or the signal', async () => {
+  it('update fails with DEADLINE or ABORTED when its updater hangs', async () => {
     const hang = (): Promise<never> => new Promise(() => undefined)
     await expect(store.update('k', hang, { deadlineMs: 50 })).rejects.toMatchObject({ code: 'DEADLINE' })
     await expect(store.update('k', hang, { signal: AbortSignal.timeout(50) })).rejects.toMatchObject({ code: 'ABORTED' })

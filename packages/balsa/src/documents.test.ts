@@ -8,7 +8,7 @@ const read = (path: string): string => readFileSync(new URL(`../../../${path}`, 
 describe('docs/cli.md', () => {
   const text = read('docs/cli.md')
 
-  it('tells every exit code as --help does', () => {
+  it('lists the same exit codes as --help', () => {
     const rows = EXIT_MEANINGS.map(([code, meaning]) => `| ${code} | ${meaning} |`)
     expect(text.split('\n').filter((line) => /^\| \d \|/.test(line))).toEqual(rows)
   })

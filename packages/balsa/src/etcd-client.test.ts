@@ -25,8 +25,8 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof BalsaError ? error.code : String(error)),
   )
 
-describe('calls of etcd’s interface', () => {
-  it('put, read, and see errors as such', async () => {
+describe('EtcdClient calls', () => {
+  it('write, read, and map gRPC errors to error codes', async () => {
     await using client = open()
     const put = await client.call(KVService.methods.Put, { key: bytes('a'), value: bytes('1') })
     const range = await client.call(KVService.methods.Range, { key: bytes('a') })
@@ -40,14 +40,14 @@ describe('calls of etcd’s interface', () => {
     expect(Buffer.compare(read, big.value)).toBe(0)
   })
 
-  it('go to the next endpoint when one cannot be reached', async () => {
+  it('fail over to the next endpoint when one is unreachable', async () => {
     const [nobody] = await freePorts(1)
     await using client = open([`127.0.0.1:${nobody}`, 'not an address', ...cluster.endpoints])
     expect((await client.call(MaintenanceService.methods.Status, {})).version).toMatch(/^3\./)
     expect((await client.call(KVService.methods.Put, { key: bytes('b'), value: bytes('1') })).header?.revision).toBeGreaterThan(1)
   })
 
-  it('end at their deadline, by their signal, and with their client', async () => {
+  it('end at their deadline, on abort, and when the client closes', async () => {
     const [nobody] = await freePorts(1)
     await using client = open([`127.0.0.1:${nobody}`], 200)
     expect(await codeOf(client.call(KVService.methods.Put, { key: bytes('a') }))).toBe('DEADLINE')
@@ -61,7 +61,7 @@ describe('calls of etcd’s interface', () => {
     expect(() => open([])).toThrow('at least one endpoint')
   })
 
-  it('stream a watch to a slow reader, who is sent no more than he takes', async () => {
+  it('stream large watch events completely and in order', async () => {
     await using client = open()
     let isCreated = (): void => undefined
     const created = new Promise<void>((resolve) => {

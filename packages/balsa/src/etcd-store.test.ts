@@ -23,7 +23,7 @@ async function withCluster(size: number, run: (cluster: LocalCluster) => Promise
   }
 }
 
-describe('the store over etcd’s interface', () => {
+describe('the store over the etcd API', () => {
   it.each(storeConformance().map((one) => [one.name, one] as const))('%s', (_name, { run }) =>
     withCluster(1, async ({ endpoints }) => {
       await using store = await connect({ endpoints, protocol: 'etcd' })
@@ -31,7 +31,7 @@ describe('the store over etcd’s interface', () => {
     }),
   )
 
-  it('refuses what etcd has not', () =>
+  it('rejects the features that etcd lacks', () =>
     withCluster(1, async ({ endpoints }) => {
       await using store = await connect({ endpoints, protocol: 'etcd' })
       await store.put('a', '1')
@@ -50,7 +50,7 @@ describe('the store over etcd’s interface', () => {
       expect(await codeOf(noTls)).toBe('DEADLINE')
     }))
 
-  it('appends from several sides at once without losing any of it', () =>
+  it('loses no data in concurrent appends', () =>
     withCluster(1, async ({ endpoints }) => {
       await using store = await connect({ endpoints, protocol: 'etcd' })
       const parts = Array.from({ length: 20 }, (_, at) => `${at},`)
@@ -65,7 +65,7 @@ describe('the store over etcd’s interface', () => {
       ).toEqual(parts.map((_, at) => at))
     }))
 
-  it('holds locks and elections as over our own protocol', () =>
+  it('shares locks and elections with clients of the native protocol', () =>
     withCluster(1, async ({ endpoints }) => {
       await using ours = await connect({ endpoints })
       await using store = await connect({ endpoints, protocol: 'etcd' })
@@ -82,7 +82,7 @@ describe('the store over etcd’s interface', () => {
       await leader.resign()
     }))
 
-  it('tells a watcher every change once and in order, although the member that he watches through stops in the middle', () =>
+  it('delivers every watch event once and in order when the serving member stops', () =>
     withCluster(3, async (cluster) => {
       await using watching = await connect({ endpoints: cluster.endpoints, protocol: 'etcd' })
       await using writing = await connect({ endpoints: cluster.endpoints, deadlineMs: 30_000 })
@@ -96,7 +96,7 @@ describe('the store over etcd’s interface', () => {
       })()
       const happened: string[] = []
       for (let at = 0; at < WRITES; at++) {
-        // The first endpoint is the one that a client begins with.
+        // A client connects to the first endpoint first.
         if (at === WRITES / 3) await cluster.members[0]?.close()
         const [first, second] = [`k/${at}/a`, `k/${at}/b`] as const
         const done = await writing.transaction({ success: [first, second].map((key) => ({ type: 'put', key, value: 'x' })) })
@@ -107,7 +107,7 @@ describe('the store over etcd’s interface', () => {
       expect((await watching.put('after', '1')).version).toBe(1)
     }))
 
-  it('says what is true of writes while members come and go: what is confirmed is there once, what is refused is not', () =>
+  it('applies confirmed writes once and refused writes never, while members restart', () =>
     withCluster(3, async (cluster) => {
       await using store = await connect({ endpoints: cluster.endpoints, protocol: 'etcd' })
       const said = new Map<string, string>()

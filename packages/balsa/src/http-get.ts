@@ -10,10 +10,7 @@ export interface HttpAnswer {
 
 const MAX_BODY_BYTES = 1024 * 1024
 
-/**
- * GET from a member's client port, `tls` null: in the clear. Rejects with an Error whose message is the reason, at the latest after
- * `timeoutMs`.
- */
+/** Sends a GET request to a member's client port, in plaintext if `tls` is null. Rejects with a readable reason within `timeoutMs`. */
 export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
     const call = (tls === null ? request : secureRequest)(

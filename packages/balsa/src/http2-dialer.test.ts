@@ -32,7 +32,7 @@ async function serve(onStream: (stream: ServerHttp2Stream, session: NonNullable<
   return `127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
 }
 
-/** What a stream that is opened there tells, in its order. */
+/** Opens a stream and returns its events in order. */
 async function told(endpoint: string, paused = false): Promise<string[]> {
   const dialer = new NodeHttp2Dialer()
   const events: string[] = []
@@ -67,10 +67,10 @@ const field = (name: string, value: string): string => `00${text(name)}${text(va
 const frame = (typeAndFlags: string, payload: string): string =>
   `${(payload.length / 2).toString(16).padStart(6, '0')}${typeAndFlags}00000001${payload}`
 
-/** All of an answer with data and trailers on stream 1. */
+/** The frames of a complete response with data and trailers on stream 1. */
 const ANSWER = [frame('0104', '88'), frame('0000', Buffer.from('hello').toString('hex')), frame('0105', field('grpc-status', '0'))].join('')
 
-/** A server that leaves, and has looked at streams up to this one. That of Node.js always says that it has looked at all. */
+/** A raw server that sends GOAWAY with this last stream ID. The Node.js server always reports all streams as processed. */
 function leaving(lastStreamId: number): Promise<string> {
   const goAway = Buffer.from('0000080700'.padEnd(34, '0'), 'hex')
   goAway.writeUInt32BE(lastStreamId, 9)
@@ -82,7 +82,7 @@ async function onRequest(answer: (socket: Socket) => void): Promise<string> {
   const raw = createTcpServer((socket) => {
     socket.on('error', () => undefined)
     socket.write(settings)
-    // Behind the preface and the settings comes the request.
+    // The request follows the connection preface and the settings.
     let bytes = 0
     socket.on('data', (data) => {
       bytes += data.length
@@ -95,8 +95,8 @@ async function onRequest(answer: (socket: Socket) => void): Promise<string> {
   return `127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
 }
 
-describe('HTTP/2 of Node.js for clients', () => {
-  it('tells a response in its order', async () => {
+describe('NodeHttp2Dialer', () => {
+  it('delivers headers, data and trailers in order', async () => {
     const endpoint = await serve((stream) => {
       stream.respond({ ':status': 200 }, { waitForTrailers: true })
       stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
@@ -105,7 +105,7 @@ describe('HTTP/2 of Node.js for clients', () => {
     expect(await told(endpoint)).toEqual(['headers 200', 'data hello', 'trailers 0', 'closed'])
   })
 
-  it('asks nothing of a server that closes the connection instead of greeting, as one does that refuses a certificate', async () => {
+  it('sends no request to a server that closes the connection before its SETTINGS frame', async () => {
     const raw = createTcpServer((socket) => socket.on('error', () => undefined).once('data', () => socket.end()))
     rawServer = raw
     await new Promise<void>((resolve) => raw.listen(0, '127.0.0.1', resolve))
@@ -113,13 +113,13 @@ describe('HTTP/2 of Node.js for clients', () => {
     expect(await told(`127.0.0.1:${typeof address === 'object' ? address?.port : ''}`)).toEqual(['over'])
   })
 
-  it('tells no trailers when the connection ended before the data in front of them were read', async () => {
+  it('delivers no trailers if the connection ends before the data was read', async () => {
     const endpoint = await onRequest((socket) => socket.end(Buffer.from(ANSWER, 'hex')))
     expect(await told(endpoint)).toEqual(['headers 200', 'data hello', 'trailers 0', 'closed'])
     expect((await told(endpoint, true)).slice(0, 2)).toEqual(['headers 200', 'closed'])
   })
 
-  it('calls a stream unprocessed when the server has refused it, or left before it, and only then', async () => {
+  it('reports a stream as unprocessed only if it was refused or lies above the GOAWAY ID', async () => {
     expect(await told(await serve((stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)))).toEqual(['unprocessed'])
     expect(await told(await serve((stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR)))).toEqual(['closed'])
     expect(await told(await leaving(0))).toEqual(['leaving', 'unprocessed'])
@@ -127,7 +127,7 @@ describe('HTTP/2 of Node.js for clients', () => {
     expect((await told(await serve((_stream, one) => one.destroy()))).slice(0, 2)).toEqual(['leaving', 'closed'])
   })
 
-  it('says that a server wants a certificate, also before the first stream, and to streams that come later', async () => {
+  it('reports a missing client certificate before the first stream, and to later streams', async () => {
     const strict = createSecureServer({ ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key'), requestCert: true })
     strict.on('sessionError', () => undefined)
     await new Promise<void>((resolve) => strict.listen(0, '127.0.0.1', resolve))
@@ -147,7 +147,7 @@ describe('HTTP/2 of Node.js for clients', () => {
     await new Promise<void>((resolve) => strict.close(() => resolve()))
   })
 
-  it('may be closed while it connects', async () => {
+  it('can be closed while it is connecting', async () => {
     const endpoint = await serve(() => undefined)
     const events: string[] = []
     await new Promise<void>((resolve) => {
@@ -157,7 +157,7 @@ describe('HTTP/2 of Node.js for clients', () => {
     expect(events).toEqual([])
   })
 
-  it('says when there is nobody, and what is no address', async () => {
+  it('closes the session for a refused connection or an invalid address', async () => {
     const endpoint = await serve(() => undefined)
     await new Promise<void>((resolve) => server?.close(() => resolve()))
     expect(await told(endpoint)).toEqual(['over'])

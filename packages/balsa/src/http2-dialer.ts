@@ -6,12 +6,12 @@ import { acceptNamesakeCas } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import { rotatingLookup } from './rotating-lookup.js'
 
-/** Bytes that a server may send on one stream before they are read: what a slow reader of a watch costs. */
+/** The flow-control window of a stream. It bounds the memory that a slow watch reader uses. */
 const STREAM_WINDOW_BYTES = 256 * 1024
 const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024
 const SESSION_MEMORY_MIB = 256
 
-/** HTTP/2 of Node.js for clients. It is somebody else's, complete, and fast enough for one that talks to few servers. */
+/** Dials with the HTTP/2 client of Node.js, which is complete, and fast enough for a client that talks to few servers. */
 export class NodeHttp2Dialer implements Http2Dialer {
   readonly #tls: () => TlsOptions
   readonly #lookup = rotatingLookup()
@@ -30,7 +30,7 @@ export class NodeHttp2Dialer implements Http2Dialer {
 
 class NodeSession implements Http2Session {
   readonly #session: ClientHttp2Session
-  /** What the server said when it left: streams above this one were not looked at. */
+  /** The last stream ID in the server's GOAWAY. Later streams were not processed. */
   #lastStreamId = Number.POSITIVE_INFINITY
   #leavingCode: number = constants.NGHTTP2_NO_ERROR
   /** Why the session ended, if it was an error. */
@@ -55,18 +55,18 @@ class NodeSession implements Http2Session {
       handlers.onClose(this.#failure ?? `the connection to ${url.host} was closed`)
     }
     this.#session.once('connect', () => {
-      // Node.js tells of a connection also when the session was ended while it was made; to use that one throws, out of anybody's reach.
+      // Node.js emits `connect` even for a session that was destroyed while connecting. Using it would throw an uncaught exception.
       if (this.#session.destroyed) return
       this.#session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
-      // Node.js tells nobody of a session that fails before its first stream, such as one that a server ends for the lack of a certificate,
-      // which it says only after the handshake.
+      // Node.js reports no error for a session that fails before its first stream, so listen on the socket. This happens when a server
+      // rejects a missing client certificate after the handshake.
       this.#session.socket?.once('error', (error: Error) => {
         this.#failed(error)
         setImmediate(closed)
       })
     })
-    // The first that a server says. One that does not take the certificate of this client ends the connection instead, after the handshake:
-    // whatever had been asked by then would have an outcome that nobody knows.
+    // Wait for the server's first frame. A server that rejects the client certificate closes the connection after the handshake instead,
+    // and any request sent by then would have an unknown outcome.
     this.#session.once('remoteSettings', () => {
       if (!this.#session.destroyed) handlers.onOpen()
     })
@@ -78,17 +78,17 @@ class NodeSession implements Http2Session {
     this.#session.once('close', closed)
   }
 
-  /** What comes later follows from the first. */
+  /** Keeps only the first error. Later ones are its consequences. */
   #failed(error: Error): void {
     this.#failure ??= socketFailure(error)
   }
 
   open(fields: HeaderFields, handlers: Http2StreamHandlers): Http2Stream {
-    // Some versions of Node.js throw then, others make a stream that fails and does not know why.
+    // On a destroyed session, some Node.js versions throw, and others return a stream that fails without a reason.
     if (this.#session.destroyed) return deadStream(handlers, this.#failure ?? 'the connection was closed')
     try {
       const opened = this.#session.request({ ...fields })
-      // Node.js tells the streams alone, as long as there are any.
+      // While streams are open, Node.js reports a session error only to them.
       opened.on('error', (error: Error) => {
         if (this.#session.destroyed) this.#failed(error)
       })
@@ -98,7 +98,10 @@ class NodeSession implements Http2Session {
     }
   }
 
-  /** A refused stream, or one that never left. The code of a session that ends as a whole says nothing of its streams. */
+  /**
+   * Whether the stream was refused, never sent, or lies above the GOAWAY ID. A REFUSED_STREAM code from GOAWAY says nothing about a single
+   * stream.
+   */
   #isUnprocessed({ id, rstCode }: ClientHttp2Stream): boolean {
     if (id === undefined || id > this.#lastStreamId) return true
     return rstCode === constants.NGHTTP2_REFUSED_STREAM && this.#leavingCode !== constants.NGHTTP2_REFUSED_STREAM
@@ -130,14 +133,14 @@ class NodeStream implements Http2Stream {
       if (!this.#cancelled) handlers.onData(bytes)
     })
     let trailers: HeaderFields | null = null
-    // Node.js tells them ahead of data that nobody has read yet, and drops such data when the connection ends: a status would then stand
-    // behind half an answer.
+    // Hold the trailers until `end`. Node.js emits them ahead of unread data, and drops that data if the connection ends, so a status could
+    // follow a truncated response.
     stream.on('trailers', (headers: IncomingHttpHeaders) => {
       trailers = flat(headers)
     })
     stream.on('end', () => {
       if (trailers !== null && !this.#cancelled) handlers.onTrailers(trailers)
-      // The server has said everything, whatever else the client might have said.
+      // The response is complete, so close the request side too.
       stream.end()
     })
     stream.on('error', (error) => {
@@ -165,7 +168,7 @@ class NodeStream implements Http2Stream {
 
   cancel(): void {
     this.#cancelled = true
-    // What has arrived must be read away, or the stream stays.
+    // Drain the buffered data, or the stream is never released.
     this.#stream.resume()
     this.#stream.close(constants.NGHTTP2_CANCEL)
   }

@@ -15,7 +15,7 @@ const TLS_FLAGS = ['', 'peer-']
     '--client-cert-auth',
   )
 
-/** Three members in this process, as `balsad` would run them. */
+/** A cluster in this process, configured as `balsad` would configure it. */
 export class LocalCluster {
   readonly members: Member[] = []
   readonly configs: ServerConfig[] = []
@@ -26,7 +26,7 @@ export class LocalCluster {
     this.#directory = directory
   }
 
-  /** `secure`: over TLS, to clients of our authority alone. */
+  /** With `secure`, both ports use TLS and require certificates from the test CA. */
   static async start(size = 3, secure = false): Promise<LocalCluster> {
     const cluster = new LocalCluster(await temporaryDirectory())
     const ports = await freePorts(2 * size)
@@ -34,7 +34,7 @@ export class LocalCluster {
     const scheme = secure ? 'https' : 'http'
     for (let at = 0; at < size; at++) {
       const name = `n${at + 1}`
-      // Three members and their clients share one busy event loop: the usual times would hold elections for that.
+      // All members and clients share one busy event loop, so the default timeouts would cause elections.
       const flags = [
         '--heartbeat-interval=100',
         '--election-timeout=1000',

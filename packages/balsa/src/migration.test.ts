@@ -69,7 +69,7 @@ async function fill(): Promise<void> {
 }
 
 describe('balsactl migrate', () => {
-  it('copies in the order of changes, compares, goes on in the next run, and leaves nothing behind when it finishes', async () => {
+  it('copies in modification order, resumes in the next run, and removes its progress record when it finishes', async () => {
     await fill()
     const first = await migrate('--once', '-o', 'json')
     expect(first.code).toBe(0)
@@ -86,7 +86,7 @@ describe('balsactl migrate', () => {
     expect(await target.get(NOTE)).toBeNull()
   })
 
-  it('takes a part, with leases that have the same ids', async () => {
+  it('copies only a prefix, and keeps the lease IDs', async () => {
     await fill()
     const { id: lease } = await source.grantLease(600_000)
     await source.put('app/x', '1', { lease })
@@ -97,7 +97,7 @@ describe('balsactl migrate', () => {
     expect((await target.get('app/x'))?.lease).toBe(lease)
   })
 
-  it('keeps the leases of an earlier run alive, and takes none that is somebody else’s', async () => {
+  it('reuses the leases of an earlier run, and avoids a lease ID that the target already uses', async () => {
     const { id } = await source.grantLease(600_000)
     await source.put('app/x', '1', { lease: id })
     await clientOf(1).call(LeaseService.methods.LeaseGrant, { ID: id, TTL: 600 })
@@ -110,14 +110,14 @@ describe('balsactl migrate', () => {
     expect(await target.leases()).toEqual([standIn])
   })
 
-  it('keeps a lease whole whose keys move prefix by prefix', async () => {
+  it('keeps one lease for keys that migrate in separate runs', async () => {
     const { id: lease } = await source.grantLease(600_000)
     for (const prefix of ['a/', 'b/']) await source.put(`${prefix}x`, '1', { lease })
     for (const prefix of ['a/', 'b/']) expect((await migrate('--prefix', prefix, '--once', '--finish')).code).toBe(0)
     expect([await target.leases(), (await target.get('b/x'))?.lease]).toEqual([[lease], lease])
   })
 
-  it('refuses a target that has keys, another migration, the same cluster; force makes it equal', async () => {
+  it('refuses a non-empty target unless forced, a target of another migration, and the source itself', async () => {
     await fill()
     await target.put('mine', '1')
     const refused = await migrate('--once')
@@ -133,7 +133,7 @@ describe('balsactl migrate', () => {
     expect((await run(['migrate', '--from', endpoints, '--to', endpoints])).err).toContain('the same cluster')
   })
 
-  it('names the pair that the target does not take', async () => {
+  it('names the key that is too large for the target', async () => {
     const [peer, client] = await freePorts(2)
     const urls = [`--listen-peer-urls=http://127.0.0.1:${peer}`, `--listen-client-urls=http://127.0.0.1:${client}`]
     const dataDir = await temporaryDirectory()
@@ -148,7 +148,7 @@ describe('balsactl migrate', () => {
     await rm(dataDir, { recursive: true, force: true })
   })
 
-  it('says what is wrong with its command line', async () => {
+  it('rejects an invalid command line', async () => {
     for (const args of [
       ['--from', 'h:1'],
       ['--from', 'h:1', '--to', 'x'],
@@ -163,7 +163,7 @@ describe('as a library', () => {
   const start = (options: Partial<MigrationOptions> = {}): Promise<Migration> =>
     Migration.open({ from: clientOf(0), to: clientOf(1), clock, random: new NodeRandom(), crc32, ...options })
 
-  it('goes on where it was interrupted, also when keys have changed and gone meanwhile', async () => {
+  it('resumes after an interruption, including keys that were changed or deleted meanwhile', async () => {
     for (let at = 0; at < 300; at++) await source.put(`k/${at % 250}`, `${at}`)
     const controller = new AbortController()
     const first = await start({ onProgress: ({ done }) => done >= 100 && controller.abort() })
@@ -183,7 +183,7 @@ describe('as a library', () => {
     second.close()
   })
 
-  it('copies again after an interruption, and deletes what has gone meanwhile: also keys that were still on their way', async () => {
+  it('deletes a key that was removed from the source while its copy was still in flight', async () => {
     for (let at = 0; at < 150; at++) await source.put(`k/${at}`, `${at}`)
     const to = clientOf(1)
     const call = to.call.bind(to)
@@ -208,7 +208,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('copies also a source that forgets its history meanwhile', async () => {
+  it('copies a source that is compacted during the copy', async () => {
     for (let at = 0; at < 200; at++) await source.put(`k/${at}`, `${at}`)
     const from = clientOf(0)
     const call = from.call.bind(from)
@@ -229,7 +229,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('compares also a source that forgets meanwhile what is compared', async () => {
+  it('compares again when the source is compacted during the comparison', async () => {
     for (let at = 0; at < 20; at++) await source.put(`k/${at}`, `${at}`)
     const migration = await start()
     const compare = migration.compare.bind(migration)
@@ -243,7 +243,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('follows puts, deletions, transactions and leases in their order, also over a compaction that it slept through', async () => {
+  it('follows puts, deletes, transactions and leases in order, and recovers from a compaction while paused', async () => {
     const migration = await start()
     await migration.copy()
     const controller = new AbortController()
@@ -264,7 +264,7 @@ describe('as a library', () => {
     await until(async () => (await target.get('t/2')) !== null)
     const [one, two] = await Promise.all([target.get('t/1'), target.get('t/2')])
     expect([one?.modRevision, (await target.get('f/0'))?.key]).toEqual([two?.modRevision, undefined])
-    // The source lets the lease end; the target learns of that, and of nothing else.
+    // The lease expires at the source. The target sees only the deletion of its key.
     await until(async () => (await source.get('leased')) === null && (await target.get('leased')) === null)
     controller.abort()
     await following
@@ -283,7 +283,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('finds at the cut-over who has still written; keys that go with their leases are nobody’s writing', async () => {
+  it('detects late writes at the cutover, and ignores keys deleted with their lease', async () => {
     await fill()
     const { id: lease } = await source.grantLease(600_000)
     await source.put('leased', '1', { lease })
@@ -299,7 +299,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('compares large pairs behind small ones in smaller pages', async () => {
+  it('shrinks its comparison pages when large values follow small ones', async () => {
     for (let at = 0; at < 32; at++) await source.put(`a/${at}`, '')
     for (let at = 0; at < 40; at++) await source.put(`b/${at}`, new Uint8Array(10_000))
     const migration = await start({ from: clientOf(0, { maxMessageBytes: 200_000 }) })
@@ -307,7 +307,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('says so when it may not watch any more, and does not ask for ever', async () => {
+  it('fails instead of retrying forever when it loses the permission to watch', async () => {
     const from = clientOf(0)
     const migration = await start({ from })
     await migration.copy()
@@ -323,7 +323,7 @@ describe('as a library', () => {
   const getAheadBy = async (gap: number) =>
     clientOf(0).call(StoreService.methods.BumpRevision, { atLeast: (await revisionOf(target)) + gap })
 
-  /** As etcd, which has no such call. */
+  /** A target client without BumpRevision, like etcd. */
   function withoutBump(): EtcdClient {
     const to = clientOf(1)
     const call = to.call.bind(to)
@@ -372,7 +372,7 @@ describe('as a library', () => {
     expect(await target.get('other', { revision })).not.toBeNull()
   })
 
-  it('finds what differs', async () => {
+  it('lists the keys that differ', async () => {
     await fill()
     const migration = await start()
     await migration.copy()
@@ -384,7 +384,7 @@ describe('as a library', () => {
     migration.close()
   })
 
-  it('lets nobody else migrate into the same target', async () => {
+  it('refuses a second concurrent migration into the same target', async () => {
     await fill()
     const [one, two] = [await start(), await start()]
     await one.copy()
@@ -394,7 +394,7 @@ describe('as a library', () => {
     two.close()
   })
 
-  it('takes pairs that leave no room for anything else', async () => {
+  it('copies a value that almost fills the request limit', async () => {
     await source.put('large', new Uint8Array(1536 * 1024 - 120))
     const migration = await start()
     await migration.copy()

@@ -59,7 +59,7 @@ describe('Replica.open', () => {
     ['in the clear', {}],
     ['with a secret', { secret: 's'.repeat(32) }],
     ['over TLS', { tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } }],
-  ])('replicates a state machine over three members, and each answers linearizable reads: %s', async (_how, own) => {
+  ])('replicates a state machine to three members, which all serve linearizable reads: %s', async (_how, own) => {
     const ports = await freePorts(3)
     const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}`, c: `127.0.0.1:${ports[2]}` }
     const replicas = await Promise.all(
@@ -84,7 +84,7 @@ describe('Replica.open', () => {
     await Promise.all([a.close(), b.close()])
   })
 
-  it('founds nothing when its port is taken: another one can be chosen', async () => {
+  it('bootstraps nothing when its port is taken, so it can be reopened on another', async () => {
     const other = createServer()
     await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve))
     await expect(Replica.open(alone())).rejects.toMatchObject({ code: 'CONFIG', message: expect.stringContaining('EADDRINUSE') })
@@ -94,7 +94,7 @@ describe('Replica.open', () => {
     other.close()
   })
 
-  it('lets a member come back while the others go on', async () => {
+  it('rejoins after a restart while the others keep running', async () => {
     const ports = await freePorts(3)
     const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}`, c: `127.0.0.1:${ports[2]}` }
     const open = (id: string) => Replica.open({ id, dataDir: join(directory, id), members, stateMachine: new Sum() })
@@ -109,7 +109,7 @@ describe('Replica.open', () => {
     await Promise.all([a.close(), b.close()])
   })
 
-  it('joins a running cluster when it is added, and ends when it is removed, also when it is started again', async () => {
+  it('joins when it is added, and stops with REMOVED when it is removed, also after a restart', async () => {
     const ports = await freePorts(4)
     const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}`, c: `127.0.0.1:${ports[2]}` }
     const open = (id: string, own = {}) => Replica.open({ id, dataDir: join(directory, id), members, stateMachine: new Sum(), ...own })
@@ -134,7 +134,7 @@ describe('Replica.open', () => {
     await Promise.all(founders.map((replica) => replica.close()))
   })
 
-  it('renames its snapshot once earlier releases are ruled out', async () => {
+  it('switches to the new file extensions once the cluster version excludes earlier releases', async () => {
     const first = await Replica.open({ ...alone(), maxClusterVersion: 3 })
     await first.waitFor('is-leader')
     await first.propose(Uint8Array.of(5))
@@ -183,11 +183,11 @@ describe('Replica.open', () => {
     },
   )
 
-  it('takes a time limit from now, in ms, and no deadline as the store has it', async () => {
+  it("accepts timeoutMs, and rejects the store's deadlineMs with a hint", async () => {
     await using replica = await Replica.open(alone())
     await replica.waitFor('caught-up', { timeoutMs: 20_000 })
     expect((await replica.propose(Uint8Array.of(2), { timeoutMs: 20_000 })).result).toBe(2)
-    // It once was a moment of the process's own clock: over for whoever meant a duration, as soon as the process was older than that.
+    // `deadlineMs` used to be an absolute time here, which callers mistook for a duration.
     const misled = replica.propose(Uint8Array.of(2), { deadlineMs: 20_000 } as object)
     await expect(misled).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('timeoutMs') })
   })
@@ -213,13 +213,13 @@ describe('Replica.open', () => {
     }
   })
 
-  it('does not begin anew on an empty disk when the others know it with another one', async () => {
+  it('stops with DISK_REPLACED instead of bootstrapping when its directory was wiped', async () => {
     const [first, second] = await freePorts(2)
     const found = (core = {}) =>
       Replica.open({
         id: 'a',
         dataDir: join(directory, 'a'),
-        // As if other machines reached it there.
+        // Stands in for a non-loopback address.
         members: { a: `0.0.0.0:${first}` },
         listen: `127.0.0.1:${first}`,
         stateMachine: new Sum(),
@@ -242,7 +242,7 @@ describe('Replica.open', () => {
     expect(roles).not.toContain('leader')
   })
 
-  it('goes on where it stopped, and its directory belongs to one process at a time', async () => {
+  it('keeps its state across a restart, and locks its directory', async () => {
     const first = await Replica.open(alone())
     await first.waitFor('is-leader')
     expect((await first.propose(Uint8Array.of(5))).result).toBe(5)
@@ -254,7 +254,7 @@ describe('Replica.open', () => {
     expect(await second.read(null)).toBe(5)
   })
 
-  it('goes on alone with all its data when its directory was recovered from a lost quorum', async () => {
+  it('runs alone with all its data after balsactl recover', async () => {
     const ports = await freePorts(3)
     const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}`, c: `127.0.0.1:${ports[2]}` }
     const open = (id: string) => Replica.open({ id, dataDir: join(directory, id), members, stateMachine: new Sum() })

@@ -48,14 +48,14 @@ const OPTIONS: OptionKinds<OpenReplicaOptions<unknown, unknown, unknown>> = {
 /** One member of a replicated state machine. Create one with `Replica.open`. */
 export type Replica<Result = unknown, Query = unknown, Answer = unknown> = RaftReplica<Result, Query, Answer>
 
-/** What the compiler demands of those who use it. */
+/** Checks at run time that the state machine has its required methods. */
 function requireGiven(stateMachine: Partial<StateMachine> | undefined): void {
   const methods = ['apply', 'query', 'snapshot', 'restore'] as const
   const missing = methods.filter((method) => typeof stateMachine?.[method] !== 'function')
   if (missing.length > 0) throw configError(`stateMachine has no ${missing.join(', ')}`)
 }
 
-/** The store's own state machine, which may come from another copy of the package. */
+/** Recognizes the store's own state machine by its shape, because it may come from another copy of the package. */
 const isStoreMachine = (machine: object): boolean => ['guard', 'clusterVersion', 'maxClusterVersion'].every((name) => name in machine)
 
 /** Opens replicas on Node.js, with files for storage and TCP between members. */

@@ -19,7 +19,7 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }))
 
 describe('openStore', () => {
-  it('keeps what it answered over a restart', async () => {
+  it('keeps acknowledged writes across restarts', async () => {
     for (let life = 1; life <= 3; life++) {
       const store = await openStore({ dataDir })
       expect((await store.append('lives', 'x')).valueBytes).toBe(life)
@@ -29,7 +29,7 @@ describe('openStore', () => {
     }
   })
 
-  it('takes an import that is large enough for the thread that writes, from a script on the command line', async () => {
+  it('handles a large import in a script passed to node -e', async () => {
     const program = `
       import { openStore } from ${JSON.stringify(new URL('../dist/index.js', import.meta.url).href)}
       const store = await openStore({ dataDir: ${JSON.stringify(dataDir)} })
@@ -40,19 +40,19 @@ describe('openStore', () => {
     expect((await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program])).stdout).toBe('closed\n')
   })
 
-  it('belongs to one opener at a time, and is free after close', async () => {
+  it('locks its directory until it is closed', async () => {
     await using store = await openStore({ dataDir })
     await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'LOCKED', family: 'fatal' })
     await store.close()
     await (await openStore({ dataDir })).close()
   })
 
-  it('does not begin anew in a directory in which a restore was broken off', async () => {
+  it('refuses a directory with an interrupted restore', async () => {
     await mkdir(join(dataDir, 'store-1'), { recursive: true, mode: 0o700 })
     await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'DATA_DIRECTORY', hint: expect.stringContaining('restore again') })
   })
 
-  it('compacts its log when told to', async () => {
+  it('keeps all keys across a restart with a small maxLogBytes', async () => {
     const store = await openStore({ dataDir, maxLogBytes: 10_000 })
     for (let at = 0; at < 100; at++) await store.put(`k${at}`, 'v'.repeat(200))
     await store.close()
@@ -62,17 +62,17 @@ describe('openStore', () => {
     await again.close()
   })
 
-  it('ends early by its signal, and lets go of the directory', async () => {
+  it('rejects with ABORTED for an aborted signal, and leaves the directory unlocked', async () => {
     await expect(openStore({ dataDir, signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ABORTED', family: 'refused' })
     await (await openStore({ dataDir })).close()
   })
 
-  it('refuses a time limit that is none, and lets go of the directory', async () => {
+  it('rejects an invalid deadlineMs, and leaves the directory unlocked', async () => {
     await expect(openStore({ dataDir, deadlineMs: Number.NaN })).rejects.toMatchObject({ code: 'INVALID', family: 'refused' })
     await (await openStore({ dataDir })).close()
   })
 
-  it('holds no file when one of them is damaged', async ({ skip }) => {
+  it('closes all files when one of them is corrupt', async ({ skip }) => {
     await (await openStore({ dataDir })).close()
     await writeFile(join(dataDir, 'peers'), 'none')
     await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('peers') })
@@ -82,12 +82,12 @@ describe('openStore', () => {
     expect(paths.filter((path) => path.startsWith(dataDir))).toEqual([])
   })
 
-  it('says what is missing without a directory, and takes no other one', async () => {
+  it('rejects a missing or empty dataDir with a hint', async () => {
     for (const options of [{}, { dataDir: '' }])
       await expect(openStore(options as never)).rejects.toMatchObject({ code: 'DATA_DIRECTORY', hint: expect.stringContaining('dataDir') })
   })
 
-  it('refuses options that are none, and leaves nothing behind', async () => {
+  it('rejects invalid options without creating the directory', async () => {
     for (const options of [undefined, dataDir, { dataDir, maxLogBytes: '10' }])
       await expect(openStore(options as never)).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('dataDir') })
     const misspelt = { dataDir, deadlinems: 5 }
@@ -98,13 +98,13 @@ describe('openStore', () => {
     await expect(access(dataDir)).rejects.toMatchObject({ code: 'ENOENT' })
   })
 
-  it('calls after close are refused', async () => {
+  it('rejects calls after close', async () => {
     const store = await openStore({ dataDir })
     await store.close()
     await expect(store.put('a', 'b')).rejects.toMatchObject({ code: 'STOPPED' })
   })
 
-  it('writes a directory that a member with default flags takes over', async () => {
+  it('writes a directory that balsad can serve with default flags', async () => {
     const store = await openStore({ dataDir })
     await store.put('from', 'the store')
     await store.close()

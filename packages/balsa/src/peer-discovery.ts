@@ -16,11 +16,11 @@ import type { Opening } from './embedded/opening.js'
 
 const PROBE_TIMEOUT_MS = 2000
 const WAIT_FOR_ALL_MS = 20_000
-/** The rest of `openTimeoutMs` is left for the first election. */
+/** The share of `openTimeoutMs` for waiting on all members. The rest is left for the first election. */
 const WAIT_SHARE = 2 / 3
 /** An election takes up to two election timeouts, and a split vote needs another. */
 const ELECTION_TIMEOUTS = 4
-/** By then a member of a cluster that holds the directory also holds the port. */
+/** Probes are served only after this wait. By then, a clustered process that holds the directory also holds the peer port. */
 const LOCKED_FOR_MS = 1000
 
 export interface Search extends Pick<BootstrapOptions, 'kind' | 'directory' | 'aloneAfterMs' | 'warn'> {
@@ -50,7 +50,7 @@ const announceData = (cluster: Cluster): Promise<() => Promise<void>> =>
     [cluster.listen],
   )
 
-/** Answers probes for a single node that is to grow while its previous process still holds the directory, until `lock` has it or ends. */
+/** While `lock` waits for a single node's previous process to release the directory, tells probing peers that this member has data. */
 export async function announceWhileLocked<Result>(
   cluster: Cluster | null,
   directory: string,
@@ -72,18 +72,21 @@ export async function announceWhileLocked<Result>(
   }
 }
 
-/** When the default wait for all members ends at the latest. */
+/** The latest time at which the default wait for all members ends, in ms from the start. */
 export const hurryAfterMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
   Math.min(WAIT_SHARE * openTimeoutMs, openTimeoutMs - ELECTION_TIMEOUTS * electionTimeoutMs)
 
-/** A minority that starts alone could meet another one, so a wait that the user has set holds for it too. */
+/** An explicit `waitForAllMembersMs` also delays bootstrapping alone, because two minorities could otherwise form separate clusters. */
 function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening, electionTimeoutMs }: Search) {
   if (given === undefined || joins)
     return { waitForAllMs: WAIT_FOR_ALL_MS, hurryAfterMs: hurryAfterMs(opening.timeoutMs, electionTimeoutMs) }
   return { waitForAllMs: given, aloneAfterMs: Math.max(aloneAfterMs, given) }
 }
 
-/** The caller holds the directory's lock. A single node (null) has the name and identity of a `balsad` with default flags. */
+/**
+ * Decides which cluster and member to start as. The caller holds the directory's lock. A single node (null) gets the identity of a `balsad`
+ * with default flags.
+ */
 export async function findPlace(cluster: Cluster | null, given: Search): Promise<Place> {
   const { opening, logger = SILENT_LOGGER, mayRejoin = false, ...search } = given
   const common = { ...nodePorts(search.directory), ...search, logger }

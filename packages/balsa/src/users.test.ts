@@ -1,4 +1,4 @@
-/** Users and roles on three members, over both protocols, from the outside. */
+/** End-to-end tests of users and roles on three members, over both protocols. */
 import type { Login } from '@balsa/client'
 import type { BalsaError, ErrorCode } from '@balsa/raft'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -42,18 +42,18 @@ const codeOf = (attempt: Promise<unknown>): Promise<ErrorCode | 'done'> =>
     (error: BalsaError) => error.code,
   )
 
-it('user add takes no password behind the name, where others would see it', async () => {
+it('user add rejects NAME:PASSWORD, which would expose the password', async () => {
   expect(await balsactl('user add eve:one', 'one\n')).toMatchObject({ code: 2, err: expect.stringContaining('cannot contain a colon') })
 })
 
 describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => {
-  // Each member by itself: whoever does not lead hands writes on, and says for whom.
+  // Connects to a single member, so that followers must forward writes with the user's identity.
   const open = (login: Login | null, at = 0) => {
     const options = { endpoints: [cluster.endpoints[at] ?? ''], ...(login === null ? {} : { login }) }
     return protocol === 'etcd' ? connect({ ...options, protocol }) : connect(options)
   }
 
-  it('a user does what his roles allow, at every member, and nothing else', async () => {
+  it("every member allows a user exactly what the user's roles grant", async () => {
     for (const at of [0, 1, 2]) {
       await using store = await open(ANN, at)
       await store.put(`k/${protocol}`, `at ${at}`)
@@ -76,7 +76,7 @@ describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => 
     }
   })
 
-  it('nobody gets in without a name, or with a wrong password; root may do everything', async () => {
+  it('rejects a wrong password and an unknown or empty name, and gives root full access', async () => {
     expect(await codeOf(open({ ...ANN, password: 'wrong' }))).toBe('UNAUTHENTICATED')
     expect(await codeOf(open({ user: 'nobody', password: '' }))).toBe('UNAUTHENTICATED')
     expect(await codeOf(open({ user: '', password: '' }))).toBe('UNAUTHENTICATED')
@@ -84,7 +84,7 @@ describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => 
     expect((await root.get('secret'))?.text()).toBe('1')
   })
 
-  it('a watch ends with the right to it, and says so', async () => {
+  it('ends a watch with PERMISSION_DENIED when its role is revoked', async () => {
     await using store = await open(ANN)
     await using root = await open(ROOT)
     await done('user add bob', 'b0b\n')
@@ -92,7 +92,7 @@ describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => 
     await using bobs = await open({ user: 'bob', password: 'b0b' })
     const events = bobs.watch({ prefix: 'k/' })[Symbol.asyncIterator]()
     const first = events.next()
-    // The watch may not have begun yet: what is put until it sees something is seen.
+    // The watch may not have started yet, so write until it delivers an event.
     let seen = false
     void first.then(() => (seen = true))
     while (!seen) await store.put('k/w', 'seen')
@@ -106,7 +106,7 @@ describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => 
     expect(await codeOf(bobs.put('k/1', 'x'))).not.toBe('done')
   })
 
-  it('a new password voids what the old one has proved; whoever knows it goes on', async () => {
+  it('a password change invalidates existing logins, and the new password works', async () => {
     await done('user add eve', 'one\n')
     await done('user grant-role eve keys')
     await using old = await open({ user: 'eve', password: 'one' })
@@ -118,7 +118,7 @@ describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => 
     await done('user delete eve')
   })
 
-  it('another `auth enable` voids all that was proved: users and members prove it again, and go on', async () => {
+  it('clients and members log in again automatically after another `auth enable`', async () => {
     for (const at of [0, 1, 2]) {
       await using store = await open(ANN, at)
       await store.put('k/again', 'before')
@@ -136,7 +136,7 @@ describe('balsactl', () => {
     expect(await done('auth status')).toMatch(/^enabled/)
   })
 
-  it('ends with 5 where somebody may not, with 3 where nobody is, with 2 without a password', async () => {
+  it('exits with 5 if denied, 3 for an unknown user, and 2 without a password', async () => {
     expect(await balsactl('get secret', '', ANN)).toMatchObject({ code: 5, err: expect.stringContaining('PERMISSION_DENIED') })
     expect(await balsactl('get secret', '', null)).toMatchObject({
       code: 5,
@@ -150,7 +150,7 @@ describe('balsactl', () => {
     expect(await run(['get', 'k/balsa'], { environment })).toMatchObject({ code: 0 })
   })
 
-  it('watches and locks with no more rights than those need', async () => {
+  it('runs watch, lock and elect with permission for only their keys', async () => {
     await done('put k/watched 1')
     expect(await balsactl('watch --prefix k/ --rev 2 --limit 1', '', ANN)).toMatchObject({ code: 0, err: '' })
     expect(await balsactl('watch secret --rev 2 --limit 1', '', ANN)).toMatchObject({ code: 5 })
@@ -159,7 +159,7 @@ describe('balsactl', () => {
       expect(await run([command, 'k', '--wait', '0', '--', 'true'], { environment })).toMatchObject({ code: 0, err: '' })
   })
 
-  it('operators do their work as root: members, alarms, snapshots', async () => {
+  it('runs the member, alarm, status and health commands as root', async () => {
     expect(await done('member list')).toContain('n1')
     expect((await balsactl('alarm list')).code).toBe(0)
     expect(await done('status')).toContain('leader')
@@ -167,7 +167,7 @@ describe('balsactl', () => {
   })
 })
 
-it('members go on with each other: their own upkeep asks nobody', async () => {
+it('members run their own maintenance commands without a user login', async () => {
   const [first] = cluster.members
   await first?.store
     .execute({ type: 'compact', stamp: null, revision: 2 }, { untilMs: performance.now() + 20_000 })
@@ -175,7 +175,7 @@ it('members go on with each other: their own upkeep asks nobody', async () => {
   expect(first?.credentials(first.clientAddress, 'x')).toMatchObject({ user: '' })
 })
 
-it('whoever shows a certificate needs no password: its common name says who he is', async () => {
+it("authenticates a client by its certificate's common name, without a password", async () => {
   const secure = await LocalCluster.start(1, true)
   try {
     const certificate = (name: string) => ({ ca: pem('ca.pem'), cert: pem(`${name}.pem`), key: pem(`${name}.key`) })

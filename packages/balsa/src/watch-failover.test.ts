@@ -14,7 +14,7 @@ const WRITES = 60
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
 
 describe('a real cluster', () => {
-  it('tells a watcher every change once and in order, although the leader stops in the middle', async () => {
+  it('delivers every watch event once and in order when the leader stops', async () => {
     await using watching = await connect({ endpoints: cluster.endpoints })
     await using writing = await connect({ endpoints: cluster.endpoints, deadlineMs: 30_000 })
     const { revision } = await writing.put('first', '')
@@ -36,7 +36,7 @@ describe('a real cluster', () => {
     expect(seen).toEqual(happened)
   })
 
-  it('ends leases while nobody writes', async () => {
+  it('expires leases while no client writes', async () => {
     await using store = await connect({ endpoints: cluster.endpoints })
     const { id } = await store.grantLease(1500)
     await store.put('present', 'here', { lease: id })

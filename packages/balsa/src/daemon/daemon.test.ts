@@ -6,7 +6,7 @@ import { fatalLine, readyLine } from './daemon.js'
 import { daemonHelp } from './help.js'
 
 describe('fatalLine', () => {
-  it('is one line: code, reason and what to do', () => {
+  it('prints the code, message and hint on one line', () => {
     expect(fatalLine(new BalsaError('LOCKED', '/d is in use by process 7', { hint: 'Stop it.' }))).toBe(
       'balsad: LOCKED: /d is in use by process 7. Stop it.',
     )
@@ -16,7 +16,7 @@ describe('fatalLine', () => {
 })
 
 describe('readyLine', () => {
-  it('tells names, ids, addresses and the directory', () => {
+  it('includes the name, IDs, addresses and data directory', () => {
     const config = parseConfig([], {})
     const { clusterId, memberId } = config
     const member = { id: memberId, name: 'default', address: '', clientAddress: '', role: 'voter' as const }

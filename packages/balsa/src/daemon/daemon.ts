@@ -25,30 +25,33 @@ import { notifyReady } from './systemd.js'
 /** Exit codes of balsad. */
 const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
 
-/** A terminal and the program in front (npm, timeout) both pass on one Ctrl-C: what follows so soon is the same wish. */
+/** A signal within this time of the first is a duplicate: the terminal and a wrapper such as npm or timeout both deliver one Ctrl-C. */
 const SAME_SIGNAL_MS = 500
 const EXIT_GRACE_MS = 2000
-/** Node.js undoes the ignoring of SIGHUP that `nohup` sets up, but `nohup` also takes all three streams off the terminal. */
+/**
+ * SIGHUP stops the member only at a terminal. Node.js resets the handler that `nohup` sets, so `nohup` is recognized by its redirected
+ * streams.
+ */
 const STOP_SIGNALS: readonly NodeJS.Signals[] = [0, 1, 2].some(isatty) ? ['SIGTERM', 'SIGINT', 'SIGHUP'] : ['SIGTERM', 'SIGINT']
 
-/** A start may be cut at any moment. Without a listener the first process of a container would not hear the signal at all. */
+/** The signal handler during startup, which is safe to interrupt. PID 1 in a container ignores signals that have no handler. */
 const endAtOnce = (): never => process.exit(EXIT.ok)
 
-/** One line: what failed and what to do. */
+/** Formats a fatal error and its hint as one line. */
 export function fatalLine(error: unknown): string {
   if (!(error instanceof BalsaError)) return escapeControl(`balsad: ${messageOf(error)}`)
   const hint = error.hint === undefined ? '' : `. ${error.hint}`
   return escapeControl(`balsad: ${error.code}: ${error.message}${hint}`)
 }
 
-/** What is printed on standard output once the member serves. */
+/** The line printed on standard output once the member is ready. */
 export function readyLine(
   { advertiseClientUrls: [url] = [], advertisePeer }: Pick<ServerConfig, 'advertiseClientUrls' | 'advertisePeer'>,
   member: Pick<Member, 'status' | 'dataDir'>,
 ): string {
   const { name, memberId, clusterId, members } = member.status()
   const role = members.find(({ id }) => id === memberId)?.role ?? 'voter'
-  // What is not the usual thing is said.
+  // Name the role unless it is voter.
   const kind = role === 'voter' ? 'member' : role
   const ids = `${kind} ${formatId(memberId)}, cluster ${formatId(clusterId)} of ${members.length}`
   return `ready: ${name} (${ids}), clients and web console at ${url}, peers at ${advertisePeer}, data in ${escapeControl(member.dataDir)}, pid ${process.pid}`
@@ -58,10 +61,10 @@ export function readyLine(
 export async function runDaemon(args: readonly string[]): Promise<void> {
   if (args.some((argument) => /^--?h(?:elp)?$/.test(argument))) return void process.stdout.write(daemonHelp())
   if (args.some((argument) => /^--?version$/.test(argument))) return void process.stdout.write(daemonVersion())
-  // A reader of the output that has gone must not end the member.
+  // A closed output pipe must not stop the member.
   process.stdout.on('error', () => undefined)
   process.stderr.on('error', () => undefined)
-  // Node would open its debugger, to every user of the machine; and this is what rotates the logs of other daemons.
+  // By default SIGUSR1 opens the Node.js debugger to every local user. Log rotation tools commonly send it.
   process.on('SIGUSR1', () => undefined)
   process.on('SIGHUP', () => undefined)
   for (const signal of STOP_SIGNALS) process.on(signal, endAtOnce)
@@ -72,7 +75,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
       'exiting after an uncaught exception',
     )
     process.stderr.write(`${fatalLine(error)}\n`)
-    // Also when a full pipe has not taken that: nothing may be answered any more.
+    // Exit even if a full pipe has not taken that line: the member must not serve any more requests.
     process.exit(EXIT.fatal)
   })
   try {
@@ -98,7 +101,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   }
 }
 
-/** A supervisor waits for the end of the process: neither a full pipe nor what a broken member has left open must hold it up. */
+/** Forces the exit after a grace period, so that a full pipe or a handle leaked by a failed member cannot keep the process alive. */
 function exitSoon(): void {
   for (const signal of STOP_SIGNALS) process.removeListener(signal, endAtOnce)
   setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
@@ -138,14 +141,14 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
   const stopped = stopOnSignals(member, logger)
   void member.whenReady().then(() => {
     if (!member.readiness.ready) return
-    // In the words that wrappers of etcd wait for.
+    // This is etcd's log message, which wrapper scripts wait for.
     logger.info({ clients: member.clientAddress }, 'ready to serve client requests')
     process.stdout.write(`${readyLine(config, member)}\n`)
     void notifyReady(process.env['NOTIFY_SOCKET'], logger)
   })
   const fatal = await member.stopped
   if (fatal === null) return stopped
-  // Its port answers /healthz with the reason until here; a supervisor should see the end of the process.
+  // Until now /healthz has reported the error. Close and exit, so that a supervisor sees the failure.
   await member.close().catch(() => undefined)
   throw fatal
 }

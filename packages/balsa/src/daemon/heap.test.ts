@@ -3,19 +3,19 @@ import { heapFlags } from './heap.js'
 
 const KEEPING = ['--no-memory-reducer', '--no-flush-bytecode']
 
-it('lets the heap of a server grow further before all of it is collected, unless that was chosen on the command line', () => {
+it('raises the heap growth limit, unless the command line sets it', () => {
   expect(heapFlags([], 8)).toEqual(['--heap-growing-percent=400', ...KEEPING])
   expect(heapFlags(['--max-old-space-size=100', '--trace-gc'], 8)).toEqual(['--heap-growing-percent=400', ...KEEPING])
   expect(heapFlags(['--trace-gc', '--heap-growing-percent=50'], 8)).toEqual(KEEPING)
   expect(heapFlags(['--heap_growing_percent=50'], 8)).toEqual(KEEPING)
 })
 
-it('collects what is young without helpers where cores are few, unless that was chosen', () => {
+it('disables parallel scavenging on few cores, unless the command line sets it', () => {
   expect(heapFlags([], 2)).toEqual(['--heap-growing-percent=400', '--no-parallel-scavenge', ...KEEPING])
   for (const chosen of ['--parallel-scavenge', '--no-parallel-scavenge', '--noparallel_scavenge', '--no_parallel_scavenge'])
     expect(heapFlags([chosen], 1), chosen).toEqual(['--heap-growing-percent=400', ...KEEPING])
 })
 
-it('keeps compiled code while there is nothing to do, unless that was chosen', () => {
+it('keeps compiled code while idle, unless the command line says otherwise', () => {
   expect(heapFlags(['--memory-reducer', '--flush_bytecode'], 8)).toEqual(['--heap-growing-percent=400'])
 })

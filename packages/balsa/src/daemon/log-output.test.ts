@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream'
 import { expect, it, vi } from 'vitest'
 import { logOutput } from './log-output.js'
 
-it('drops lines while more than a MiB waits, and tells how many when that is read', async () => {
+it('drops lines while over 1 MiB is buffered, and reports their number once the stream drains', async () => {
   const stream = new PassThrough()
   const told: number[] = []
   const write = logOutput(stream, (lines) => told.push(lines))

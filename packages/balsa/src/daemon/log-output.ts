@@ -4,12 +4,12 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import type { ServerConfig } from '@balsa/server'
 import { LogRotator } from './log-rotator.js'
 
-/** Of lines that wait for a reader who does not read. */
+/** The most log output to buffer for a slow reader. */
 const MOST_WAITING_BYTES = 1024 * 1024
 
 /**
- * Writes lines of the log, and drops those that would only pile up in the heap: a member must neither wait for its log's reader nor die of
- * him. `onDropped` is told how many they were when he reads again.
+ * Returns a function that writes log lines, and drops them while the buffer is full. A slow reader must neither block the member nor
+ * exhaust its heap. `onDropped` receives the number of dropped lines when the stream drains.
  */
 export function logOutput(
   stream: Pick<Writable, 'write' | 'writableLength' | 'once'>,
@@ -29,14 +29,14 @@ export function logOutput(
 
 export interface LogTarget {
   readonly write: (line: string) => void
-  /** Opens log files anew, after a rotation. */
+  /** Reopens log files after a rotation. */
   readonly reopen?: () => void
 }
 
 /** Under systemd, standard error goes to the journal. */
 const STANDARD_ERROR = /^(?:default|systemd\/journal|(?:\/dev\/)?stderr)$/
 
-/** The targets of --log-outputs as one. Throws CONFIG if a file cannot be opened. */
+/** Combines the targets of --log-outputs into one. Throws CONFIG if a file cannot be opened. */
 export function openLogTargets(
   names: readonly string[],
   onDropped: (lines: number) => void,

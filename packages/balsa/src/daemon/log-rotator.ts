@@ -19,7 +19,7 @@ export class LogRotator {
     this.#setting = setting
   }
 
-  /** Renames the open file if `line` does not fit into it. True: the caller must open the path again. */
+  /** Renames the open file if `line` would exceed its size limit. Returns true if the caller must reopen the path. */
   rotateBefore(line: string, descriptor: number): boolean {
     const { size } = fstatSync(descriptor)
     if (size === 0 || size + Buffer.byteLength(line) <= this.#setting.maxBytes) return false

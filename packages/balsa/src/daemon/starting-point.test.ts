@@ -42,15 +42,15 @@ function begin(config: ServerConfig, pages: readonly unknown[]) {
   })
 }
 
-describe('where a member starts', () => {
-  it('founds a cluster as its flags say when the directory is empty', async () => {
+describe('startingPoint', () => {
+  it('bootstraps a cluster from its flags when the directory is empty', async () => {
     expect(await begin(base, [])).toEqual({ clusterId: 11, memberId: 5, members: [] })
   })
 
   it.each([
     ['the data of etcd', 'member/wal', 'balsactl migrate'],
     ['a snapshot that was not restored to its end', 'store-1', 'balsactl snapshot restore again'],
-  ])('refuses %s instead of founding an empty cluster beside it', async (_what, folder, hint) => {
+  ])('refuses a directory with %s instead of bootstrapping an empty cluster', async (_what, folder, hint) => {
     const fileSystem = new MemoryFileSystem()
     await fileSystem.makeDirectory(`/data/${folder}`)
     await expect(startingPoint(base, { fileSystem, logger: { info: () => undefined, warn: () => undefined } })).rejects.toMatchObject({
@@ -92,7 +92,7 @@ describe('where a member starts', () => {
     await rm(dataDir, { recursive: true })
   })
 
-  it('is told by the cluster that it joins which member it is, as soon as it is listed there', async () => {
+  it('learns its ID from the cluster that it joins, once that lists it', async () => {
     const founder = row('1', 'n1', 'a:2380', 'voter')
     const pages = [
       { clusterId: 'ab', members: [founder] },
@@ -105,19 +105,19 @@ describe('where a member starts', () => {
   it.each([
     ['voter', 'learner'],
     ['witness', 'witness'],
-  ])('takes the one that is on its way in when the member that it replaces has the same name: a %s', async (before, after) => {
+  ])('takes the ID of the replacement when the replaced %s has the same name', async (before, after) => {
     const members = [row('1', 'n2', 'b:2380', before), row('2', 'n2', 'b:2380', after)]
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     expect(await begin(joining, [{ clusterId: 'ab', members }])).toMatchObject({ memberId: 2 })
   })
 
-  it('knows itself by its address when the cluster has given it no name', async () => {
+  it('finds its entry by address when the entry has no name', async () => {
     const members = [row('1', 'n1', 'a:2380', 'voter'), row('c4', '', 'c:2380', 'learner'), row('c5', '', 'b:2380', 'learner')]
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     expect(await begin(joining, [{ clusterId: 'ab', members }])).toMatchObject({ memberId: 0xc5 })
   })
 
-  it('waits a moment for the one that replaces it when only a voter has its name; its disk is lost when none comes', async () => {
+  it("waits briefly for a replacement entry when only a voter has its name, then takes that voter's ID", async () => {
     const old = row('1', 'n2', 'b:2380', 'voter')
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     const pages = [
@@ -128,7 +128,7 @@ describe('where a member starts', () => {
     expect(await begin(joining, pages.slice(0, 1))).toMatchObject({ memberId: 1 })
   })
 
-  it('looks for the cluster at the port before those of its peers when only these are given, as tools of etcd give them', async () => {
+  it('falls back to the port below each peer port when only peer addresses are given', async () => {
     const asked: string[] = []
     const member = (id: number, name: string, address: string) => ({ id, name, address, clientAddress: '' })
     const joining = {
@@ -163,7 +163,7 @@ describe('where a member starts', () => {
     await expect(start(['127.0.0.2'])).rejects.toThrow('they resolve to 127.0.0.2 and 127.0.0.1')
   })
 
-  it('says how to be listed, and where to ask', async () => {
+  it('fails with CONFIG when it cannot join, and suggests member add if it is not listed', async () => {
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     await expect(begin(joining, [{ clusterId: 'ab', members: [row('1', 'n1', 'a:2380', 'voter')] }])).rejects.toMatchObject({
       code: 'CONFIG',

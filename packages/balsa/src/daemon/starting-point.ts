@@ -32,14 +32,14 @@ export interface StartingPointOptions {
   readonly resolve?: (host: string) => Promise<readonly string[]>
 }
 
-/** One a second: the DNS record of a new pod appears some time after the pod starts. */
+/** One attempt a second. The DNS record of a new pod appears some time after the pod starts. */
 const DNS_ATTEMPTS = 30
 const PROBE_TIMEOUT_MS = 2000
 /** A membership change takes a moment to reach every member. */
 const JOIN_TIMEOUT_MS = 6000
 const WAIT_LOG_MS = 5000
 
-/** Probes and their responses, on the member's peer listeners and with its TLS settings. */
+/** Sends and serves discovery probes, on the member's peer listeners and with its TLS settings. */
 export function peerProbes(config: ServerConfig & Partial<MemberTls>): Required<Pick<StartingPointOptions, 'getMembers' | 'answerProbes'>> {
   const clock = new NodeClock()
   const port = peerPortOf(config, clock)
@@ -69,8 +69,9 @@ const answer = async (body: object, { answerProbes }: StartingPointOptions): Pro
   answerProbes?.(body) ?? (() => Promise.resolve())
 
 /**
- * @throws CONFIG (nowhere to join, not listed, no member reached), DATA_DIRECTORY, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH (the
- * directory is of another cluster or an earlier member than the one to join), CORRUPT or IO_ERROR.
+ * Decides which cluster and member this process starts as.
+ * @throws CONFIG (nowhere to join, not listed, no member reached), DATA_DIRECTORY, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH (the directory
+ * belongs to another cluster, or to a replaced member), CORRUPT or IO_ERROR.
  */
 export async function startingPoint(config: ServerConfig, options: StartingPointOptions): Promise<StartingPoint> {
   const plan = planOf(config, options)
@@ -174,7 +175,7 @@ async function requireListedHere({ members, memberId, advertisePeer, name }: Ser
   })
 }
 
-/** Refuses a directory that the first responding member of --join contradicts. */
+/** Throws IDENTITY_MISMATCH if the first --join member to respond reports other IDs than the directory holds. */
 async function checkSame(plan: BootstrapOptions, stored: Identity): Promise<void> {
   for (const { address } of plan.peers) {
     const state = await plan.probe(address)

@@ -68,7 +68,7 @@ it('reads, writes, watches, locks and leads on every instance, and serves client
   expect(await run(['--endpoints', spare, 'member', 'list'])).toMatchObject({ code: 0, out: expect.stringContaining(members.c) })
 })
 
-it('grows a single node with its data, and then names the missing peers instead of hanging', async () => {
+it('grows a single node into a cluster with its data, and names the missing peers when reopened alone', async () => {
   await seed('a')
   const [a, b, c] = await openAll({ secret: undefined, tls: { ca: pem('ca.pem'), cert: pem('server.pem'), key: pem('server.key') } })
   expect(await roles(c)).toEqual(['a voter', 'b voter', 'c voter'])
@@ -126,7 +126,7 @@ it('adds, promotes, removes and replaces members', async () => {
   expect(await roles(a)).toEqual(['a voter', 'b voter', 'c voter'])
 })
 
-it('writes a private backup from which a single node and then a cluster start again', async () => {
+it('writes an owner-only backup that restores to a single node and then grows into a cluster', async () => {
   const store = await open('a', { dataDir: join(directory, 'old'), members: { a: members.a } })
   await store.put('k', 'v')
   const path = join(directory, 'backup')

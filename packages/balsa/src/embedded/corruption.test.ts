@@ -22,7 +22,7 @@ async function corrupt(directory: string, random: SeededRandom) {
   await file.close()
 }
 
-it('corruptions under a running store give the right answer or an error', { timeout: 30_000 * SEEDS }, async () => {
+it('returns the correct result or an error when files are corrupted under a running store', { timeout: 30_000 * SEEDS }, async () => {
   const directory = await temporaryDirectory()
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   const [original, dataDir] = [join(directory, 'original'), join(directory, 'copy')]

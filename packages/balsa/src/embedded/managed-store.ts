@@ -47,7 +47,7 @@ export class ManagedStore extends SessionStore implements MembershipCalls {
   }
 
   /**
-   * This instance's own view. Needs no quorum.
+   * Returns this instance's view of the cluster. Needs no quorum.
    * @example
    * const { ready, leader, members } = await store.status()
    */

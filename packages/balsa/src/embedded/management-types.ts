@@ -33,7 +33,7 @@ export interface ManagementOptions {
   readonly deadlineMs?: number
 }
 
-/** The membership calls that `openStore` and `replicate` have in common. */
+/** The membership calls that `openStore`, `replicate` and `Replica.open` share. */
 export interface MembershipCalls {
   /**
    * All members as the leader sees them, with health and replication lag.

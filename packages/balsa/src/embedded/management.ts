@@ -15,13 +15,13 @@ const RETRY_DELAY_MS = 50
 const admin = (member: Member, request: AdminRequest, { timeoutMs }: Call): Promise<AdminAnswer> =>
   member.service.admin(request, { untilMs: performance.now() + timeoutMs })
 
-/** Waits for an earlier change, such as an automatic promotion, to finish first. */
+/** Applies a membership change. Retries while an earlier one, such as an automatic promotion, is pending. */
 async function changeMembership(member: Member, changes: readonly MembershipChange[], { timeoutMs, force = false }: Call): Promise<void> {
   const untilMs = performance.now() + timeoutMs
   for (;;) {
     try {
       await member.service.admin({ type: 'change', changes, force }, { untilMs })
-      // The next `status` on this instance shows the change.
+      // Catch up, so that the next `status` on this instance shows the change.
       return await member.service.catchUp()
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'MEMBERSHIP_PENDING' || performance.now() + RETRY_DELAY_MS >= untilMs)

@@ -27,7 +27,7 @@ const WORKER_NOT_ALLOWED =
   '--permission allows no worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Add --allow-worker, or pass worker: false.'
 
-/** Null in an application's own bundle, which lacks the file, and as CommonJS also `import.meta.url`. */
+/** The worker's entry file. Null inside an application's own bundle, which lacks the file and, as CommonJS, also `import.meta.url`. */
 function workerFile(): URL | null {
   try {
     // Bundlers copy the target of `new URL('./literal', import.meta.url)` as an asset, away from the libraries that it imports.
@@ -38,7 +38,7 @@ function workerFile(): URL | null {
   }
 }
 
-/** Null only when Balsa runs from its sources. */
+/** Starts the worker from its file or its inlined source. Returns null only when Balsa runs from its TypeScript sources. */
 async function startWorker(port: MessagePort): Promise<Worker | null> {
   const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
   if (code === null) return null
@@ -57,7 +57,7 @@ export class MemberThread implements MemberHandle {
   readonly #calls = new Map<number, { resolve(result: unknown): void; reject(error: BalsaError): void }>()
   #nextId = 1
   #onStopped: (error: BalsaError | null) => void = () => undefined
-  /** Why the thread no longer answers. */
+  /** The reason why the thread has ended, or null while it runs. */
   #gone: BalsaError | null = null
 
   private constructor(control: MessagePort, worker: Worker | null, context: OpenContext) {
@@ -96,7 +96,7 @@ export class MemberThread implements MemberHandle {
       dialer: { dial: (_endpoint, handlers) => this.#dial(handlers) },
       clock: this.#clock,
       crc32: noChecksum,
-      // The port reports a dead thread, and the store limits what it sends.
+      // No limits are needed: the port reports a dead thread, and the store limits its calls in flight.
       connectTimeoutMs: Number.POSITIVE_INFINITY,
       maxBufferedBytes: Number.POSITIVE_INFINITY,
       onWelcome: () => undefined,

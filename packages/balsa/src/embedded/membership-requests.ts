@@ -17,14 +17,14 @@ export type MembershipRequest = Call &
     | { readonly type: 'transfer'; readonly name: string | undefined }
   )
 
-/** Reaches the leader. */
+/** Sends membership requests to the leader. */
 export interface MembershipAdmin {
   members(call: Call): Promise<readonly MemberDetail[]>
   change(changes: readonly MembershipChange[], call: Call): Promise<void>
   transfer(target: MemberId | null, call: Call): Promise<void>
 }
 
-/** Asks for an id that was never used, so a removed member's name can be used again. */
+/** ID 0 asks the cluster to assign an unused ID, so a removed member's name can be used again. */
 const NEW_ID = asMemberId(0)
 
 async function find(admin: MembershipAdmin, name: string, call: Call): Promise<{ readonly id: MemberId; readonly address: string }> {

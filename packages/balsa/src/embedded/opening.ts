@@ -3,7 +3,7 @@ import { BalsaError } from '@balsa/raft'
 import { type Logger, SILENT_LOGGER } from '@balsa/server'
 import { HISTORY_GAVE_WAY } from '@balsa/service/internal'
 
-/** How the opening of a member talks to its caller. */
+/** The caller's abort signal and log outputs, used while a member opens. */
 export interface OpenContext {
   readonly signal: AbortSignal
   readonly logger: Logger | undefined
@@ -34,7 +34,7 @@ const WARN_AFTER_MS = 5000
 const HINT =
   'Start a majority of the members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
 
-/** The waits of one call that opens a member. Whatever ends them names what it was waiting for. */
+/** Tracks the waits of one call that opens a member, so that a timeout or abort can say what it was waiting for. */
 export class Opening {
   readonly #call: string
   readonly #context: OpenContext
@@ -48,7 +48,7 @@ export class Opening {
     this.timeoutMs = timeoutMs
   }
 
-  /** Waits a moment for other members. Throws as `check`. */
+  /** Pauses briefly while other members are missing. Throws the errors of `check`. */
   async blocked(reason: string): Promise<void> {
     this.check(reason)
     await this.#pause(reason)
@@ -67,7 +67,7 @@ export class Opening {
     }
   }
 
-  /** Waits a moment, or until `done`, for work that advances by itself and may take any time. Throws ABORTED. */
+  /** Pauses briefly, or until `done`, while work such as catching up makes progress. Resets the timeout. Throws ABORTED. */
   progressing(reason: string, done?: Promise<void>): Promise<void> {
     this.#blockedSinceMs = null
     return this.#pause(reason, done)

@@ -7,7 +7,7 @@ import { writeBackup } from '@balsa/server'
 import { readSaved } from '../restore/saved-snapshot.js'
 import type { BackupInfo } from './management-types.js'
 
-/** The file gets its name only when it is complete, verified and durable. */
+/** Saves a backup. The file gets its name only when it is complete, verified and durable. */
 export async function saveBackup(path: string, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> {
   const existing = await lstat(path).catch(() => null)
   if (existing?.isFile() === false) throw new BalsaError('INVALID', `backup: ${path} exists and is not a regular file`)

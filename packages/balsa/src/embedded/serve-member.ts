@@ -22,7 +22,7 @@ export function serveMember(control: MessagePort): void {
     member = await startMember(call.settings, { signal: opening.signal, logger, warn: (message) => send({ type: 'warning', message }) })
     void member.stopped.then((error) => {
       send({ type: 'stopped', error: error === null ? null : toPlain(error) })
-      // Ends the watches, which would not notice otherwise.
+      // End the open watches, which would otherwise not notice the stop.
       member?.service.native.drain()
     })
     return undefined

@@ -20,7 +20,7 @@ it.each<[object, string]>([
   expect(() => readStoreOptions({ dataDir: 'data', ...options })).toThrow(message)
 })
 
-it('applies the quota, and a lower history limit or a retention without a further write', async () => {
+it('enforces the quota, and applies a lower history limit or a retention without further writes', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-limits-'))
   onTestFinished(() => rm(dataDir, { recursive: true }))
   const open = async (options: Partial<OpenStoreOptions>) => {

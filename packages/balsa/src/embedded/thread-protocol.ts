@@ -39,7 +39,7 @@ export const fromPlain = ({ code, message, hint }: PlainError): BalsaError => ne
 /** Frames between threads are copied in memory, so nothing can corrupt them on the way. */
 export const noChecksum = (): number => 0
 
-/** One end of a byte stream. The limits on calls in flight and the credit of watches bound what can queue up in the port. */
+/** Wraps a port as one end of a byte stream. The limit on calls in flight and watch flow control bound the port's queue. */
 export const portConnection = (port: MessagePort): Connection => ({
   // Posting a view would clone the whole buffer behind it.
   write: (bytes) => port.postMessage(bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)),

@@ -8,7 +8,7 @@ import { Deployment } from './instances.test-support.js'
 const MANY_WAITING = Number(process.env['BALSA_WAITING_JOBS'] ?? 10_000)
 const MANY_IN_GROUP = Number(process.env['BALSA_GROUP_JOBS'] ?? 1000)
 
-/** A sorted range scans all its keys. */
+/** Counts the keys that a transaction touched. A sorted range scans all its keys. */
 function keysOf(operations: readonly Operation[], results: readonly OperationResult[]): number {
   return results.reduce((sum, result, at) => {
     const operation = operations[at]
@@ -55,20 +55,20 @@ async function costOf(waiting: number, measured: number, options: JobOptions): P
   return cost
 }
 
-it('does not grow with the number of waiting jobs', { timeout: 600_000 }, async () => {
+it("a job's cost does not grow with the number of waiting jobs", { timeout: 600_000 }, async () => {
   const [few, many] = [await costOf(1000, 600, {}), await costOf(MANY_WAITING, 600, {})]
   expect(many.keys).toBeLessThan(1.05 * few.keys)
   expect(many.keys).toBeLessThan(8)
   expect(many.calls).toBeLessThan(0.25)
 })
 
-it('does not grow with the size of the group', { timeout: 600_000 }, async () => {
+it("a job's cost does not grow with the size of its group", { timeout: 600_000 }, async () => {
   const [few, many] = [await costOf(50, 50, { group: 'g' }), await costOf(MANY_IN_GROUP, MANY_IN_GROUP, { group: 'g' })]
   expect(many.keys).toBeLessThan(1.05 * few.keys)
   expect(many.calls).toBeLessThan(3.1)
 })
 
-it('is one write for a job that an idle local worker takes', async () => {
+it('a job that an idle local worker takes costs one write', async () => {
   const store = await testStore()
   const queue = store.queue<number>('q')
   queue.work(({ data }) => void (data < 100 && queue.add(data + 1)))
@@ -81,7 +81,7 @@ it('is one write for a job that an idle local worker takes', async () => {
   await store.close()
 })
 
-it('is nothing but the renewal of leases while workers and schedules are idle', async () => {
+it('idle workers and schedules only renew their leases', async () => {
   const site = new Deployment(undefined, 1)
   const { store } = site.start()
   store.queue('q').work(() => undefined)

@@ -60,7 +60,7 @@ describe('a schedule', () => {
   it.each([
     ['latest', [1, 4, 5]],
     ['all', [1, 2, 3, 4, 5]],
-  ] as const)('does not overlap a run that is being retried, and then runs %s', async (missed, expected) => {
+  ] as const)('does not overlap a run that is being retried, and then applies missed: %s', async (missed, expected) => {
     const minutes: number[] = []
     store.cron('tick', '* * * * *', { missed, backoffMs: 200_000, ...QUIET }, ({ scheduledAt, attempt }) => {
       if (scheduledAt.getUTCMinutes() === 1 && attempt === 1) throw new Error('not yet')
@@ -133,7 +133,7 @@ describe('a failing job', () => {
     expect(await queue.get(id)).toMatchObject({ state: 'dead', error: expect.any(String) })
   })
 
-  it('is set aside if another program has overwritten it', async () => {
+  it('becomes a dead letter if another program has overwritten its record', async () => {
     const queue = store.queue('q')
     const { id } = await queue.add(1)
     await store.put(`_jobs/1/q/job/${id}`, 'garbage')
@@ -202,7 +202,7 @@ describe('cancel', () => {
     expect(await keys()).toEqual([])
   })
 
-  it('lets a group go on at once when its failing job is cancelled, and skips a cancelled later one', async () => {
+  it('resumes a group as soon as its failing job is cancelled, and skips a cancelled later job', async () => {
     const queue = store.queue<string>('q', { backoffMs: DAY_MS })
     const done: string[] = []
     const [bad, , skipped] = await Promise.all(['bad', 'b', 'skipped', 'd'].map((name) => queue.add(name, { group: 'g' })))
@@ -235,7 +235,7 @@ describe('transactions', () => {
     expect([done, await keys()]).toEqual([[1, 2, 3, 4, 5], []])
   })
 
-  it('put a job into its own queue from any namespace, and a commit into the namespace of the queue', async () => {
+  it("add a job to its own queue from any namespace, and run job.commit in the queue's namespace", async () => {
     const tenant = store.namespace('tenant/')
     const queue = tenant.queue('q')
     await store.namespace('users/').transaction({ success: [{ type: 'put', key: 'ann', value: '' }, queue.adding(1)] })
@@ -275,7 +275,7 @@ describe('transactions', () => {
   })
 })
 
-it('claims a token once when it has moved since a lost race for the limit', async () => {
+it('runs a job once if its token moved while a claim was losing the race for the limit', async () => {
   const queue = store.queue('q', { limit: 2 })
   const seen: unknown[] = []
   queue.work((job) => seen.push(job.data), { concurrency: 2, onError: (error) => seen.push(error) })
@@ -354,7 +354,7 @@ it('refuses bad arguments and writes nothing', async () => {
   expect((await store.range({ prefix: '' })).count).toBe(0)
 })
 
-it('runs and buries jobs with the largest payload', async () => {
+it('runs jobs with the largest payload, and keeps it in their dead letters', async () => {
   const queue = store.queue<string>('q', { attempts: 1 })
   await Promise.all([1, 2, 3].map(() => queue.add('x'.repeat(1024 * 1024 - 2))))
   queue.work(() => Promise.reject(new Error('y'.repeat(1_000_000))), { concurrency: 3, ...QUIET })

@@ -31,16 +31,16 @@ describe('a blocked event loop', () => {
     return { outcomes, log: await site.read('log') }
   }
 
-  it('is fenced if another worker has recovered the job', async () => {
+  it('cannot commit its job if another worker has recovered it', async () => {
     expect(await block(true)).toEqual({ outcomes: ['second committed', 'first FENCED'], log: { '': 'second ' } })
   })
 
-  it('commits if none has', async () => {
+  it('commits its job if no other worker has recovered it', async () => {
     expect(await block(false)).toEqual({ outcomes: ['first committed'], log: { '': 'first ' } })
   })
 })
 
-it('has a job exactly if its transaction committed, when the leader and then all members die', async () => {
+it('runs a job if and only if its transaction committed, when the leader and then all members crash', async () => {
   const site = new Deployment()
   const { world } = site
   const instance = site.start()
@@ -89,7 +89,7 @@ function schedule(site: Deployment, defaults: CronOptions = {}) {
 }
 
 describe('a missed tick', () => {
-  it('is enqueued once, whichever instance stops at it', async () => {
+  it('is enqueued once, whichever instance is killed just before it', async () => {
     const { ticks, start, passTo } = schedule(new Deployment())
     const instances = [start(), start(), start()]
     for (const [at, instance] of instances.entries()) {
@@ -150,7 +150,7 @@ describe('a wrong clock', () => {
     expect(Math.max(...lateMs)).toBeLessThan(500)
   })
 
-  it('does not stop the schedule for a year after it ran alone', async () => {
+  it('does not stall the schedule after running alone, a year ahead', async () => {
     const { ticks, start, passTo } = schedule(new Deployment())
     const wrong = start(undefined, 365 * 86_400_000)
     await passTo(12)
@@ -193,11 +193,11 @@ describe('a change of daylight saving time in New York', () => {
     return ticks
   }
 
-  it('runs 02:30 once on the day without it', async () => {
+  it('runs 02:30 once on the day that skips that time', async () => {
     expect(await run('2027-03-14T06:20:00Z', '30 2 * * *', 140, 45)).toEqual(['07:00'])
   })
 
-  it('runs 01:30 once on the day with two, even after a restart in the repeated hour', async () => {
+  it('runs 01:30 once on the day that repeats it, even after a restart in the repeated hour', async () => {
     expect(await run('2027-11-07T05:20:00Z', '30 1 * * *', 80, 50)).toEqual(['05:30'])
   })
 
@@ -275,7 +275,7 @@ describe('a deploy', () => {
   })
 })
 
-it('retries a job that kills its process and a voter alone, then sets it aside, and completes its neighbours', async () => {
+it('retries a job that crashes its process in isolation, makes it a dead letter, and completes the other jobs', async () => {
   const site = new Deployment()
   const { world } = site
   const crashes: string[][] = []
@@ -332,7 +332,7 @@ it('counts the crashes of a job that follows a cancelled one in its group', asyn
   expect(await site.done(queue.get(poison?.id ?? ''))).toMatchObject({ state: 'dead', crashes: 3 })
 })
 
-it('goes on when the lease of a worker is revoked without its knowledge', async () => {
+it("keeps running jobs and ticks after a worker's lease is revoked externally", async () => {
   const site = new Deployment(undefined, 1)
   const { store } = site.start()
   const done: unknown[] = []
@@ -345,7 +345,7 @@ it('goes on when the lease of a worker is revoked without its knowledge', async 
   expect(done).toEqual(['job', 'tick'])
 })
 
-it('runs a group singly and in commit order through retries, and lets no group delay another', async () => {
+it('runs a group one job at a time in commit order despite retries, without delaying other groups', async () => {
   const site = new Deployment()
   const started: string[] = []
   const running = new Set<string | null>()
@@ -375,7 +375,7 @@ it('runs a group singly and in commit order through retries, and lets no group d
   expect(started.indexOf('short1')).toBeLessThan(5)
 })
 
-it('keeps a limit across instances', async () => {
+it('enforces a concurrency limit across instances', async () => {
   const site = new Deployment()
   let [running, most, done] = [0, 0, 0]
   const queues = [site.start(), site.start(), site.start()].map((instance) => {

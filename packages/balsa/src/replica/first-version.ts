@@ -9,7 +9,7 @@ export function raiseVersionWhenSupported(replica: Pick<Replica, 'on' | 'support
   const check = (): void => {
     const version = replica.supportedClusterVersion()
     if (version === null) return
-    // Members of an earlier release took part in the bootstrap, so the program decides.
+    // Decide only once. If members of an earlier release took part in the bootstrap, raising the version is left to the program.
     for (const subscription of subscriptions) subscription[Symbol.dispose]()
     if (hasRule(version, 'logExtension')) replica.setMinClusterVersion(version)
   }

@@ -43,7 +43,7 @@ export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptio
 
 type AnyOptions = Omit<NodeMemberOptions<unknown, unknown, unknown>, 'settings'>
 
-/** These calls resolve without a majority, but first give peers that start at the same time a moment to appear. */
+/** `replicate` and `Replica.open` resolve without a majority. They first wait this long for peers that start at the same time. */
 const ALONE_AFTER_MS = 1000
 
 export async function openNodeMember<Result, Query, Answer>(options: NodeMemberOptions<Result, Query, Answer>): Promise<SupervisedReplica> {
@@ -136,7 +136,8 @@ function networkOf(
   ports: Pick<MemberPorts, 'identity' | 'clock' | 'random'> & { readonly logger: Logger },
 ): MemberNetwork {
   const { own, listen, founding, token } = cluster
-  // Up to 0.2.0 `members` could not change, so a program moved a member with `listen` and an update of its own, which must stay.
+  // Up to 0.2.0, `members` could not change, so programs moved a member with `listen` and a membership update. Do not advertise the stale
+  // address from `members` over that update.
   const mayBeStale = !cluster.joins && ports.identity.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
   return {
     advertise: mayBeStale ? undefined : { peer: own.address },
@@ -156,7 +157,7 @@ function networkOf(
   }
 }
 
-/** The ids of initial members follow from the token. Once members were removed or the cluster was restored, they prove nothing. */
+/** Checks `clusterToken` against the member IDs that derive from it. Skipped after a removal or a restore, when no such ID may remain. */
 function requireToken(directory: string, token: string, { members, removed }: Configuration, { home }: StoredIdentity): void {
   if (home > 0 || removed.length > 0 || members.length === 0) return
   if (members.some(({ id, name }) => id === memberIdOf(token, name) || id === soleMember().memberId)) return

@@ -46,7 +46,7 @@ export const OPERATING_OPTIONS: OptionKinds<OperatingOptions> = {
   limits: 'object',
 }
 
-/** In a peer message, for the headers of thousands of commands. */
+/** The space reserved in a peer message for the headers of thousands of commands. */
 const OVERHEAD_BYTES = 1024 * 1024
 const MAX_SENDABLE_BYTES = DEFAULT_LIMITS.maxFrameBytes - OVERHEAD_BYTES
 

@@ -17,7 +17,7 @@ const TRANSIENT: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_LEADER', 'TRAN
 
 export class ReplicaFront implements MemberFront, MembershipAdmin {
   readonly replica: Replica
-  /** One attempt, on the leader. */
+  /** Forwards a membership change to the leader once, without retries. */
   readonly forwardChange: Replica['changeMembership']
   readonly #ports: Ports
   readonly #members: LeaderCall<null, readonly MemberDetail[]>
@@ -68,12 +68,15 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     await this.#refresh(untilMs)
   }
 
-  /** So that the next `status` shows a change. The change has succeeded even if this fails. */
+  /** Catches up, so that the next `status` shows the change. The change has succeeded even if this fails. */
   #refresh(untilMs: number): Promise<void> {
     return this.replica.waitFor('caught-up', { untilMs }).catch(() => undefined)
   }
 
-  /** The leader disconnects a removed member before it can respond. Peers report only a committed removal, so that proves success. */
+  /**
+   * Whether this member learns of its own removal by `untilMs`. The leader disconnects it before responding, but peers report only a
+   * committed removal, so that proves success.
+   */
   #isRemovedBy(untilMs: number): Promise<boolean> {
     const { clock } = this.#ports
     return new Promise((resolve) => {

@@ -33,7 +33,7 @@ export class SupervisedReplica {
   readonly replica: Replica & OperatingCalls
   readonly membership: MembershipCalls
   readonly #parts: Parts
-  /** What each new replica has to be told, by any key. */
+  /** Registrations and settings to apply again to each reopened replica. */
   readonly #setups = new Map<unknown, (replica: Replica) => void>()
   #current: Replica
   #fatal: BalsaError | null = null
@@ -62,7 +62,10 @@ export class SupervisedReplica {
     for (const setup of this.#setups.values()) setup(replica)
   }
 
-  /** A snapshot only shortens the next start, so this gives up at a shortage and ignores failures. */
+  /**
+   * Takes a snapshot if it can. That only shortens the next start, so it ignores failures and gives up when disk space or file descriptors
+   * run out.
+   */
   async trySnapshot(): Promise<void> {
     const { space, descriptors } = this.#parts.lifecycle.health
     let poll: NodeJS.Timeout | undefined
@@ -140,7 +143,7 @@ export class SupervisedReplica {
     }
   }
 
-  /** Says why a replica has stopped, and whether the member will be back. */
+  /** Translates STOPPED: into a retryable error if the member will reopen, otherwise into one that names the fatal cause. */
   #guard<Value>(call: Promise<Value>, options?: CallOptions): Promise<Value> {
     return call.catch((error: unknown) => {
       if (!(error instanceof BalsaError) || error.code !== 'STOPPED' || !(error.cause instanceof BalsaError)) throw error

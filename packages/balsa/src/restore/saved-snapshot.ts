@@ -1,6 +1,7 @@
 /**
- * The file of a saved snapshot, the same that `etcdctl snapshot save` writes: the state, zeros up to whole blocks of 512 bytes whose last
- * eight say how long the state is, and the SHA-256 of all that. A snapshot of etcd is a bbolt file followed by its SHA-256.
+ * Reads and verifies backup files, as `balsactl snapshot save` and `etcdctl snapshot save` write them. A Balsa backup is the state, zero
+ * padding to a multiple of 512 bytes whose last eight hold the state's length, and the SHA-256 of all that. An etcd snapshot is a bbolt
+ * file followed by its SHA-256.
  */
 import { createHash, createHmac, type Hash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
@@ -13,7 +14,7 @@ import { isBolt } from './bolt-file.js'
 export const HASH_BYTES = 32
 const BLOCK_BYTES = 512
 const LENGTH_BYTES = 8
-/** By the first bytes of their output. */
+/** The magic numbers of compressed files. */
 const COMPRESSORS = [
   ['1f8b08', 'gzip'],
   ['28b52ffd', 'zstd'],
@@ -25,13 +26,13 @@ const COMPRESSORS = [
 export interface SavedSnapshot {
   readonly head: SnapshotHead
   readonly fileBytes: number
-  /** Of the whole file but its last 32 bytes, which hold it too; hexadecimal. */
+  /** The SHA-256 of the file without its checksum trailer, in hexadecimal. */
   readonly sha256: string
-  /** From etcd with authentication enabled: all members derive the token secret from the file. */
+  /** True for an etcd snapshot with authentication enabled. All members then derive the token secret from the file. */
   readonly derivesSecret: boolean
   /** A backup of `replicate`, which has no keys or revisions. */
   readonly isReplicatedValue?: boolean
-  /** The state, as a state machine reads it back. A conversion creates and removes the directory `scratch`. */
+  /** Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`. */
   chunks(scratch: string): AsyncIterable<Uint8Array>
 }
 
@@ -90,7 +91,7 @@ async function readEtcd(path: string, size: number, trailer: Buffer, skipHashChe
   const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('./etcd-snapshot.js')
   const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
   async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {
-    // Not the SHA-256, which is printed. The salts of the password hashes make the file's contents unguessable.
+    // Use an HMAC, because the plain SHA-256 is printed. The salts of the password hashes make the file's contents unguessable.
     yield* convertEtcdSnapshot(path, scratch, await hashOf(path, size, createHmac('sha256', 'balsa token secret')))
   }
   return { head, fileBytes: size, sha256: sha256.toString('hex'), derivesSecret: authEnabled, chunks }

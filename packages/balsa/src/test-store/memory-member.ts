@@ -10,7 +10,7 @@ import { SkippingClock } from './skipping-clock.js'
 
 export interface MemoryMember extends MemberHandle {
   readonly clock: SkippingClock
-  /** Resolves when every key and lease whose time has come is gone. */
+  /** Resolves when every key and lease that is due has expired. */
   expire(): Promise<void>
 }
 

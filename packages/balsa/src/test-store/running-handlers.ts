@@ -1,6 +1,6 @@
 import timers from 'node:timers'
 
-// Taken now, because a test may install fake timers later.
+// Captured at load time, because a test may install fake timers later.
 const { clearTimeout, setTimeout } = timers
 
 /** A handler that takes longer is probably waiting for its signal, or for the test. */
@@ -16,7 +16,7 @@ export class RunningHandlers {
     void handler.then(() => this.#running.delete(handler))
   }
 
-  /** Resolves to false if no handler was running. It gives up on each handler only once. */
+  /** Waits for the running handlers, and resolves to false if there were none. A handler that times out is not awaited again. */
   async wait(): Promise<boolean> {
     const running = [...this.#running]
     if (running.length === 0) return false

@@ -2,7 +2,7 @@ import { performance } from 'node:perf_hooks'
 import timers from 'node:timers'
 import type { Clock, Timer } from '@balsa/raft'
 
-// Taken now, because a test may install fake timers later.
+// Captured at load time, because a test may install fake timers later.
 const { clearTimeout, setImmediate, setTimeout } = timers
 
 /** A longer timer, such as a session's keep-alive, does not keep the process of a finished test alive. */

@@ -40,7 +40,7 @@ it('touch renews a key', async () => {
   }
 })
 
-it('held locks are renewed, a granted lease is not, and waits end on either kind of time', async () => {
+it('renews held locks but not a granted lease, and ends lock waits in both real and advanced time', async () => {
   await using store = await testStore()
   const locks = await Promise.all(['a', 'b', 'c'].map((name) => store.lock(name, { ttlMs: 300_000 })))
   const { id } = await store.grantLease(300_000)
