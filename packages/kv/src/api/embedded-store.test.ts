@@ -8,7 +8,7 @@ import type { CommandResult } from '../model/result.js'
 
 type Fault = { readonly code: ErrorCode; readonly applied?: boolean } | 'hang'
 
-/** A replica whose proposals fail as told, applied or not. */
+/** A replica whose proposals fail according to a script, before or after they are applied. */
 class ScriptedReplica implements EmbeddedReplica {
   readonly machine = new KvStateMachine()
   readonly watches = this.machine.watches
@@ -74,7 +74,7 @@ function setup(options: Partial<EmbeddedStoreOptions> = {}) {
 }
 
 describe('EmbeddedStore', () => {
-  it('has the interface of the client', async () => {
+  it('implements the store interface, and leaves no session or timer after closing', async () => {
     const { clock, replica, store, settle } = setup()
     expect(await settle(store.put('k', 'a'))).toMatchObject({ revision: 2, previous: null })
     expect(await settle(store.append('k', 'b'))).toMatchObject({ revision: 3, valueBytes: 2 })
@@ -89,7 +89,7 @@ describe('EmbeddedStore', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('says what has ended its replica, and not only that it has stopped', async () => {
+  it('reports the fatal error that stopped its replica, instead of STOPPED', async () => {
     const { replica, store, settle, outcome } = setup()
     await settle(store.put('k', 'a'))
     const cause = new BalsaError('DISK_FULL', 'no space left')
@@ -105,7 +105,7 @@ describe('EmbeddedStore', () => {
     await expect(underWay).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message: 'DISK_FULL: no space left' })
   })
 
-  it('gives out copies: changing what was read changes nothing', async () => {
+  it('returns copies, so modifying a value does not change the store', async () => {
     const { store, settle } = setup()
     await settle(store.put('k', 'abc'))
     const read = await settle(store.get('k'))
@@ -113,7 +113,7 @@ describe('EmbeddedStore', () => {
     expect((await settle(store.get('k')))?.text()).toBe('abc')
   })
 
-  it('reads by transactions without a proposal, again when a read fails, and refuses those that read too much', async () => {
+  it('serves read-only transactions without a proposal, retries them, and refuses oversized ones', async () => {
     const { replica, store, settle } = setup()
     for (const key of ['a', 'b']) await settle(store.put(key, new Uint8Array(1024 * 1024)))
     const { proposals } = replica
@@ -129,7 +129,7 @@ describe('EmbeddedStore', () => {
     await expect(settle(store.transaction({}))).rejects.toMatchObject({ code: 'STOPPED', family: 'refused' })
   })
 
-  it('applies once, whatever the replica says on the way', async () => {
+  it('applies a write once across retries after any replica error', async () => {
     const { replica, store, settle } = setup()
     await settle(store.put('k', ''))
     replica.faults = [
@@ -143,7 +143,7 @@ describe('EmbeddedStore', () => {
     expect((await settle(store.get('k')))?.text()).toBe('once')
   })
 
-  it('says refused when nothing can have been applied, else unknown', async () => {
+  it('reports a refusal only if the write cannot have been applied, and OUTCOME_UNKNOWN otherwise', async () => {
     for (const [faults, expected] of [
       [[{ code: 'STOPPED' }], 'STOPPED refused'],
       [[{ code: 'TOO_LARGE' }], 'TOO_LARGE refused'],
@@ -169,7 +169,7 @@ describe('EmbeddedStore', () => {
     const puts = Promise.allSettled(Array.from({ length: 10 }, () => store.put('k', 'w', { deadlineMs: 10_000 })))
     clock.advance(0)
     await settle(puts)
-    // Ten calls that wait together, each woken some thirty times in ten seconds.
+    // The ten calls share their backoff, and each retries about thirty times in ten seconds.
     expect(replica.proposals - before).toBeLessThan(450)
   })
 
@@ -181,13 +181,13 @@ describe('EmbeddedStore', () => {
     expect(await outcome(store.get('k', { deadlineMs: 500 }))).toBe('DEADLINE refused')
   })
 
-  it('refuses writes whose session can not be opened: they were never sent', async () => {
+  it('refuses writes if no session can be opened, because they were never sent', async () => {
     const { replica, store, outcome } = setup()
     replica.faults = [{ code: 'SYNC_FAILED' }]
     expect(await outcome(Promise.all([store.put('k', 'v'), store.put('l', 'v')]))).toBe('UNAVAILABLE refused')
   })
 
-  it('names who asks a watch that has ended with an error before', async () => {
+  it('includes the caller in the stack of an error that ended a watch earlier', async () => {
     const { clock, store, settle } = setup()
     await settle(store.put('a', '1'))
     await settle(store.compact((await settle(store.put('a', '2'))).revision))
@@ -200,7 +200,7 @@ describe('EmbeddedStore', () => {
     await expect(theProgram()).rejects.toMatchObject({ code: 'COMPACTED', stack: expect.stringContaining('theProgram') })
   })
 
-  it('ends its watches, also later ones, with the error that has stopped its replica', async () => {
+  it('ends current and later watches with the error that stopped its replica', async () => {
     const { clock, replica, store, settle, outcome } = setup()
     const events = store.watch('a', { fromRevision: 1 })[Symbol.asyncIterator]()
     await settle(store.put('a', '1'))
@@ -213,7 +213,7 @@ describe('EmbeddedStore', () => {
     ).toMatchObject([{ code: 'IO_ERROR' }, { code: 'IO_ERROR' }])
   })
 
-  it('tells a long read that its caller has given up', async () => {
+  it('cancels a long read when its caller aborts', async () => {
     const { clock, replica, store, outcome } = setup()
     const read = vi.spyOn(replica, 'readWithAge').mockReturnValue(new Promise(() => undefined))
     const stop = new AbortController()
@@ -226,7 +226,7 @@ describe('EmbeddedStore', () => {
     expect(read.mock.calls).toMatchObject([[{ caller: { cancelled: expect.anything() } }, {}]])
   })
 
-  it('closes what it was given, once', async () => {
+  it('calls onClose once', async () => {
     let closed = 0
     const { store, settle, outcome } = setup({ onClose: async () => void closed++ })
     await settle(Promise.all([store.close(), store.close()]))

@@ -44,7 +44,7 @@ export class EmbeddedStore extends SessionStore {
 
 type Target = Omit<EmbeddedReplica, 'watches'> & { readonly watches: Watches }
 
-/** Turns the store's requests into method calls. Limits, authorization and admission are the target's business. */
+/** Turns the store's requests into method calls. The target enforces limits, authorization and admission. */
 export class DirectChannel implements LocalChannel {
   readonly #replica: Target
   readonly #clock: Clock

@@ -31,7 +31,7 @@ const keysOfLease = (lease: bigint) => (LEASES.has(lease) ? (LEASES.get(lease) ?
 const txn = (operation: TxnOperation | null, compare?: string): Txn => ({
   compares: compare === undefined ? [] : [{ key: bytes(compare), rangeEnd: NONE, result: 'equal', target: 'version', operand: 0 }],
   success: [],
-  // In the branch that is not taken.
+  // The operation is nested in the branch that does not run.
   failure: operation === null ? [] : [{ type: 'txn', txn: { compares: [], success: [operation], failure: [] } }],
 })
 const put = (key: string, more: Partial<TxnOperation & { type: 'put' }> = {}): TxnOperation => ({ type: 'put', key: bytes(key), value: NONE, lease: 0n, previous: false, ...more }) // biome-ignore format: one line
@@ -81,8 +81,8 @@ const QUERIES: readonly (readonly [string, KvQuery, boolean])[] = [
   ['the leases', { type: 'leases', from: 0n }, true],
 ] // biome-ignore format: a table
 
-describe('a user', () => {
-  it.each(COMMANDS)('who wants to %s', (_what, command, allowed) => {
+describe('authorization of a user', () => {
+  it.each(COMMANDS)('checks a command: %s', (_what, command, allowed) => {
     expect(authorizer.ofCommand({ ...command, user: 'ann' }, keysOfLease)).toBe(allowed ? null : 'PERMISSION_DENIED')
     for (const principal of ['root', '']) expect(authorizer.ofCommand({ ...command, user: principal }, keysOfLease)).toBeNull()
     expect(authorizer.ofCommand(command, keysOfLease)).toBe('UNAUTHENTICATED')
@@ -90,20 +90,20 @@ describe('a user', () => {
     expect(new Authorizer({ ...state, enabled: false }).ofCommand(command, keysOfLease)).toBeNull()
   })
 
-  it.each(QUERIES)('who reads %s', (_what, query, allowed) => {
+  it.each(QUERIES)('checks a read: %s', (_what, query, allowed) => {
     expect(authorizer.ofQuery('ann', query)).toBe(allowed ? null : 'PERMISSION_DENIED')
     expect(authorizer.ofQuery('root', query)).toBeNull()
     expect(authorizer.ofQuery(null, query)).toBe('UNAUTHENTICATED')
   })
 
-  it('who watches reads, and nothing more than it may', () => {
+  it("requires read permission to watch keys or list a lease's keys", () => {
     expect(authorizer.ofWatch('ann', { key: bytes('a/'), rangeEnd: bytes('a0') })).toBeNull()
     expect(authorizer.ofWatch('ann', { key: bytes('a/1'), rangeEnd: EVERYTHING })).toBe('PERMISSION_DENIED')
     expect(authorizer.ofLeaseKeys('ann', ['a/1', 'c'])).toBeNull()
     expect(authorizer.ofLeaseKeys('ann', ['a/1', 'b'])).toBe('PERMISSION_DENIED')
   })
 
-  it('without any role may do what concerns no keys', () => {
+  it('lets a user without roles do only what needs no key permission', () => {
     expect(authorizer.ofUser('bob')).toBeNull()
     expect(authorizer.ofRoot('bob')).toBe('PERMISSION_DENIED')
     expect(authorizer.ofUser(null)).toBe('UNAUTHENTICATED')
@@ -111,7 +111,7 @@ describe('a user', () => {
   })
 })
 
-it('looks at each lease once for a command, and at so many keys in all: every member does it while others wait', () => {
+it('checks each lease once per command, and bounds the keys that it examines', () => {
   let looked = 0
   const large = (lease: bigint) => {
     looked += 1
@@ -129,7 +129,7 @@ it('looks at each lease once for a command, and at so many keys in all: every me
   expect(looked).toBeLessThan(5)
 })
 
-it('upkeep asks nobody', () => {
+it('allows maintenance commands without a user', () => {
   expect(authorizer.ofCommand({ type: 'advance' }, keysOfLease)).toBeNull()
   expect(authorizer.ofCommand({ type: 'space', full: true }, keysOfLease)).toBeNull()
 })

@@ -12,10 +12,10 @@ import { keysOfLease as leasedKeys } from '../mvcc/leases.js'
 import { queueKey } from '../model/lease-ids.js'
 import { behindPrefix } from '../mvcc/table-keys.js'
 
-/** Whoever asks: the name of a user, '' for the members themselves, null for somebody who has not proved anything. */
+/** The caller: a user name, '' for the cluster's own members, or null if unauthenticated. */
 export type Principal = string | null
 
-/** The keys of a lease; null = there are too many to look at. */
+/** Returns the keys of a lease, or null if there are too many to check. */
 export type KeysOfLease = (lease: bigint) => readonly ByteString[] | null
 
 interface Rights {
@@ -28,15 +28,15 @@ const NO_RIGHTS: Rights = { root: false, read: [], write: [] }
 const ALL_RIGHTS: Rights = { root: true, read: [], write: [] }
 
 /**
- * Says who may do what. One set of rules for all that asks: commands when they are applied (on every member alike, whatever the member that
- * took them knew), reads and watches when they are answered. Each effect needs its right: what is compared or answered is read.
+ * Decides permissions. Commands are checked when they are applied, so all members agree regardless of what the receiving member knew. Reads
+ * and watches are checked when they are served. Comparing or returning a key needs read permission.
  */
 export class Authorizer {
   readonly #state: AuthState
   readonly #rights = new Map<string, Rights>()
   readonly #tables: TableReader | null
 
-  /** `tables`: the applied state, which tells whose keys the listed leases hold. */
+  /** `tables` is the applied state, which is needed to check the keys of listed leases. */
   constructor(state: AuthState = NO_AUTH, tables: TableReader | null = null) {
     this.#tables = tables
     this.#state = state
@@ -47,11 +47,11 @@ export class Authorizer {
   }
 
   /**
-   * Null = it may be done. With tables for `leases`, the rules of cluster version 2 apply: renewing a lease needs write permission on its
-   * keys, and a lease may have any number of keys.
+   * Returns null if the command is allowed. If `leases` is a table reader, the rules of cluster version 2 apply: renewing a lease needs
+   * write permission on its keys, and a lease may have any number of keys.
    */
   ofCommand(command: Command, leases: KeysOfLease | TableReader): RefusalCode | null {
-    // Upkeep is proposed by leaders, never taken from clients.
+    // Only leaders propose maintenance commands; admission rejects them from clients.
     if (!this.enabled || command.type === 'advance' || command.type === 'space' || command.type === 'epoch' || command.type === 'clock')
       return null
     const rights = this.#of(command.user ?? null)
@@ -63,9 +63,9 @@ export class Authorizer {
     return mayChange(rights, command, mayEnd) ? null : 'PERMISSION_DENIED'
   }
 
-  /** Null = it may be answered. What is known of the keys of a lease comes with the answer: `ofLeaseKeys`. */
+  /** Returns null if the query is allowed. The keys in a lease's response are checked afterwards, by `ofLeaseKeys`. */
   ofQuery(principal: Principal, query: KvQuery): RefusalCode | null {
-    // Also asked for to find out how new a member is.
+    // `stats` also serves as a read barrier, so it needs no permission.
     if (!this.enabled || query.type === 'stats') return null
     const rights = this.#of(principal)
     if (rights === null) return 'UNAUTHENTICATED'
@@ -76,7 +76,7 @@ export class Authorizer {
     return this.#allowed(principal, ({ read }) => keys.every((key) => covers(read, only(key))))
   }
 
-  /** Those of the first page of leases whose keys the principal may all read. */
+  /** Returns the leases on the first page whose keys are all readable by the principal. */
   readableLeases(principal: Principal): readonly bigint[] {
     const [rights, tables] = [this.#of(principal), this.#tables]
     return rights === null || tables === null ? [] : pageOfLeases(tables, 0n).leases.filter(leaseCoverage(rights.read, tables))
@@ -86,12 +86,12 @@ export class Authorizer {
     return this.#allowed(principal, ({ read }) => covers(read, boundsOf(range)))
   }
 
-  /** For what concerns the whole cluster. */
+  /** Requires the root role, for cluster-wide operations. */
   ofRoot(principal: Principal): RefusalCode | null {
     return this.#allowed(principal, () => false)
   }
 
-  /** For what everybody may do who has proved who he is. */
+  /** Requires only an authenticated user. */
   ofUser(principal: Principal): RefusalCode | null {
     return this.#allowed(principal, () => true)
   }
@@ -103,7 +103,7 @@ export class Authorizer {
     return rights.root || may(rights) ? null : 'PERMISSION_DENIED'
   }
 
-  /** Null: there is no such user (any more). */
+  /** Returns null if the principal is unauthenticated or the user does not exist. */
   #of(principal: Principal): Rights | null {
     if (principal === null) return null
     if (principal === '') return ALL_RIGHTS
@@ -123,12 +123,12 @@ export class Authorizer {
 const only = (key: ByteString): Bounds => ({ from: key, to: `${key}\0` })
 const ofKey = (key: Uint8Array): Bounds => only(keyToString(key))
 
-/** Keys of leases that are looked at for one command, all together: every member does it, and others wait. */
+/** The most lease keys checked per command. Every member does this work while other commands wait. */
 const MAX_LEASE_KEYS = 8192
 
 type MayEnd = (lease: bigint) => boolean
 
-/** Whether all keys of a lease may be written; asked again in the same command, it knows. */
+/** Returns a memoized check that all keys of a lease are writable. */
 function leaseCheck({ write }: Rights, keysOfLease: KeysOfLease): MayEnd {
   const known = new Map<bigint, boolean>()
   let left = MAX_LEASE_KEYS
@@ -136,7 +136,7 @@ function leaseCheck({ write }: Rights, keysOfLease: KeysOfLease): MayEnd {
     const before = known.get(lease)
     if (before !== undefined) return before
     const keys = left > 0 ? keysOfLease(lease) : null
-    // One at least for each lease, also for those without any.
+    // A lease without keys also costs one.
     left -= 1 + (keys?.length ?? 0)
     const may = keys?.every((key) => covers(write, only(key))) === true
     known.set(lease, may)
@@ -199,7 +199,7 @@ function mayChange(rights: Rights, command: Command, mayEnd: MayEnd): boolean {
   }
 }
 
-/** Both branches, however deep: which one is taken would tell what was compared. */
+/** Checks both branches at every depth: otherwise a refusal would reveal which branch is taken. */
 function mayRun(rights: Rights, { compares, success, failure }: Txn, mayEnd: MayEnd): boolean {
   return (
     compares.every((compare) => covers(rights.read, boundsOf(compare))) &&
@@ -220,7 +220,7 @@ function mayDo(rights: Rights, operation: TxnOperation, mayEnd: MayEnd): boolean
     case 'put': {
       const { key, lease, previous } = operation
       if (!covers(rights.write, ofKey(key)) || (previous && !covers(rights.read, ofKey(key)))) return false
-      // The end of the lease would delete its other keys: whoever attaches one could decide when.
+      // Attaching a key needs the same permission as revoking the lease: write access to all its keys.
       return lease === null || lease === 0n || mayEnd(lease)
     }
   }

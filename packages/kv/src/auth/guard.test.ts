@@ -1,4 +1,4 @@
-/** Users and roles in the state machine: decided at their place in the log, kept over restarts and snapshots. */
+/** Users and roles in the state machine: checked in log order, and kept across restarts and snapshots. */
 import { type AppliedCommand, asIndex, asTerm, ByteWriter } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
@@ -18,7 +18,7 @@ class Log {
     this.machines = machines
   }
 
-  /** All in one batch. */
+  /** Applies the commands as one batch on every machine. */
   apply(...commands: readonly Command[]): readonly CommandResult[] {
     const entries = commands.map((command): AppliedCommand => {
       this.#index += 1
@@ -52,7 +52,7 @@ const SET_UP: readonly Command[] = [
 const codes = (results: readonly CommandResult[]) => results.map((result) => (result.type === 'refused' ? result.code : result.type))
 
 describe('a state machine with users', () => {
-  it('decides at the place in the log: a right that was taken away one command earlier is gone', () => {
+  it('checks permissions in log order, so a revocation affects the next command', () => {
     const log = new Log(new KvStateMachine())
     expect(new Set(codes(log.apply(...SET_UP)))).toEqual(new Set(['advanced']))
     const revoked = auth({ type: 'revokeRole', user: 'ann', role: 'keys' })
@@ -66,7 +66,7 @@ describe('a state machine with users', () => {
     ])
   })
 
-  it('gives the answers of a session to nobody but the user who opened it', () => {
+  it('lets only the user who opened a session use it', () => {
     const log = new Log(new KvStateMachine())
     log.apply(...SET_UP)
     const [opened] = log.apply({ type: 'openSession', ttlMs: 10_000, clientNonce: new Uint8Array(16), user: 'ann' })
@@ -77,11 +77,11 @@ describe('a state machine with users', () => {
       'SESSION_EXPIRED',
       'sessionAlive',
     ])
-    // Nor with the nonce, should he have seen it.
+    // Knowing the nonce does not give another user the session either.
     expect(log.apply({ type: 'openSession', ttlMs: 10_000, clientNonce: new Uint8Array(16), user: 'bob' })).not.toMatchObject([{ session }])
   })
 
-  it('lets nobody go on in a session from before there were users: anybody could say that it was his', () => {
+  it('rejects sessions opened before authentication was enabled, because they have no owner', () => {
     const log = new Log(new KvStateMachine())
     const [opened] = log.apply({ type: 'openSession', ttlMs: 10_000, clientNonce: new Uint8Array(16) })
     const session = opened?.type === 'sessionOpened' ? opened.session : 0
@@ -91,7 +91,7 @@ describe('a state machine with users', () => {
     expect(codes(log.apply(stamped('bob'), stamped('root')))).toEqual(['SESSION_EXPIRED', 'SESSION_EXPIRED'])
   })
 
-  it('keeps them over restarts and in snapshots, and tells of changes', async () => {
+  it('keeps users and roles across restarts and snapshots, and notifies listeners', async () => {
     const backend = new MemoryBackend({ persistent: true })
     const [lasting, other] = [new KvStateMachine({ backend }), new KvStateMachine()]
     const told = vi.fn()
@@ -113,7 +113,7 @@ describe('a state machine with users', () => {
     expect(new Set(log.machines.map(({ stateHash }) => stateHash)).size).toBe(1)
   })
 
-  it('writes all of them once for a batch, however many changes are in it', () => {
+  it('writes the auth state once per batch, however many changes it has', () => {
     const log = new Log(new KvStateMachine())
     const addUser = (at: number): Command => auth({ type: 'addUser', user: `u${at}`, passwordHash: NONE })
     log.apply(...SET_UP, ...Array.from({ length: 500 }, (_, at) => addUser(at)))
@@ -123,7 +123,7 @@ describe('a state machine with users', () => {
     written.mockRestore()
   })
 
-  it('refuses more users than it wants to hold in memory', () => {
+  it('refuses a change that would exceed the size limit of the auth state', () => {
     const log = new Log(new KvStateMachine())
     const large = (user: string): Command => auth({ type: 'addUser', user, passwordHash: new Uint8Array(300 * 1024) })
     expect(codes(log.apply(large('a'), large('b'), auth({ type: 'addUser', user: 'c', passwordHash: NONE })))).toEqual([

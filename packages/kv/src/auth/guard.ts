@@ -11,14 +11,15 @@ interface SessionOwners {
 }
 
 /**
- * All of them together: some thousand users and permissions. They are in the memory of every member, and written whole with each change.
+ * The limit on the encoded auth state: a few thousand users and permissions. Every member keeps it in memory, and rewrites it whole after a
+ * change.
  */
 export const MAX_AUTH_BYTES: number = 512 * 1024
 
-/** The users and roles of the state machine, and what follows from them. */
+/** Holds the state machine's users and roles, saves them, and authorizes commands. */
 export class Guard {
   #state: AuthState = NO_AUTH
-  /** Of all users and roles. */
+  /** The encoded size of `#state`. */
   #bytes = 0
   #authorizer = new Authorizer()
   #unsaved = false
@@ -29,18 +30,18 @@ export class Guard {
     return this.#state
   }
 
-  /** By the newest users and roles. */
+  /** The authorizer for the current users and roles. */
   get authorizer(): Authorizer {
     return this.#authorizer
   }
 
-  /** Called after each change, when everybody sees it. Answers how to be forgotten. */
+  /** Calls `listener` after each change has become visible. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Takes what the tables hold. */
+  /** Loads the users and roles from the tables. */
   load(tables: TableReader): void {
     this.#tables = tables
     const state = readAuth(tables)
@@ -49,7 +50,7 @@ export class Guard {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Why a command is not executed for whoever asks, or null. */
+  /** Returns why the command's user may not run it or use its session, or null. */
   refusalOf(command: Command, leases: KeysOfLease | TableReader, sessions: SessionOwners): RefusalCode | null {
     if (!this.#authorizer.enabled) return null
     const refusal = this.#authorizer.ofCommand(command, leases)
@@ -68,12 +69,12 @@ export class Guard {
     return { type: 'advanced' }
   }
 
-  /** With the batch that changed them. */
+  /** Writes the users and roles to the batch if they have changed. */
   save(batch: Pick<WriteBatch, 'put'>): void {
     if (this.#unsaved) writeAuth(batch, this.#state)
   }
 
-  /** The batch is visible. */
+  /** Notifies the listeners, once the batch is visible. */
   saved(): void {
     if (!this.#unsaved) return
     this.#unsaved = false

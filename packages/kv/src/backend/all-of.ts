@@ -2,7 +2,7 @@ import type { Table, TableEntry, TableRange, TableReader } from './backend.js'
 import type { ByteString } from './byte-string.js'
 import { PAGE_BYTES } from './page.js'
 
-/** The whole table, in order, in pages of up to so many entries. What changes meanwhile behind the present page may be in it or not. */
+/** Yields the whole table in key order, `pageEntries` at a time. Concurrent writes after the current page may or may not be seen. */
 export function* allOf(tables: TableReader, table: Table, pageEntries: number): Generator<TableEntry, void, undefined> {
   for (let from = ''; ; ) {
     const page = tables.page(table, { from, to: null }, pageEntries, PAGE_BYTES)
@@ -13,7 +13,7 @@ export function* allOf(tables: TableReader, table: Table, pageEntries: number): 
   }
 }
 
-/** How many keys the range holds, but no more than `limit`: the work is bounded by it. */
+/** Counts the keys in the range, up to `limit`, which also bounds the work. */
 export function countOf(tables: TableReader, table: Table, { from, to }: TableRange, limit: number): number {
   let counted = 0
   for (let next: ByteString | null = from; next !== null && counted < limit; ) {

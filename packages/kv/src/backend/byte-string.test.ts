@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { compareBytes, keyFromString, keyToString } from './byte-string.js'
 
 describe('keyToString', () => {
-  it('gives every key its own text, whatever was asked before', () => {
+  it('round-trips every key, regardless of earlier calls', () => {
     const key = fc.oneof(fc.uint8Array({ maxLength: 100 }), fc.uint8Array({ minLength: 1, maxLength: 2 }))
     fc.assert(
       fc.property(fc.array(key, { maxLength: 200 }), (keys) => {
@@ -12,14 +12,14 @@ describe('keyToString', () => {
     )
   })
 
-  it('takes more bytes than fit on the stack', () => {
+  it('converts a key with more bytes than a call can take as arguments', () => {
     const key = Uint8Array.from({ length: 500_001 }, (_, at) => at % 251)
     expect(compareBytes(keyFromString(keyToString(key)), key)).toBe(0)
   })
 })
 
 describe('compareBytes', () => {
-  it('orders bytes as the texts of keys are ordered', () => {
+  it('orders bytes like their ByteStrings', () => {
     const key = fc.uint8Array({ maxLength: 3, max: 2 })
     fc.assert(
       fc.property(key, key, (a, b) => {

@@ -1,17 +1,16 @@
 /**
- * Keys are bytes. In memory each is a string with one character (0 to 255) per byte: such strings take one byte per character, are compared
- * natively, and their order is the order of the bytes (memcmp), never that of a locale. Nothing is decoded: no two keys become one. (In
- * Node, `latin1` converts between these and buffers.)
+ * A key as a string with one character (0 to 255) per byte, like Node's `latin1`. Such strings take one byte per character, and compare
+ * natively in memcmp order. Nothing is decoded, so distinct keys stay distinct.
  */
 export type ByteString = string
 
-/** Arguments lie on the stack. Keys come here before their length is checked, too. */
+/** Bounds the arguments of `fromCharCode`, which go on the stack. Keys are converted before their length is validated. */
 const MOST_ARGUMENTS = 16 * 1024
 const LONGEST_SPREAD = 64
-/** One for each length up to that. The engine spreads an array as arguments in half the time that it takes for bytes. */
+/** A reusable array for each short length. V8 spreads a plain array twice as fast as a Uint8Array. */
 const codes: number[][] = Array.from({ length: LONGEST_SPREAD + 1 }, (_, length) => Array.from({ length }, () => 0))
 
-/** In one call, because a text that is put together by and by is stored in parts and costs twice as much to compare. */
+/** Builds the string in one call, because a concatenated string is a rope, which takes twice as long to compare. */
 export function keyToString(key: Uint8Array): ByteString {
   if (key.length > LONGEST_SPREAD) return longKeyToString(key)
   const same = codes[key.length] as number[]
@@ -38,7 +37,7 @@ export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-/** Byte by byte, as keys are ordered. */
+/** Compares in memcmp order. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const shared = Math.min(a.length, b.length)
   for (let at = 0; at < shared; at++) {

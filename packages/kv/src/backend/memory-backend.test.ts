@@ -11,7 +11,7 @@ describe('MemoryBackend conforms to Backend', () => {
 })
 
 describe('MemoryBackend', () => {
-  it('counts the bytes that it holds', () => {
+  it('tracks usedBytes through puts and deletes', () => {
     const backend = new MemoryBackend()
     backend.write(1, (batch) => batch.put('current', 'key', new Uint8Array(1000)))
     const once = backend.usedBytes

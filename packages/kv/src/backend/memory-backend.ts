@@ -23,7 +23,7 @@ type Readers = Readonly<Record<Table, OrderedMapReader<Uint8Array>>>
 const newMaps = (): Maps => perTable(() => new OrderedMap<Uint8Array>())
 const forked = (maps: Maps): Maps => perTable((table) => maps[table].fork())
 
-/** What an entry costs beside its bytes: two headers, two pointers, the share of a node. */
+/** The memory overhead of an entry: two object headers, two pointers and its share of a node. */
 const ENTRY_OVERHEAD_BYTES = 160
 
 const entryBytes = (key: ByteString, value: Uint8Array): number => key.length + value.length + ENTRY_OVERHEAD_BYTES
@@ -53,7 +53,7 @@ class MapsReader implements TableReader {
   }
 }
 
-/** Tables as B+ trees, written in place; a snapshot makes the writer copy the nodes that it touches afterwards, once each. */
+/** The tables as B+ trees, modified in place. After a snapshot, each node is copied on its first write. */
 class Content extends MapsReader implements WriteBatch {
   declare readonly maps: Maps
   bytes: number
@@ -75,7 +75,7 @@ class Content extends MapsReader implements WriteBatch {
   }
 }
 
-/** Writes to a fork, so that the content is what it was until the fork takes its place. */
+/** Writes to a fork of the tables, which replaces them on commit. */
 class MemoryOpenBatch extends Content implements OpenBatch {
   readonly commit: () => void
 
@@ -85,7 +85,7 @@ class MemoryOpenBatch extends Content implements OpenBatch {
   }
 }
 
-/** The backend of the simulator, of browsers and of tests: ends with the process, so a member finds its state in snapshots and log. */
+/** The backend for the simulator, browsers and tests. It is not durable, so a restarted member recovers from its snapshot and log. */
 export class MemoryBackend extends ReadThrough implements Backend {
   readonly persistent: boolean
   #content = new Content()
@@ -96,7 +96,7 @@ export class MemoryBackend extends ReadThrough implements Backend {
   #replacement: MemoryReplacement | null = null
   #closed = false
 
-  /** `persistent` makes it look like one on a disk, for whoever holds on to the object through a "restart": for tests. */
+  /** `persistent` makes it pose as a disk backend, for tests that reuse the object across a restart. */
   constructor({ persistent = false }: { readonly persistent?: boolean } = {}) {
     super()
     this.persistent = persistent

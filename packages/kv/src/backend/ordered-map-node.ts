@@ -1,4 +1,4 @@
-/** Nodes of the B+ tree of ordered-map.ts, and how they are read: by key, and along the order both ways. */
+/** The nodes of the B+ tree in ordered-map.ts, with lookup and traversal in both directions. */
 
 export interface Leaf<V> {
   readonly kind: 'leaf'
@@ -7,7 +7,7 @@ export interface Leaf<V> {
   readonly values: V[]
 }
 
-/** `keys[i]` separates children[i] (below it) from children[i + 1] (from it on). */
+/** `children[i]` holds keys below `keys[i]`, and `children[i + 1]` holds keys from `keys[i]` on. */
 export interface Branch<V> {
   readonly kind: 'branch'
   readonly owner: object
@@ -17,7 +17,7 @@ export interface Branch<V> {
 
 export type Node<V> = Leaf<V> | Branch<V>
 
-/** First position whose key is not below `key`. */
+/** Returns the first position whose key is >= `key`. */
 export function lowerBound(keys: readonly string[], key: string): number {
   let low = 0
   let high = keys.length
@@ -29,7 +29,7 @@ export function lowerBound(keys: readonly string[], key: string): number {
   return low
 }
 
-/** Which child holds `key`: the number of separators that are not above it. */
+/** Returns the index of the child that covers `key`: the number of separators <= `key`. */
 export function childIndex(keys: readonly string[], key: string): number {
   let low = 0
   let high = keys.length
@@ -54,10 +54,10 @@ export function find<V>(root: Node<V>, key: string): V | undefined {
   return leaf.keys[at] === key ? leaf.values[at] : undefined
 }
 
-/** Part `from`..`end`-1 of a leaf. False ends the walk. */
+/** Visits positions `from` to `end - 1` of a leaf. Returns false to stop. */
 type Visit<V> = (leaf: Leaf<V>, from: number, end: number) => boolean
 
-/** Visits the leaves that hold keys of from <= key < to, upwards; null = no upper bound. */
+/** Visits the leaves with keys in `from` <= key < `to`, in ascending order. A null `to` means no upper bound. */
 export function walkUp<V>(node: Node<V>, from: string, to: string | null, visit: Visit<V>): boolean {
   const { keys } = node
   if (node.kind === 'leaf') {
@@ -73,7 +73,7 @@ export function walkUp<V>(node: Node<V>, from: string, to: string | null, visit:
   return true
 }
 
-/** As walkUp, downwards: each leaf's part is to be read from its end. */
+/** Like `walkUp`, in descending order. The visitor reads each leaf backwards. */
 export function walkDown<V>(node: Node<V>, from: string, to: string | null, visit: Visit<V>): boolean {
   const { keys } = node
   if (node.kind === 'leaf') {

@@ -33,7 +33,7 @@ const entries = (map: OrderedMapReader<number>): [string, number][] =>
   map.page('', null, false, Number.POSITIVE_INFINITY).map(({ key, value }) => [key, value])
 
 describe('OrderedMap', () => {
-  it('agrees with a sorted Map, and its cuts never change', () => {
+  it('matches a sorted Map, and its frozen versions never change', () => {
     const step = fc.oneof(
       { weight: 20, arbitrary: fc.record({ type: fc.constant('set' as const), key: fc.nat(600) }) },
       { weight: 16, arbitrary: fc.record({ type: fc.constant('delete' as const), key: fc.nat(600) }) },
@@ -42,7 +42,7 @@ describe('OrderedMap', () => {
     fc.assert(fc.property(fc.array(step, { minLength: 500, maxLength: 1500, size: 'max' }), check), { numRuns: 40 })
   })
 
-  it('grows, shrinks to nothing and grows again in any direction', () => {
+  it('grows, shrinks to empty and grows again, for any order of deletion', () => {
     const up = Array.from({ length: 3000 }, (_, key): Step => ({ type: 'set', key }))
     const down = (order: (k: number) => number): Step[] => Array.from({ length: 3000 }, (_, k): Step => ({ type: 'delete', key: order(k) }))
     check([
@@ -58,7 +58,7 @@ describe('OrderedMap', () => {
     ])
   })
 
-  it('orders by bytes, not by locale, and takes the names of Object.prototype as plain keys', () => {
+  it('orders by bytes instead of locale, and treats Object.prototype names as plain keys', () => {
     const map = new OrderedMap<number>()
     const keys = ['b', 'B', 'a', '\u0000', '\u00ff', '__proto__', 'constructor', 'toString', 'ä']
     keys.forEach((key, at) => map.set(key, at))
@@ -67,7 +67,7 @@ describe('OrderedMap', () => {
     expect(map.get('__proto__')).toBe(5)
   })
 
-  it('reads any range, either way, in pages of any size', () => {
+  it('reads any range in both directions with any limit', () => {
     const map = new OrderedMap<number>()
     const all = Array.from({ length: 1500 }, (_, n) => ({ key: keyOf((n * 7) % 4096), value: n })).sort((a, b) => (a.key < b.key ? -1 : 1))
     for (const { key, value } of all) map.set(key, value)

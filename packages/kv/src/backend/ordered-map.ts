@@ -2,13 +2,12 @@ import { invariant } from '@balsa/raft'
 import { childIndex, find, type Leaf, leafOf, lowerBound, type Branch, type Node, walkDown, walkUp } from './ordered-map-node.js'
 
 /**
- * A B+ tree over strings in the order of their characters, with cuts that cost nothing: `cut()` hands out the present root, and whatever
- * the map changes afterwards it copies first (copy-on-write by node). A node may be changed in place only by its owner; taking a cut makes
- * the map a new owner, so all present nodes are frozen for ever. The order of iteration depends on the keys alone, never on history.
+ * A copy-on-write B+ tree with string keys. A node may be modified in place only by its owner. `cut()` returns the current root and gives
+ * the map a new owner token, which freezes all existing nodes in constant time. Iteration order depends only on the keys.
  */
 
 const MAX_KEYS = 64
-/** Below this a node looks for a neighbour to merge with. */
+/** A node with fewer keys tries to merge with a neighbour. */
 const FEW_KEYS = 20
 /** A merged node leaves room, so that the next insertion does not split it again. */
 const MERGED_KEYS = 48
@@ -18,14 +17,14 @@ interface Split<V> {
   readonly right: Node<V>
 }
 
-/** An ordered map as somebody sees it who only reads. Ranges are half-open: from <= key < to; null = no upper bound. */
+/** The read side of an ordered map. Ranges are `from` <= key < `to`, and a null `to` means no upper bound. */
 export interface OrderedMapReader<V> {
   readonly size: number
   get(key: string): V | undefined
   /** The first `limit` entries of the range, or the last ones, highest first, when `reverse`. */
   page(from: string, to: string | null, reverse: boolean, limit: number): OrderedMapEntry<V>[]
   keys(from: string, to: string | null, reverse: boolean, limit: number): string[]
-  /** How many keys the range holds, at most `limit`. */
+  /** Counts the keys in the range, up to `limit`. */
   count(from: string, to: string | null, limit: number): number
 }
 
@@ -34,7 +33,7 @@ export interface OrderedMapEntry<V> {
   readonly value: V
 }
 
-/** The map as it was at one moment. Never changes. */
+/** A frozen version of a map. */
 export class OrderedMapCut<V> implements OrderedMapReader<V> {
   readonly size: number
   readonly #root: Node<V>
@@ -104,10 +103,7 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
   #root: Node<V> = { kind: 'leaf', owner: this.#owner, keys: [], values: [] }
   #size = 0
   #replaced: V | undefined = undefined
-  /**
-   * Where the last key was that was looked up or set: it is often set next. Leaves that are not of this map any more have another owner, or
-   * none.
-   */
+  /** The position of the last key that was read or set, because it is often set next. `set` checks the leaf's owner before it uses this. */
   #lastLeaf: Leaf<V> | null = null
   #lastAt = 0
 
@@ -136,14 +132,14 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
     return count(this.#root, from, to, limit)
   }
 
-  /** The present state, in constant time. Later changes copy the nodes that they touch, once each. */
+  /** Freezes the current state in constant time. Later writes copy each node that they touch, once. */
   cut(): OrderedMapCut<V> {
     this.#owner = {}
     this.#lastLeaf = null
     return new OrderedMapCut(this.#root, this.#size)
   }
 
-  /** A second map with the same content, in constant time. Each goes on by itself, and copies what it changes. */
+  /** Returns an independent copy in constant time. Each map copies the nodes that it changes. */
   fork(): OrderedMap<V> {
     const { size } = this.cut()
     const fork = new OrderedMap<V>()
@@ -152,7 +148,7 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
     return fork
   }
 
-  /** Answers the value that was replaced. */
+  /** Returns the replaced value, if any. */
   set(key: string, value: V): V | undefined {
     const last = this.#lastLeaf
     if (last !== null && last.owner === this.#owner && last.keys[this.#lastAt] === key) {
@@ -168,11 +164,11 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
     return this.#replaced
   }
 
-  /** Answers the value that was removed; undefined when there was no such key. */
+  /** Returns the removed value, if any. */
   delete(key: string): V | undefined {
     const removed = find(this.#root, key)
     if (removed === undefined) return undefined
-    // Its leaf may vanish in another one.
+    // The cached leaf may be merged away.
     this.#lastLeaf = null
     const root = this.#editable(this.#root)
     this.#remove(root, key)
@@ -212,9 +208,7 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
     return node.keys.length > MAX_KEYS ? this.#splitBranch(node) : null
   }
 
-  /**
-   * Keys that come in ascending order (revisions do) would leave half-full leaves behind: after such a one the left leaf stays nearly full.
-   */
+  /** Ascending inserts, such as revisions, would leave half-full leaves behind, so for those the left leaf keeps most of the keys. */
   #splitLeaf(node: Leaf<V>, ascending: boolean): Split<V> {
     const half = ascending ? MAX_KEYS - FEW_KEYS : node.keys.length >>> 1
     const right: Leaf<V> = { kind: 'leaf', owner: this.#owner, keys: node.keys.splice(half), values: node.values.splice(half) }

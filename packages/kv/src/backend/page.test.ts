@@ -3,7 +3,7 @@ import { Page } from './page.js'
 
 const entries = [0, 3, 2, 99, 0].map((bytes, at) => ({ key: String(at), value: new Uint8Array(bytes) }))
 
-describe('a page', () => {
+describe('Page', () => {
   it.each([
     { limit: 9, mostBytes: undefined, taken: 5, isFull: false },
     { limit: 5, mostBytes: undefined, taken: 5, isFull: true },
@@ -11,12 +11,12 @@ describe('a page', () => {
     { limit: 9, mostBytes: 8, taken: 3, isFull: true },
     { limit: 9, mostBytes: 9, taken: 4, isFull: true },
     { limit: 9, mostBytes: 110, taken: 5, isFull: false },
-  ])('of $limit entries and $mostBytes bytes takes $taken', ({ limit, mostBytes, taken, isFull }) => {
+  ])('takes $taken entries with a limit of $limit entries and $mostBytes bytes', ({ limit, mostBytes, taken, isFull }) => {
     const page = new Page(limit, mostBytes).addAll(entries)
     expect([page.entries, page.isFull]).toEqual([entries.slice(0, taken), isFull])
   })
 
-  it('that is counted tells where the rest begins, and has fewer of long keys', () => {
+  it('returns the resume key when counting, and counts fewer keys if they are long', () => {
     const long = Array.from({ length: 100 }, (_, at) => ({ key: String(at).padStart(8192), value: new Uint8Array(0) }))
     expect(Page.toCount(5).addAll(entries).counted).toEqual({ keys: 5, rest: '4\0' })
     expect(Page.toCount(6).addAll(entries).counted).toEqual({ keys: 5, rest: null })

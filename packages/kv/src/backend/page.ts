@@ -1,29 +1,29 @@
 import type { CountedKeys, TableEntry } from './backend.js'
 
-/** Of a page for whoever reads in steps: to read 64 values of a MiB each takes longer than others should wait. */
+/** The page size for stepwise reads. An entry limit alone is not enough: 64 values of 1 MiB would block other work too long. */
 export const PAGE_BYTES: number = 256 * 1024
 
-/** Of keys that are listed in order to count them: on disk a key of some KiB takes as long as a hundred usual ones. */
+/** The page size when keys are listed to count them. On disk, a key of a few KiB costs as much as a hundred ordinary ones. */
 const COUNTED_BYTES = 128 * 1024
 
-/** What `TableReader.page` answers, while it is gathered. */
+/** Collects the result of `TableReader.page`. */
 export class Page {
   readonly entries: TableEntry[] = []
   readonly #limit: number
   #bytesLeft: number
 
-  /** Both are at least 1. */
+  /** Both limits must be at least 1. */
   constructor(limit: number, mostBytes: number = Number.POSITIVE_INFINITY) {
     this.#limit = limit
     this.#bytesLeft = mostBytes
   }
 
-  /** For `TableReader.countSome`, where keys have to be listed for that. */
+  /** A page for a `countSome` that has to list the keys. */
   static toCount(most: number): Page {
     return new Page(most, COUNTED_BYTES)
   }
 
-  /** When it is finished. */
+  /** The result for `countSome`, once the page is complete. */
   get counted(): CountedKeys {
     return { keys: this.entries.length, rest: this.isFull ? `${this.entries.at(-1)?.key}\0` : null }
   }
@@ -36,19 +36,19 @@ export class Page {
     return this.#bytesLeft
   }
 
-  /** One that is not when it is finished has all of its range. */
+  /** A complete page that is not full holds the rest of its range. */
   get isFull(): boolean {
     return this.entriesLeft <= 0 || this.#bytesLeft <= 0
   }
 
-  /** To one that is not full. Answers whether there is room for another. */
+  /** Adds an entry to a page that is not full. Returns whether there is room for another. */
   add(entry: TableEntry): boolean {
     this.entries.push(entry)
     this.#bytesLeft -= entry.key.length + entry.value.length
     return !this.isFull
   }
 
-  /** As many of them as there is room for. */
+  /** Adds entries until the page is full. */
   addAll(entries: readonly TableEntry[]): this {
     for (const entry of entries) if (!this.add(entry)) break
     return this

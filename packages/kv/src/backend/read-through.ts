@@ -11,9 +11,9 @@ import {
 } from './backend.js'
 import type { ByteString } from './byte-string.js'
 
-/** Hands reads on to a reader that it finds anew for each. */
+/** Delegates each read to the reader that `reader()` returns at that moment. */
 export abstract class ReadThrough implements TableReader {
-  /** Throws when nothing may be read. */
+  /** Throws if reading is not allowed. */
   protected abstract reader(): TableReader
 
   get(table: Table, key: ByteString): Uint8Array | undefined {
@@ -33,7 +33,7 @@ export abstract class ReadThrough implements TableReader {
   }
 }
 
-/** For whoever begins to read in one place and goes on in another that holds the same. */
+/** A reader that can switch to another source with the same content, such as a snapshot, between reads. */
 export class ReadElsewhere extends ReadThrough {
   #tables: TableReader
 
@@ -51,7 +51,7 @@ export class ReadElsewhere extends ReadThrough {
   }
 }
 
-/** A snapshot over a reader of one moment. */
+/** Wraps a point-in-time reader as a snapshot that can be closed. */
 export class ReaderSnapshot extends ReadThrough implements BackendSnapshot {
   readonly appliedIndex: number
   #reader: TableReader | null
@@ -77,9 +77,9 @@ export class ReaderSnapshot extends ReadThrough implements BackendSnapshot {
   }
 }
 
-/** What every backend demands of an entry. Throws INVARIANT (fatal). */
+/** Throws INVARIANT (fatal) if the key is empty, or the key or value is too long. */
 export function demandEntry(key: ByteString, value: Uint8Array): void {
-  // Not by `invariant`, which would have to be told the lengths of every entry.
+  // The early return avoids allocating the details object for every entry.
   if (key.length > 0 && key.length <= MAX_TABLE_KEY_BYTES && value.length <= MAX_TABLE_VALUE_BYTES) return
   invariant(false, 'an entry of a table has a bearable length', { key: key.length, value: value.length })
 }

@@ -11,7 +11,7 @@ import { countOf } from '../backend/all-of.js'
 import { type ByteString, bytesEqual } from '../backend/byte-string.js'
 import { demand, demandCode, demandEntries, entriesOf, show, textOf, value } from './demands.js'
 
-/** One requirement, as an executable check. Independent of any test framework: a case fails by rejecting. */
+/** One requirement as a check that rejects on failure. It needs no test framework. */
 export interface BackendConformanceCase {
   readonly name: string
   run(): Promise<void>
@@ -20,9 +20,9 @@ export interface BackendConformanceCase {
 /** What the suite needs from the implementation under test. */
 export interface BackendFixture {
   readonly backend: Backend
-  /** Closes and opens it again. Absent when nothing survives that: such cases are left out. */
+  /** Closes and reopens the backend. Absent if it is not persistent; those cases are then left out. */
   readonly reopen?: () => Promise<Backend>
-  /** Ends it as a loss of power does, without flushing, and opens it again. */
+  /** Simulates a power loss, without a flush, and reopens the backend. */
   readonly losePower?: () => Promise<Backend>
   /** Releases everything, also after a failed case. */
   dispose(): Promise<void>
@@ -31,13 +31,13 @@ export interface BackendFixture {
 export interface BackendCapabilities {
   readonly canReopen: boolean
   readonly canLosePower: boolean
-  /** It has `transfer`. */
+  /** Whether the backend implements `transfer`. */
   readonly canTransfer: boolean
 }
 
 type Check = (fixture: BackendFixture) => Promise<void>
 
-/** Numbers that look random and are always the same. */
+/** A deterministic pseudo-random sequence. */
 function* numbers(seed: number): Generator<number, never, undefined> {
   for (let state = seed; ; ) {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
@@ -45,7 +45,7 @@ function* numbers(seed: number): Generator<number, never, undefined> {
   }
 }
 
-/** Every trap of an encoding: zero bytes, 0xff, prefixes of each other, lengths around a page and around what engines take. */
+/** Keys that stress an encoding: zero bytes, 0xff, prefixes of each other, and lengths near the page and key size limits. */
 function trickyKeys(): string[] {
   const long = 'p'.repeat(1970)
   const shared = 'q'.repeat(MAX_TABLE_KEY_BYTES - 2)
@@ -76,7 +76,7 @@ function trickyKeys(): string[] {
   ]
 }
 
-/** Reads keys that were written under `v` and their length, one by one, in both directions, and from bounds on each of them. */
+/** Checks point reads, scans in both directions, and seeks to each key. Each key's value must be `v` followed by its length. */
 function demandOrder(backend: Backend, sorted: readonly string[]): void {
   for (const key of sorted) demand(textOf(backend.get('past', key)) === `v${key.length}`, `reads ${show(key)}`)
   demandEntries(
@@ -272,7 +272,7 @@ const writing: Readonly<Record<string, Check>> = {
         }
       })
       if (index % 50 !== 0) continue
-      // The disk, too, takes deletes of what is not there.
+      // The flush includes deletes of missing keys.
       if (index % 100 === 0) await backend.flush()
       const sorted = [...expected].sort(([a], [b]) => (a < b ? -1 : 1))
       demandEntries(backend, 'history', sorted, `after ${index} batches`)
@@ -282,7 +282,7 @@ const writing: Readonly<Record<string, Check>> = {
 
 const KEYS_OF_OPEN_BATCH = 3000
 
-/** Writes to a batch over several turns: every second key goes, new ones come. `turn` is called now and then. */
+/** In an open batch, deletes every second key and adds new ones, awaiting `turn` periodically. Returns the commit function. */
 async function changeMuch(backend: Backend, appliedIndex: number, turn: () => Promise<void>): Promise<() => void> {
   const batch = backend.begin(appliedIndex)
   for (let at = 0; at < KEYS_OF_OPEN_BATCH; at++) {
@@ -514,7 +514,7 @@ const transferring: Readonly<Record<string, Check>> = {
     await backend.flush()
     const shared = await transfer.share()
     demand(shared.index === 6 && backend.durableIndex >= 6, 'everything that was written is in it, and durable')
-    // What comes after it must not become durable meanwhile: then nobody would want what is received any more.
+    // Later batches must not become durable, because that would make the received state obsolete.
     backend.limitDurability(6)
     let index = 6
     const isWhole = await receive(transfer, shared, () => {

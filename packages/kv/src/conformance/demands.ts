@@ -1,4 +1,4 @@
-/** What the checks of a backend are written with. Each demand fails by throwing. */
+/** Assertions for the backend conformance cases. Each throws on failure. */
 import { BalsaError, type ErrorCode } from '@balsa/raft'
 import type { Table, TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
@@ -24,7 +24,7 @@ export function demandCode(work: () => unknown, code: ErrorCode, what: string): 
   throw new Error(`${what}: does not fail`)
 }
 
-/** All of a table, page by page. Small values end a page by their number, others by their bytes. */
+/** Reads a whole table in pages, which end at the entry limit for small values and at the byte limit for larger ones. */
 export function entriesOf(reader: TableReader, table: Table, reverse = false, limit = 7): [string, string][] {
   const mostBytes = 30 * limit
   const found: [string, string][] = []

@@ -3,7 +3,7 @@ import type { Selection, WatchEvent, WatchOptions } from '../api/store-types.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'
 import { all, equal, refuses, shown, textOf } from './store-assertions.js'
 
-/** One requirement on every KeyValueStore, as an executable check on an empty one. A case fails by rejecting. */
+/** One requirement on every KeyValueStore, checked on an empty one. A case fails by rejecting. */
 export interface StoreConformanceCase {
   readonly name: string
   run(store: KeyValueStore): Promise<void>
@@ -352,7 +352,7 @@ function described(event: WatchEvent): string {
   return `${revision} ${type} ${text}${previous === null ? '' : ` (${previous.text()})`}${event.more ? ' ...' : ''}`
 }
 
-/** Takes events as they are wanted. */
+/** Opens a watch whose events are pulled on demand, as text. */
 function watchAll(store: KeyValueStore, ...given: Parameters<KeyValueStore['watch']>) {
   const events = store.watch(...given)[Symbol.asyncIterator]()
   return {
@@ -376,5 +376,5 @@ async function takeFrom(store: KeyValueStore, selection: Selection, options: Wat
   return taken
 }
 
-/** Every case wants a new, empty store. */
+/** Every case needs a new, empty store. */
 export const storeConformance = (): readonly StoreConformanceCase[] => cases.map(([name, run]) => ({ name, run }))

@@ -16,7 +16,7 @@ export interface NaiveRecord extends KeyMetadata {
 export interface NaiveEvent {
   readonly revision: number
   readonly key: readonly number[]
-  /** Null = deleted. */
+  /** Null for a deletion. */
   readonly record: NaiveRecord | null
 }
 
@@ -120,7 +120,7 @@ export class NaiveStore {
     if (this.leases.some(({ id }) => isKeyLease(id))) for (const lease of this.overdue()) this.#expire(lease)
   }
 
-  /** Those that it names by id, then the key leases of its keys. */
+  /** Returns the leases that the command names by id, followed by the key leases of its keys. */
   #leasesNamedBy(command: Command): bigint[] {
     const partsOf = ({ compares, success, failure }: Txn): { key?: Uint8Array; lease?: bigint | null }[] => [
       ...compares,
@@ -176,7 +176,7 @@ export class NaiveStore {
       .sort((a, b) => lexical(a.key, b.key))
   }
 
-  /** As an answer of the store, with its kinds of values. */
+  /** Returns a range result in the real store's format, or a refusal. */
   range(request: RangeRequest, newest = this.revision): Record<string, unknown> | RefusalCode {
     if (request.revision > newest) return 'FUTURE_REVISION'
     if (request.revision > 0 && request.revision < this.compacted) return 'COMPACTED'
@@ -288,7 +288,7 @@ export class NaiveStore {
     return keys.length
   }
 
-  /** One revision, when something has changed. */
+  /** Runs the writes as one revision, or as none if they change nothing. */
   #change<Result>(run: (draft: Draft) => Result): Result {
     const draft = new Draft(this.revision + 1, this.records)
     const result = run(draft)

@@ -3,7 +3,7 @@ import { KeyValue } from '../api/store-types.js'
 
 export const textOf = (key: Uint8Array): string => String.fromCharCode(...key)
 
-/** What can be compared as text: bytes as strings, entries as key=value. */
+/** Converts a value for comparison as JSON: bytes become strings, and entries become key=value. */
 export function shown(value: unknown): unknown {
   if (value instanceof KeyValue) return `${textOf(value.key)}=${value.text()}`
   if (value instanceof Uint8Array) return textOf(value)

@@ -11,7 +11,7 @@ const putAt = (index: number): AppliedCommand => ({
   command: encodeCommand({ type: 'put', stamp: null, key: Uint8Array.of(index), value: Uint8Array.of(index) }),
 })
 
-it('ends behind the command after which the time is up, and the tables have the index of that one', () => {
+it("stops after the command that uses up the time, and stores that command's index", () => {
   const backend = new MemoryBackend({ persistent: true })
   let asked = 0
   expect(new KvStateMachine({ backend }).apply([2, 4, 6, 8].map(putAt), () => ++asked === 2)).toHaveLength(2)
@@ -19,7 +19,7 @@ it('ends behind the command after which the time is up, and the tables have the 
   expect(new KvStateMachine({ backend }).query({ type: 'stats' })).toMatchObject({ appliedIndex: 4, keys: 2 })
 })
 
-it('applies one command however late it is, and does not look at those that it leaves', () => {
+it('applies at least one command, and does not decode those that it leaves', () => {
   const ofNewerFormat = { ...putAt(2), command: Uint8Array.of(255, 4) }
   const machine = new KvStateMachine()
   expect(machine.apply([putAt(1), ofNewerFormat], () => true)).toHaveLength(1)

@@ -4,25 +4,25 @@ import type { CommandResult } from '../model/result.js'
 
 export interface DecodedEntry {
   readonly entry: AppliedCommand
-  /** Null = the bytes are no command. */
+  /** Null if the bytes do not decode. */
   readonly command: Command | null
 }
 
 /**
- * The commands of one call of `apply`, until all are answered or the time is up. What a command costs cannot be told from it: a put may end
- * leases, or remove old revisions. So the time is asked after each, and each is decoded only when it is next.
+ * Iterates over the commands of one `apply` call until they are done or the time is up. A command's cost is unpredictable, because even a
+ * put may expire leases or remove old revisions. So the time is checked after each one, and each is decoded only when it is next.
  */
 export class CommandBatch {
   readonly results: CommandResult[] = []
-  /** Index of the last command that there is. */
+  /** The log index of the last entry, whether or not it gets applied. */
   readonly lastIndex: number
-  /** Null = the batch is over. */
+  /** Null when the batch is finished. */
   next: DecodedEntry | null
   readonly #entries: readonly AppliedCommand[]
   readonly #isTimeUp: (() => boolean) | undefined
   readonly #maxVersion: number | undefined
 
-  /** Throws as `answer` does. */
+  /** Throws like `answer`. */
   constructor(entries: readonly AppliedCommand[], isTimeUp?: () => boolean, maxVersion?: number) {
     this.#maxVersion = maxVersion
     this.#entries = entries
@@ -31,7 +31,7 @@ export class CommandBatch {
     this.next = decoded(entries[0], maxVersion)
   }
 
-  /** Of `next`. Throws NEWER_VERSION (fatal) when the command behind it is of a newer format. */
+  /** Records the result of `next` and advances. Throws NEWER_VERSION (fatal) if the following command has a newer format. */
   answer(result: CommandResult): void {
     const answered = this.results.push(result)
     this.next = answered === this.#entries.length || this.#isTimeUp?.() === true ? null : decoded(this.#entries[answered], this.#maxVersion)

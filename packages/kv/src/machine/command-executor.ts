@@ -63,7 +63,7 @@ export class CommandExecutor {
     return result
   }
 
-  /** Decided here, by the state at this place of the log: what a member knew that took the command may be older. */
+  /** Checks against the state at this log index, because the member that accepted the command may have had an older one. */
   #guarded(writes: StoreWrites, command: Command): RefusalCode | null {
     if (requiredVersion(command) > writes.cluster.version) return 'FEATURE_UNAVAILABLE'
     if (hasRule(writes.cluster.version, 'leaseAuthorization')) return this.#guard.refusalOf(command, writes.tables, this.#sessions)
@@ -79,13 +79,13 @@ export class CommandExecutor {
     return result
   }
 
-  /** Clients that never confirm their results must not fill the heap: past a limit, a retry learns only that its transaction was done. */
+  /** Bounds the memory of clients that never acknowledge results: past the limit, a transaction's result is kept without its responses. */
   #kept(result: CommandResult): CommandResult {
     const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && hasRule(this.#clusterVersion(), 'boundedSessionResponses')
     return isFull && result.type === 'txn' ? { ...result, responses: null } : keptResult(result)
   }
 
-  /** Null when it is to be executed. */
+  /** Returns the recorded result of a retry or the session's refusal, or null if the write should run. */
   #answered(stamp: WriteStamp | null): CommandResult | null {
     const check = stamp === null ? 'execute' : this.#sessions.check(stamp)
     if (check === 'execute') return null
