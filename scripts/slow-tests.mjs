@@ -7,7 +7,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/cli/commands/snapshot-convert.test.ts',
   'packages/balsa/src/cli/guarded-process.test.ts',
   'packages/balsa/src/cli/tls.test.ts',
-  'packages/balsa/src/daily-calls.test.ts',
+  'packages/balsa/src/convenience-calls.test.ts',
   'packages/balsa/src/embedded/cluster.test.ts',
   'packages/balsa/src/embedded/corruption.test.ts',
   'packages/balsa/src/etcd-store.test.ts',

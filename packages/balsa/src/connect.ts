@@ -77,11 +77,11 @@ export async function connect(options: ConnectOptions): Promise<Client | EtcdSto
       const dialer = dialerFor(clock, secure === 0 ? null : credentials)
       const addresses = endpoints.map((endpoint) => endpoint.replace('https://', ''))
       const client = Client.open({ ...common, endpoints: addresses, dialer, crc32 })
-      return whenAnswered(client, credentials, () => client.status(call))
+      return whenReachable(client, credentials, () => client.status(call))
     }
     case 'etcd': {
       const store = EtcdStore.open({ ...common, dialer: new NodeHttp2Dialer(() => credentials.current) })
-      return whenAnswered(store, credentials, () => store.reached(call))
+      return whenReachable(store, credentials, () => store.reached(call))
     }
     default:
       throw new BalsaError('INVALID', `connect: protocol must be balsa or etcd, not ${String(protocol)}`)
@@ -97,7 +97,7 @@ function readEndpoints(given: unknown): { readonly endpoints: readonly string[];
   return { endpoints, secure: endpoints.filter(isSecure).length }
 }
 
-async function whenAnswered<Store extends { close(): Promise<void> }>(
+async function whenReachable<Store extends { close(): Promise<void> }>(
   store: Store,
   credentials: ClientCredentials,
   ask: () => Promise<unknown>,

@@ -8,7 +8,7 @@ import { temporaryDirectory } from './local-cluster.test-support.js'
 
 /** Too large for the engine's cache of tree nodes, so that every read goes to the file. */
 const VALUE = '<the value to damage>'.padEnd(1000)
-const PATIENCE = { timeout: 30_000 }
+const LONG_WAIT = { timeout: 30_000 }
 const PAGES = ['/metrics', '/status', '/healthz', '/readyz', '/livez?verbose', '/health', '/version', '/console/cluster']
 const ROUTES = {
   kv: ['range', 'put', 'deleterange', 'txn', 'compaction'],
@@ -67,7 +67,7 @@ it('a member survives every kind of request between finding corruption and repai
     await damage(dataDir)
     await post('kv/range')
     expect(member.readiness.reason).toContain('CORRUPT')
-  }, PATIENCE)
+  }, LONG_WAIT)
 
   const stores = [native, etcd]
   const reads = Promise.all(stores.map((store) => store.get('key', { consistency: 'stale', deadlineMs: 50_000 })))

@@ -3,7 +3,7 @@ import { request as secureRequest } from 'node:https'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
 import { acceptNamesakeCas } from '@balsa/host/internal'
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly code: number
   readonly body: string
 }
@@ -11,7 +11,7 @@ export interface HttpAnswer {
 const MAX_BODY_BYTES = 1024 * 1024
 
 /** Sends a GET request to a member's client port, in plaintext if `tls` is null. Rejects with a readable reason within `timeoutMs`. */
-export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<HttpAnswer> {
+export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const call = (tls === null ? request : secureRequest)(
       `${tls === null ? 'http' : 'https'}://${endpoint}${path}`,
@@ -19,8 +19,8 @@ export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: 
       (response) => {
         let body = ''
         response.setEncoding('utf8')
-        response.on('data', (piece: string) => {
-          body += piece
+        response.on('data', (chunk: string) => {
+          body += chunk
           if (body.length > MAX_BODY_BYTES) call.destroy(new Error('the response is too long: is this a Balsa member?'))
         })
         response.on('end', () => resolve({ code: response.statusCode ?? 0, body }))

@@ -33,7 +33,7 @@ async function serve(onStream: (stream: ServerHttp2Stream, session: NonNullable<
 }
 
 /** Opens a stream and returns its events in order. */
-async function told(endpoint: string, paused = false): Promise<string[]> {
+async function eventsOf(endpoint: string, paused = false): Promise<string[]> {
   const dialer = new NodeHttp2Dialer()
   const events: string[] = []
   await new Promise<void>((resolve) => {
@@ -68,7 +68,9 @@ const frame = (typeAndFlags: string, payload: string): string =>
   `${(payload.length / 2).toString(16).padStart(6, '0')}${typeAndFlags}00000001${payload}`
 
 /** The frames of a complete response with data and trailers on stream 1. */
-const ANSWER = [frame('0104', '88'), frame('0000', Buffer.from('hello').toString('hex')), frame('0105', field('grpc-status', '0'))].join('')
+const RESPONSE = [frame('0104', '88'), frame('0000', Buffer.from('hello').toString('hex')), frame('0105', field('grpc-status', '0'))].join(
+  '',
+)
 
 /** A raw server that sends GOAWAY with this last stream ID. The Node.js server always reports all streams as processed. */
 function leaving(lastStreamId: number): Promise<string> {
@@ -102,7 +104,7 @@ describe('NodeHttp2Dialer', () => {
       stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
       stream.end('hello')
     })
-    expect(await told(endpoint)).toEqual(['headers 200', 'data hello', 'trailers 0', 'closed'])
+    expect(await eventsOf(endpoint)).toEqual(['headers 200', 'data hello', 'trailers 0', 'closed'])
   })
 
   it('sends no request to a server that closes the connection before its SETTINGS frame', async () => {
@@ -110,21 +112,21 @@ describe('NodeHttp2Dialer', () => {
     rawServer = raw
     await new Promise<void>((resolve) => raw.listen(0, '127.0.0.1', resolve))
     const address = raw.address()
-    expect(await told(`127.0.0.1:${typeof address === 'object' ? address?.port : ''}`)).toEqual(['over'])
+    expect(await eventsOf(`127.0.0.1:${typeof address === 'object' ? address?.port : ''}`)).toEqual(['over'])
   })
 
   it('delivers no trailers if the connection ends before the data was read', async () => {
-    const endpoint = await onRequest((socket) => socket.end(Buffer.from(ANSWER, 'hex')))
-    expect(await told(endpoint)).toEqual(['headers 200', 'data hello', 'trailers 0', 'closed'])
-    expect((await told(endpoint, true)).slice(0, 2)).toEqual(['headers 200', 'closed'])
+    const endpoint = await onRequest((socket) => socket.end(Buffer.from(RESPONSE, 'hex')))
+    expect(await eventsOf(endpoint)).toEqual(['headers 200', 'data hello', 'trailers 0', 'closed'])
+    expect((await eventsOf(endpoint, true)).slice(0, 2)).toEqual(['headers 200', 'closed'])
   })
 
   it('reports a stream as unprocessed only if it was refused or lies above the GOAWAY ID', async () => {
-    expect(await told(await serve((stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)))).toEqual(['unprocessed'])
-    expect(await told(await serve((stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR)))).toEqual(['closed'])
-    expect(await told(await leaving(0))).toEqual(['leaving', 'unprocessed'])
-    expect(await told(await serve((_stream, one) => one.goaway(constants.NGHTTP2_REFUSED_STREAM, 1)))).toEqual(['leaving', 'closed'])
-    expect((await told(await serve((_stream, one) => one.destroy()))).slice(0, 2)).toEqual(['leaving', 'closed'])
+    expect(await eventsOf(await serve((stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)))).toEqual(['unprocessed'])
+    expect(await eventsOf(await serve((stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR)))).toEqual(['closed'])
+    expect(await eventsOf(await leaving(0))).toEqual(['leaving', 'unprocessed'])
+    expect(await eventsOf(await serve((_stream, one) => one.goaway(constants.NGHTTP2_REFUSED_STREAM, 1)))).toEqual(['leaving', 'closed'])
+    expect((await eventsOf(await serve((_stream, one) => one.destroy()))).slice(0, 2)).toEqual(['leaving', 'closed'])
   })
 
   it('reports a missing client certificate before the first stream, and to later streams', async () => {
@@ -160,7 +162,7 @@ describe('NodeHttp2Dialer', () => {
   it('closes the session for a refused connection or an invalid address', async () => {
     const endpoint = await serve(() => undefined)
     await new Promise<void>((resolve) => server?.close(() => resolve()))
-    expect(await told(endpoint)).toEqual(['over'])
-    expect(await told('no address at all')).toEqual(['over'])
+    expect(await eventsOf(endpoint)).toEqual(['over'])
+    expect(await eventsOf('no address at all')).toEqual(['over'])
   })
 })

@@ -32,7 +32,7 @@ class NodeSession implements Http2Session {
   readonly #session: ClientHttp2Session
   /** The last stream ID in the server's GOAWAY. Later streams were not processed. */
   #lastStreamId = Number.POSITIVE_INFINITY
-  #leavingCode: number = constants.NGHTTP2_NO_ERROR
+  #goAwayCode: number = constants.NGHTTP2_NO_ERROR
   /** Why the session ended, if it was an error. */
   #failure: string | null = null
   #isClosed = false
@@ -71,7 +71,7 @@ class NodeSession implements Http2Session {
       if (!this.#session.destroyed) handlers.onOpen()
     })
     this.#session.on('goaway', (code: number, lastStreamId: number) => {
-      this.#leavingCode = code
+      this.#goAwayCode = code
       this.#lastStreamId = lastStreamId
       handlers.onGoAway()
     })
@@ -104,7 +104,7 @@ class NodeSession implements Http2Session {
    */
   #isUnprocessed({ id, rstCode }: ClientHttp2Stream): boolean {
     if (id === undefined || id > this.#lastStreamId) return true
-    return rstCode === constants.NGHTTP2_REFUSED_STREAM && this.#leavingCode !== constants.NGHTTP2_REFUSED_STREAM
+    return rstCode === constants.NGHTTP2_REFUSED_STREAM && this.#goAwayCode !== constants.NGHTTP2_REFUSED_STREAM
   }
 
   ping(onAnswer: () => void): void {

@@ -9,7 +9,7 @@ import { pemFile } from './tls.test-support.js'
 export const temporaryDirectory = (): Promise<string> => mkdtemp(join(tmpdir(), 'balsa-test-'))
 
 const TLS_FLAGS = ['', 'peer-']
-  .flatMap((door) => [`--${door}cert-file=${pemFile('server.pem')}`, `--${door}key-file=${pemFile('server.key')}`])
+  .flatMap((prefix) => [`--${prefix}cert-file=${pemFile('server.pem')}`, `--${prefix}key-file=${pemFile('server.key')}`])
   .concat(
     ['trusted-ca-file', 'peer-trusted-ca-file'].map((flag) => `--${flag}=${pemFile('ca.pem')}`),
     '--client-cert-auth',

@@ -61,14 +61,14 @@ const MAX_STDIN_BYTES = 10 * 1024 * 1024
 /** Decodes the VALUE argument. For `-`, returns the raw bytes of standard input. */
 export async function readValue(argument: string, encoding: Encoding, io: Io): Promise<Uint8Array> {
   if (argument !== '-') return decodeBytes(argument, encoding, 'VALUE')
-  const pieces: Uint8Array[] = []
+  const chunks: Uint8Array[] = []
   let length = 0
-  for await (const piece of io.stdin) {
-    const bytes: Uint8Array = typeof piece === 'string' ? Buffer.from(piece) : (piece as Uint8Array)
+  for await (const chunk of io.stdin) {
+    const bytes: Uint8Array = typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array)
     length += bytes.length
     if (length > MAX_STDIN_BYTES)
       throw new UsageError(`standard input has more than ${MAX_STDIN_BYTES} bytes, which exceeds the largest value`)
-    pieces.push(bytes)
+    chunks.push(bytes)
   }
-  return Buffer.concat(pieces)
+  return Buffer.concat(chunks)
 }

@@ -5,13 +5,13 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { exitCodeOfSignal, type GuardedOptions, runGuarded, Signals } from './guarded-process.js'
 
 const guarded = async (
-  options: Omit<GuardedOptions, 'signals' | 'complain' | 'atTerminal'>,
+  options: Omit<GuardedOptions, 'signals' | 'onStartError' | 'atTerminal'>,
   complaints: string[] = [],
   atTerminal = false,
 ): Promise<number> => {
   const signals = new Signals(() => undefined)
   try {
-    return await runGuarded({ ...options, atTerminal, signals, complain: (text) => void complaints.push(text) })
+    return await runGuarded({ ...options, atTerminal, signals, onStartError: (text) => void complaints.push(text) })
   } finally {
     signals.close()
   }

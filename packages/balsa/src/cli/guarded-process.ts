@@ -1,15 +1,15 @@
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
-import { Family } from './process-family.js'
+import { ProcessTree } from './process-tree.js'
 import { WindowsProcessTree } from './windows-process-tree.js'
 
 /** Signals to forward. By default each would kill only this process, and leave the command running without the lock. */
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM'] as const
 /** Signals that the keyboard sends to the terminal's whole foreground process group. */
-const OF_KEYS: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT'])
+const KEYBOARD_SIGNALS: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT'])
 /** Poll intervals: to track the descendants of a command at a terminal, and to wait for them after the command has exited. */
-const LOOK_MS = 500
-const ENDED_LOOK_MS = 50
+const POLL_MS = 500
+const EXIT_POLL_MS = 50
 /** On Windows the command shares this process's console, so it receives Ctrl-C directly. */
 const IS_WINDOWS = process.platform === 'win32'
 
@@ -23,7 +23,7 @@ export interface GuardedOptions {
   readonly killAfterMs: number
   readonly signals: Signals
   /** Called with the reason if the command cannot be started. */
-  readonly complain: (text: string) => void
+  readonly onStartError: (text: string) => void
 }
 
 /** Listens for termination signals from construction on, so that none is lost while the handler is replaced. */
@@ -72,50 +72,58 @@ export function notStarted(program = '', error: NodeJS.ErrnoException): { readon
  * forwarded to the command, and after one the call also waits for the command's descendants. Aborting `signal` kills them all. Without a
  * command, it waits for a signal or the abort, and resolves with 0.
  */
-export function runGuarded({ command, atTerminal, environment, signal, killAfterMs, signals, complain }: GuardedOptions): Promise<number> {
+export function runGuarded({
+  command,
+  atTerminal,
+  environment,
+  signal,
+  killAfterMs,
+  signals,
+  onStartError,
+}: GuardedOptions): Promise<number> {
   const [program, ...args] = command
   return new Promise((resolve) => {
     // Ctrl-Z would stop this process and lose the lock, or stop the command and waste it. The listener must exist before the command does.
-    const goOn = (): void => family.send('SIGCONT')
-    if (program !== undefined) process.on('SIGTSTP', goOn)
+    const resume = (): void => tree.send('SIGCONT')
+    if (program !== undefined) process.on('SIGTSTP', resume)
     const options = { stdio: 'inherit', detached: !atTerminal && !IS_WINDOWS, env: { ...environment } } as const
     const child = program === undefined ? null : spawn(program, args, options)
-    const family = IS_WINDOWS ? new WindowsProcessTree(child) : new Family(child?.pid, !atTerminal)
-    let lookTimer = child !== null && atTerminal ? setInterval(() => family.look(), LOOK_MS) : undefined
+    const tree = IS_WINDOWS ? new WindowsProcessTree(child) : new ProcessTree(child?.pid, !atTerminal)
+    let pollTimer = child !== null && atTerminal ? setInterval(() => tree.poll(), POLL_MS) : undefined
     let killTimer: NodeJS.Timeout | null = null
     let hasBegun = false
     const onSignal = (name: NodeJS.Signals): void => {
       if (child === null) end(0)
-      else if ((atTerminal || IS_WINDOWS) && hasBegun && OF_KEYS.has(name)) family.look()
-      else family.send(name)
+      else if ((atTerminal || IS_WINDOWS) && hasBegun && KEYBOARD_SIGNALS.has(name)) tree.poll()
+      else tree.send(name)
     }
     const onAbort = (): void => {
       if (child === null) return end(0)
-      family.send('SIGTERM')
-      killTimer = setTimeout(() => family.send('SIGKILL'), killAfterMs)
+      tree.send('SIGTERM')
+      killTimer = setTimeout(() => tree.send('SIGKILL'), killAfterMs)
     }
     const end = (code: number): void => {
-      process.removeListener('SIGTSTP', goOn)
-      if (child !== null && signal.aborted) family.send('SIGKILL')
+      process.removeListener('SIGTSTP', resume)
+      if (child !== null && signal.aborted) tree.send('SIGKILL')
       if (killTimer !== null) clearTimeout(killTimer)
-      clearInterval(lookTimer)
+      clearInterval(pollTimer)
       signal.removeEventListener('abort', onAbort)
       resolve(code)
     }
     signal.addEventListener('abort', onAbort)
     child?.once('error', (error) => {
       const { text, code } = notStarted(program, error)
-      complain(text)
+      onStartError(text)
       end(code)
     })
     // A shell script dies from the signal at once, while the program that it started may still be cleaning up.
-    const endWithFamily = (code: number): void => {
-      if (signals.received === null || signal.aborted || family.look().length === 0) return end(code)
-      clearInterval(lookTimer)
-      lookTimer = setTimeout(() => endWithFamily(code), ENDED_LOOK_MS)
+    const endAfterDescendants = (code: number): void => {
+      if (signals.received === null || signal.aborted || tree.poll().length === 0) return end(code)
+      clearInterval(pollTimer)
+      pollTimer = setTimeout(() => endAfterDescendants(code), EXIT_POLL_MS)
     }
     // setImmediate lets a signal that reached both processes at the same time be handled first.
-    child?.once('exit', (code, name) => setImmediate(endWithFamily, code ?? (name === null ? 1 : exitCodeOfSignal(name))))
+    child?.once('exit', (code, name) => setImmediate(endAfterDescendants, code ?? (name === null ? 1 : exitCodeOfSignal(name))))
     signals.handle(onSignal)
     hasBegun = true
     if (signal.aborted) onAbort()

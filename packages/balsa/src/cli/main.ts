@@ -400,7 +400,7 @@ const ETCDCTL_NAMES: ReadonlyMap<string, string> = new Map([
 ])
 
 /** `lock -- ./backup.sh` would hold a lock of that name and run nothing. */
-function demandName(program: Command, args: readonly string[]): void {
+function requireName(program: Command, args: readonly string[]): void {
   const [command] = commandsNamed(program, args)
   const end = args.indexOf('--')
   if (end === -1 || command === undefined || !HOLDING.has(command.name())) return
@@ -411,7 +411,7 @@ function demandName(program: Command, args: readonly string[]): void {
 async function parse(program: Command, given: readonly string[]): Promise<void> {
   const options = [program, ...commandsNamed(program, given)].flatMap((command) => command.options)
   const args = withPlainSwitches(given, options)
-  demandName(program, args)
+  requireName(program, args)
   try {
     await program.parseAsync(args, { from: 'user' })
   } catch (error) {

@@ -11,7 +11,7 @@ import { UsageError } from './text.js'
 export const DEFAULT_WAIT = '10m'
 const POLL_MS = 250
 /** The minimum interval between progress messages. */
-const NEWS_EVERY_MS = 1000
+const PROGRESS_INTERVAL_MS = 1000
 
 /** Finds a member by name or ID. Throws MEMBER_UNKNOWN, listing all names, or UsageError if the name is ambiguous. */
 export function findMember({ members }: MembersView, text: string): MemberDetail {
@@ -42,7 +42,7 @@ export const describe = ({ name, id }: Pick<MemberDetail, 'name' | 'id'>): strin
   name === '' ? formatId(id) : `${escapeControl(name)} (${formatId(id)})`
 
 /** Describes the quorum of `voters` and how many more failures it tolerates, given that `silent` of them are unreachable. */
-export function quorumWords(voters: number, silent = 0): string {
+export function quorumText(voters: number, silent = 0): string {
   const majority = Math.floor(voters / 2) + 1
   const spare = Math.max(0, voters - majority - silent)
   const bears =
@@ -150,7 +150,7 @@ export function progressOf(view: MembersView, id: number): string | null {
 }
 
 /** Prints progress messages to standard error, rate-limited and without consecutive duplicates. */
-export class News {
+export class ProgressPrinter {
   readonly #io: Io
   readonly #quiet: boolean
   #last = ''
@@ -161,9 +161,9 @@ export class News {
     this.#quiet = quiet
   }
 
-  tell(text: string): void {
+  print(text: string): void {
     const nowMs = performance.now()
-    if (this.#quiet || text === this.#last || nowMs - this.#atMs < NEWS_EVERY_MS) return
+    if (this.#quiet || text === this.#last || nowMs - this.#atMs < PROGRESS_INTERVAL_MS) return
     this.#last = text
     this.#atMs = nowMs
     this.#io.err(`${text}\n`)
@@ -174,7 +174,7 @@ export class News {
 export async function waitUntil(
   client: Pick<Client, 'admin'>,
   remaining: (view: MembersView) => string | null,
-  options: { readonly waitMs: number; readonly callMs: number; readonly news: News },
+  options: { readonly waitMs: number; readonly callMs: number; readonly printer: ProgressPrinter },
 ): Promise<{ readonly view: MembersView | null; readonly missing: string | null }> {
   const untilMs = performance.now() + options.waitMs
   let view: MembersView | null = null
@@ -189,7 +189,7 @@ export async function waitUntil(
       missing = `the cluster is not responding: ${error.code}`
     }
     if (missing === null || performance.now() >= untilMs) return { view, missing }
-    options.news.tell(missing)
+    options.printer.print(missing)
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
 }

@@ -36,7 +36,7 @@ export interface CommonOptions {
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379'
 const DEFAULT_TIMEOUT = '5s'
-const LONGEST_WAIT = '60m'
+const MAX_WAIT = '60m'
 
 /** Validates the common flags, or throws UsageError. `humanFormat` is the default format on a terminal. */
 export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFormat = 'plain'): CommonOptions {
@@ -112,10 +112,10 @@ const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 /**
  * Parses a duration such as `500ms`, `5s`, `2m`, `1h` or `7d` into ms. A bare number is seconds. Throws UsageError if it is out of range.
  */
-export function readDuration(text: string, flag = '--timeout', least = '1ms', most = LONGEST_WAIT): number {
+export function readDuration(text: string, flag = '--timeout', min = '1ms', max = MAX_WAIT): number {
   const ms = toMs(text)
-  if (ms >= toMs(least) && ms <= toMs(most)) return ms
-  throw new UsageError(`${flag} must be between ${least} and ${most}, such as ${least} or 5s, not ${JSON.stringify(text)}`)
+  if (ms >= toMs(min) && ms <= toMs(max)) return ms
+  throw new UsageError(`${flag} must be between ${min} and ${max}, such as ${min} or 5s, not ${JSON.stringify(text)}`)
 }
 
 function toMs(text: string): number {

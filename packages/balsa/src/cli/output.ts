@@ -25,7 +25,7 @@ export function table(
 ): string {
   const titles = columns.map(({ title }) => title)
   const safe = rows.map((row) => row.map((cell) => (cell === '' ? '-' : escapeControl(cell))))
-  const widths = titles.map((title, at) => safe.reduce((most, row) => Math.max(most, row[at]?.length ?? 0), title.length))
+  const widths = titles.map((title, at) => safe.reduce((widest, row) => Math.max(widest, row[at]?.length ?? 0), title.length))
   const indent = widths.slice(0, -1).reduce((sum, each) => sum + each + 2, 0)
   if (indent + Math.min(MIN_WRAP_WIDTH, widths.at(-1) ?? 0) > width) {
     const labelWidth = Math.max(...titles.map(({ length }) => length)) + 2

@@ -28,14 +28,14 @@ export function exitCodeOf(error: unknown): ExitCode {
 
 /** Formats an error as two lines: the reason with the endpoints tried, and the next step. */
 export function describeError(error: unknown, context: { readonly command: string; readonly endpoints: readonly string[] }): string {
-  const said = `balsactl ${context.command}`.trim()
-  if (error instanceof UsageError) return `${said}: ${escapeControl(error.message)}\nSee: ${said} --help\n`
-  if (!(error instanceof BalsaError)) return `${said}: ${escapeControl(messageOf(error))}\n`
+  const invoked = `balsactl ${context.command}`.trim()
+  if (error instanceof UsageError) return `${invoked}: ${escapeControl(error.message)}\nSee: ${invoked} --help\n`
+  if (!(error instanceof BalsaError)) return `${invoked}: ${escapeControl(messageOf(error))}\n`
   const endpoints = context.endpoints.join(',')
   // Any member would give the same refusal, so the endpoints are not listed.
   const answered = error.family === 'refused' && !UNREACHABLE.has(error.code)
   const asked = endpoints === '' || answered ? '' : ` (asked ${escapeControl(endpoints)})`
-  return `${said}: ${error.code}: ${escapeControl(error.message)}${asked}\nNext: ${nextStep(error, context.command, endpoints)}\n`
+  return `${invoked}: ${error.code}: ${escapeControl(error.message)}${asked}\nNext: ${nextStep(error, context.command, endpoints)}\n`
 }
 
 /** The command that shows whether a change was applied, by the first word of the command that made it. */

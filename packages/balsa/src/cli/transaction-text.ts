@@ -148,7 +148,7 @@ function partsOf(words: readonly Word[], flagNames: readonly string[], valueName
   return { flags, values, words: plain }
 }
 
-function demand(words: readonly string[], count: number, usage: string): readonly string[] {
+function requireCount(words: readonly string[], count: number, usage: string): readonly string[] {
   if (words.length !== count) throw new UsageError(`wrong number of arguments; expected: ${usage}`)
   return words
 }
@@ -159,12 +159,12 @@ function operationOf([first, ...rest]: readonly Word[]): Operation {
     case 'put':
       return putOf(rest)
     case 'append': {
-      const [key = '', value = ''] = demand(textsOf(rest), 2, 'append KEY VALUE')
+      const [key = '', value = ''] = requireCount(textsOf(rest), 2, 'append KEY VALUE')
       return { type: 'append', key, value }
     }
     case 'del': {
       const { flags, words } = partsOf(rest, ['--prefix', '--prev'], [])
-      const [key = ''] = demand(words, 1, 'del [--prefix] [--prev] KEY')
+      const [key = ''] = requireCount(words, 1, 'del [--prefix] [--prev] KEY')
       return { type: 'delete', key: flags.has('--prefix') ? { prefix: key } : key, previous: flags.has('--prev') }
     }
     case 'get':
@@ -176,7 +176,7 @@ function operationOf([first, ...rest]: readonly Word[]): Operation {
 
 function putOf(rest: readonly Word[]): Operation {
   const { flags, values, words } = partsOf(rest, ['--keep-lease', '--prev'], ['--lease'])
-  const [key = '', value = ''] = demand(words, 2, 'put [--lease LEASE | --keep-lease] [--prev] KEY VALUE')
+  const [key = '', value = ''] = requireCount(words, 2, 'put [--lease LEASE | --keep-lease] [--prev] KEY VALUE')
   const lease = values.get('--lease')
   const attached = flags.has('--keep-lease')
     ? ({ lease: 'keep' } as const)
@@ -188,7 +188,7 @@ function putOf(rest: readonly Word[]): Operation {
 
 function getOf(rest: readonly Word[]): Operation {
   const { flags, values, words } = partsOf(rest, ['--prefix', '--keys-only', '--count'], ['--limit', '--rev'])
-  const [name = ''] = demand(words, 1, 'get [--prefix] [--keys-only] [--count] [--limit N] [--rev N] KEY')
+  const [name = ''] = requireCount(words, 1, 'get [--prefix] [--keys-only] [--count] [--limit N] [--rev N] KEY')
   const key: Selection = flags.has('--prefix') ? { prefix: name } : name
   const limit = wholeNumber(values.get('--limit'), '--limit')
   const revision = wholeNumber(values.get('--rev'), '--rev')

@@ -10,7 +10,7 @@ export class WindowsProcessTree {
   }
 
   /** Windows finds descendants only through a running root, so there are none to wait for after it has exited. */
-  look(): readonly never[] {
+  poll(): readonly never[] {
     return []
   }
 

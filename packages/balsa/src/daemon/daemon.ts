@@ -35,7 +35,7 @@ const EXIT_GRACE_MS = 2000
 const STOP_SIGNALS: readonly NodeJS.Signals[] = [0, 1, 2].some(isatty) ? ['SIGTERM', 'SIGINT', 'SIGHUP'] : ['SIGTERM', 'SIGINT']
 
 /** The signal handler during startup, which is safe to interrupt. PID 1 in a container ignores signals that have no handler. */
-const endAtOnce = (): never => process.exit(EXIT.ok)
+const exitImmediately = (): never => process.exit(EXIT.ok)
 
 /** Formats a fatal error and its hint as one line. */
 export function fatalLine(error: unknown): string {
@@ -67,7 +67,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   // By default SIGUSR1 opens the Node.js debugger to every local user. Log rotation tools commonly send it.
   process.on('SIGUSR1', () => undefined)
   process.on('SIGHUP', () => undefined)
-  for (const signal of STOP_SIGNALS) process.on(signal, endAtOnce)
+  for (const signal of STOP_SIGNALS) process.on(signal, exitImmediately)
   let logger: Logger | null = null
   process.on('uncaughtException', (error) => {
     logger?.error(
@@ -103,7 +103,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
 
 /** Forces the exit after a grace period, so that a full pipe or a handle leaked by a failed member cannot keep the process alive. */
 function exitSoon(): void {
-  for (const signal of STOP_SIGNALS) process.removeListener(signal, endAtOnce)
+  for (const signal of STOP_SIGNALS) process.removeListener(signal, exitImmediately)
   setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
 }
 
@@ -156,12 +156,12 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
 /** Resolves when a signal has stopped the member. */
 function stopOnSignals(member: Member, logger: Logger): Promise<void> {
   return new Promise((resolve, reject) => {
-    let askedMs: number | null = null
+    let firstSignalMs: number | null = null
     const stop = (signal: NodeJS.Signals): void => {
       const nowMs = performance.now()
-      if (askedMs !== null && nowMs - askedMs < SAME_SIGNAL_MS) return
-      if (askedMs !== null) process.exit(EXIT.fatal)
-      askedMs = nowMs
+      if (firstSignalMs !== null && nowMs - firstSignalMs < SAME_SIGNAL_MS) return
+      if (firstSignalMs !== null) process.exit(EXIT.fatal)
+      firstSignalMs = nowMs
       logger.info({ signal }, 'stopping; a second signal ends the process at once')
       member.close().then(() => {
         logger.info({}, 'stopped')
@@ -169,6 +169,6 @@ function stopOnSignals(member: Member, logger: Logger): Promise<void> {
         resolve()
       }, reject)
     }
-    for (const signal of STOP_SIGNALS) process.on(signal, stop).removeListener(signal, endAtOnce)
+    for (const signal of STOP_SIGNALS) process.on(signal, stop).removeListener(signal, exitImmediately)
   })
 }

@@ -8,7 +8,7 @@ const PARALLEL = '--parallel-scavenge'
  * How far the old generation may grow beyond its live size before a full collection, in percent. V8 picks 30 to 300 by itself. A member's
  * live heap is small, because its data is off-heap, so dead buffers would trigger several full collections a second.
  */
-const PERCENT = 400
+const GROWTH_PERCENT = 400
 
 /**
  * With this many cores or fewer, parallel scavenging is disabled, because the main thread would wait for its helper threads to be
@@ -21,28 +21,28 @@ const FEW_CORES = 2
  * relies on them. Bytecode flushing discards rarely called functions, such as those of an election. With both enabled, throughput fell to
  * 60 to 80% for the first seconds after a pause.
  */
-const KEPT = ['--memory-reducer', '--flush-bytecode']
+const DISABLED_FLAGS = ['--memory-reducer', '--flush-bytecode']
 
 /**
  * Buffers are allocated with malloc. glibc returns free memory at the top of its heap to the system from 128 KiB on, and faults it in again
  * for the next requests. Freeing an mmapped chunk of up to 32 MiB raises that threshold to twice the chunk's size (mallopt(3),
  * M_MMAP_THRESHOLD). So one such chunk is allocated, and never touched.
  */
-const FREED_PIECE_BYTES: number = 31 * 1024 * 1024
+const FREED_CHUNK_BYTES: number = 31 * 1024 * 1024
 
 /** The V8 flags to set, leaving out those that the command line already sets. */
 export function heapFlags(execArgv: readonly string[], cores: number): readonly string[] {
   const chosen = execArgv.map((argument) => argument.replaceAll('_', '-').replace(/^--no-?/, '--'))
   const isFree = (flag: string): boolean => !chosen.some((argument) => argument.startsWith(flag))
   const flags: string[] = []
-  if (isFree(GROWING)) flags.push(`${GROWING}=${PERCENT}`)
+  if (isFree(GROWING)) flags.push(`${GROWING}=${GROWTH_PERCENT}`)
   if (cores <= FEW_CORES && isFree(PARALLEL)) flags.push('--no-parallel-scavenge')
-  return [...flags, ...KEPT.filter(isFree).map((flag) => flag.replace('--', '--no-'))]
+  return [...flags, ...DISABLED_FLAGS.filter(isFree).map((flag) => flag.replace('--', '--no-'))]
 }
 
 /** Tunes V8 and malloc for fewer GC pauses and page faults. This affects the whole process, so the library never calls it. */
 export function tuneHeap(): void {
   for (const flag of heapFlags(process.execArgv, availableParallelism())) setFlagsFromString(flag)
   // The first young-generation collection frees it.
-  Buffer.allocUnsafeSlow(FREED_PIECE_BYTES)
+  Buffer.allocUnsafeSlow(FREED_CHUNK_BYTES)
 }

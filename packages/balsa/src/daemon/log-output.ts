@@ -5,7 +5,7 @@ import type { ServerConfig } from '@balsa/server'
 import { LogRotator } from './log-rotator.js'
 
 /** The most log output to buffer for a slow reader. */
-const MOST_WAITING_BYTES = 1024 * 1024
+const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /**
  * Returns a function that writes log lines, and drops them while the buffer is full. A slow reader must neither block the member nor
@@ -17,7 +17,7 @@ export function logOutput(
 ): (line: string) => void {
   let dropped = 0
   return (line) => {
-    if (stream.writableLength <= MOST_WAITING_BYTES) return void stream.write(line)
+    if (stream.writableLength <= MAX_BUFFERED_BYTES) return void stream.write(line)
     if (dropped++ > 0) return
     stream.once('drain', () => {
       const lines = dropped

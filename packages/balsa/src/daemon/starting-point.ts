@@ -13,7 +13,7 @@ import {
   type StartingPoint,
 } from '@balsa/raft/internal'
 import { formatId, type Logger, type MemberTls, peerPortOf, type ServerConfig } from '@balsa/server'
-import { type HttpAnswer, httpGet } from '../http-get.js'
+import { type HttpResponse, httpGet } from '../http-get.js'
 import { retryAtClientPort } from '../legacy/client-port-probe.js'
 
 export interface StartingPointOptions {
@@ -23,7 +23,7 @@ export interface StartingPointOptions {
   /** Gets a page from a client port. */
   readonly get?: typeof httpGet
   /** Gets the member list from a peer port. */
-  readonly getMembers?: (address: string, timeoutMs: number) => Promise<HttpAnswer>
+  readonly getMembers?: (address: string, timeoutMs: number) => Promise<HttpResponse>
   /** Serves `body` to probes on the peer listeners, until the returned function is called. */
   readonly answerProbes?: (body: object) => Promise<() => Promise<void>>
   readonly pause?: (ms: number) => Promise<void>

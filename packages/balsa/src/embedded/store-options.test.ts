@@ -6,7 +6,7 @@ import { openStore } from '../open-store.js'
 import { type OpenStoreOptions, readStoreOptions } from './store-options.js'
 
 const MIB = 1024 * 1024
-const PATIENT = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 
 it.each<[object, string]>([
   [{ maxHistoryBytes: 1000 }, 'maxHistoryBytes must be an integer of at least 1048576'],
@@ -24,7 +24,7 @@ it('enforces the quota, and applies a lower history limit or a retention without
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-limits-'))
   onTestFinished(() => rm(dataDir, { recursive: true }))
   const open = async (options: Partial<OpenStoreOptions>) => {
-    const store = await openStore({ dataDir, deadlineMs: PATIENT.timeout, ...options })
+    const store = await openStore({ dataDir, deadlineMs: LONG_WAIT.timeout, ...options })
     onTestFinished(() => store.close())
     return store
   }
@@ -33,14 +33,14 @@ it('enforces the quota, and applies a lower history limit or a retention without
   let store = await open({ quotaBackendBytes: 2 * MIB })
   const put = async () => revisions.push((await store.put('key', new Uint8Array(MIB / 2))).modRevision)
   await Promise.all(Array.from({ length: 8 }, () => outcomeOf(put())))
-  await expect.poll(() => outcomeOf(store.put('other', '')), PATIENT).toBe('NO_SPACE')
+  await expect.poll(() => outcomeOf(store.put('other', '')), LONG_WAIT).toBe('NO_SPACE')
   await store.close()
   store = await open({ maxHistoryBytes: MIB })
-  await expect.poll(() => outcomeOf(store.get('key', { revision: Math.min(...revisions) })), PATIENT).toBe('COMPACTED')
-  await expect.poll(() => outcomeOf(store.put('other', '')), PATIENT).toBe('done')
+  await expect.poll(() => outcomeOf(store.get('key', { revision: Math.min(...revisions) })), LONG_WAIT).toBe('COMPACTED')
+  await expect.poll(() => outcomeOf(store.put('other', '')), LONG_WAIT).toBe('done')
   const { modRevision } = await store.put('other', '')
   await store.put('other', 'newer')
   await store.close()
   store = await open({ autoCompaction: { mode: 'periodic', retentionMs: 1000 } })
-  await expect.poll(() => outcomeOf(store.get('other', { revision: modRevision })), PATIENT).toBe('COMPACTED')
+  await expect.poll(() => outcomeOf(store.get('other', { revision: modRevision })), LONG_WAIT).toBe('COMPACTED')
 })

@@ -5,7 +5,7 @@ import type { Job } from '@balsa/kv'
 import { expect, it, onTestFinished } from 'vitest'
 import { openStore } from '../open-store.js'
 
-const PATIENCE = { timeout: 60_000 }
+const LONG_WAIT = { timeout: 60_000 }
 
 it.each(['before', 'after'])('drains a store that is over its quota, with workers that start %s it fills up', async (start) => {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-jobs-'))
@@ -30,16 +30,16 @@ it.each(['before', 'after'])('drains a store that is over its quota, with worker
   if (start === 'before') {
     work()
     work()
-    await expect.poll(() => queue.counts(), PATIENCE).toMatchObject({ workers: 2, running: 8 })
+    await expect.poll(() => queue.counts(), LONG_WAIT).toMatchObject({ workers: 2, running: 8 })
   }
   let ballast = 0
   const fill = (): Promise<unknown> => store.put(`ballast/${ballast++}`, new Uint8Array(512 * 1024)).catch((error: unknown) => error)
-  await expect.poll(fill, PATIENCE).toMatchObject({ code: 'NO_SPACE' })
+  await expect.poll(fill, LONG_WAIT).toMatchObject({ code: 'NO_SPACE' })
   await expect(queue.add(99)).rejects.toMatchObject({ code: 'NO_SPACE' })
   if (start === 'after') work()
   open()
-  await expect.poll(() => queue.counts(), PATIENCE).toMatchObject({ waiting: 0, running: 0, dead: 0 })
+  await expect.poll(() => queue.counts(), LONG_WAIT).toMatchObject({ waiting: 0, running: 0, dead: 0 })
   expect(await fill()).toMatchObject({ code: 'NO_SPACE' })
-  await expect.poll(() => done.toSorted((a, b) => a - b), PATIENCE).toEqual(numbers)
+  await expect.poll(() => done.toSorted((a, b) => a - b), LONG_WAIT).toEqual(numbers)
   expect(done.filter((n) => n % 2 === 1)).toEqual(numbers.filter((n) => n % 2 === 1))
 })

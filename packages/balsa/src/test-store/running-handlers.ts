@@ -4,7 +4,7 @@ import timers from 'node:timers'
 const { clearTimeout, setTimeout } = timers
 
 /** A handler that takes longer is probably waiting for its signal, or for the test. */
-const PATIENCE_MS = 2000
+const HANDLER_TIMEOUT_MS = 2000
 
 /** The job handlers that `advance` waits for before it lets time pass. */
 export class RunningHandlers {
@@ -21,7 +21,7 @@ export class RunningHandlers {
     const running = [...this.#running]
     if (running.length === 0) return false
     let timeout: NodeJS.Timeout | undefined
-    await Promise.race([Promise.all(running), new Promise((resolve) => (timeout = setTimeout(resolve, PATIENCE_MS)))])
+    await Promise.race([Promise.all(running), new Promise((resolve) => (timeout = setTimeout(resolve, HANDLER_TIMEOUT_MS)))])
     clearTimeout(timeout)
     for (const handler of running) this.#running.delete(handler)
     return true

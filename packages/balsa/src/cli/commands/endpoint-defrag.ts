@@ -19,7 +19,7 @@ interface Defragmented {
 
 const { methods } = MaintenanceService
 /** Defragmentation reads and writes all data once, which can take hours. */
-const LONGEST_MS = 6 * 3_600_000
+const DEFRAG_TIMEOUT_MS = 6 * 3_600_000
 const MEGABYTE = 1e6
 
 /** Fails at once if the endpoint is down. A gRPC call would retry until its deadline. */
@@ -44,7 +44,7 @@ async function defragment(endpoint: string, options: CommonOptions): Promise<Def
   return withCalls({ ...options, endpoints: [endpoint] }, async (client) => {
     const { dbSize: beforeBytes } = await client.call(methods.Status, {})
     const startMs = performance.now()
-    await client.call(methods.Defragment, {}, { deadlineMs: LONGEST_MS })
+    await client.call(methods.Defragment, {}, { deadlineMs: DEFRAG_TIMEOUT_MS })
     const tookMs = Math.round(performance.now() - startMs)
     const { dbSize: afterBytes } = await client.call(methods.Status, {})
     return { endpoint, beforeBytes, afterBytes, tookMs }

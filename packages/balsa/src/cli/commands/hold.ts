@@ -27,7 +27,7 @@ interface HoldOptions {
 /** A lock or leadership to acquire, and the command to run while holding it. */
 interface Work {
   /** The balsactl subcommand, for messages. */
-  readonly said: string
+  readonly subcommand: string
   readonly name: string
   readonly command: readonly string[]
   readonly acquire: (store: KeyValueStore, options: HoldOptions) => Promise<Held>
@@ -39,18 +39,18 @@ interface Work {
  */
 const KILL_SHARE = 1 / 20
 const DEFAULT_TTL = '10s'
-const SHORTEST_TTL = '1s'
+const MIN_TTL = '1s'
 
 export function lock(name: string, command: readonly string[], flags: HoldFlags, io: Io): Promise<number> {
   const acquire: Work['acquire'] = (store, options) => store.lock(name, { ...options, value: whoami() })
-  return hold({ said: 'lock', name, command, acquire }, flags, io)
+  return hold({ subcommand: 'lock', name, command, acquire }, flags, io)
 }
 
 export function elect(name: string, command: readonly string[], flags: ElectFlags, io: Io): Promise<number> {
   if (flags.listen === true && command.length > 0) throw new UsageError('--listen cannot be combined with a command')
   if (flags.listen === true) return listen(name, flags, io)
   const acquire: Work['acquire'] = (store, options) => store.election(name).campaign(flags.value ?? whoami(), options)
-  return hold({ said: 'elect', name, command, acquire }, flags, io)
+  return hold({ subcommand: 'elect', name, command, acquire }, flags, io)
 }
 
 /** Parses --wait. 0 means to acquire only if the lock is free. */
@@ -59,7 +59,7 @@ const readWait = (text: string): number => (/^0(?:ms|s|m|h)?$/.test(text) ? 0 : 
 const whoami = (): string => `${hostname()}/${process.pid}`
 
 function holdOptions(flags: HoldFlags, signal: AbortSignal): HoldOptions {
-  const ttlMs = Math.ceil(readDuration(flags.ttl ?? DEFAULT_TTL, '--ttl', SHORTEST_TTL))
+  const ttlMs = Math.ceil(readDuration(flags.ttl ?? DEFAULT_TTL, '--ttl', MIN_TTL))
   return { ttlMs, signal, ...(flags.wait === undefined ? {} : { waitMs: readWait(flags.wait) }) }
 }
 
@@ -67,7 +67,7 @@ function holdOptions(flags: HoldFlags, signal: AbortSignal): HoldOptions {
  * Fails if the cluster is unreachable, because the wait that follows may have no deadline. Reads a key under the lock's own prefix, since
  * the user may have no permission for others.
  */
-async function demandAnswer(store: KeyValueStore, name: string, signal: AbortSignal): Promise<void> {
+async function requireReachable(store: KeyValueStore, name: string, signal: AbortSignal): Promise<void> {
   await store.get(`${name}/`, { signal })
 }
 
@@ -79,7 +79,7 @@ async function hold(work: Work, flags: HoldFlags, io: Io): Promise<number> {
   const signals = new Signals(() => waiting.abort())
   try {
     return await withStore(common, async (store) => {
-      await demandAnswer(store, name, waiting.signal)
+      await requireReachable(store, name, waiting.signal)
       const held = await acquired(store, options, work, io)
       return held === null ? EXIT.unreachable : runWhileHeld(held, work, options.ttlMs, signals, io)
     })
@@ -92,19 +92,19 @@ async function hold(work: Work, flags: HoldFlags, io: Io): Promise<number> {
 }
 
 /** Returns null if --wait expires, after printing the current holder. */
-async function acquired(store: KeyValueStore, options: HoldOptions, { said, name, acquire }: Work, io: Io): Promise<Held | null> {
+async function acquired(store: KeyValueStore, options: HoldOptions, { subcommand, name, acquire }: Work, io: Io): Promise<Held | null> {
   try {
     return await acquire(store, options)
   } catch (error) {
     if (!(error instanceof BalsaError && error.code === 'DEADLINE' && options.waitMs !== undefined)) throw error
     const holder = await store.election(name).leader()
     const by = holder === null ? '' : `, held by ${escapeControl(holder.text())}`
-    io.err(`balsactl ${said}: DEADLINE: ${error.message}${by}\nNext: balsactl get --prefix ${escapeControl(name)}/\n`)
+    io.err(`balsactl ${subcommand}: DEADLINE: ${error.message}${by}\nNext: balsactl get --prefix ${escapeControl(name)}/\n`)
     return null
   }
 }
 
-async function runWhileHeld(held: Held, { said, command }: Work, ttlMs: number, signals: Signals, io: Io): Promise<number> {
+async function runWhileHeld(held: Held, { subcommand, command }: Work, ttlMs: number, signals: Signals, io: Io): Promise<number> {
   try {
     const key = Buffer.from(held.key).toString('utf8')
     if (command.length === 0) await io.out(`${escapeControl(key)}\n`)
@@ -115,12 +115,12 @@ async function runWhileHeld(held: Held, { said, command }: Work, ttlMs: number, 
       signal: held.signal,
       killAfterMs: ttlMs * KILL_SHARE,
       signals,
-      complain: (text) => io.err(`balsactl ${said}: ${escapeControl(text)}\n`),
+      onStartError: (text) => io.err(`balsactl ${subcommand}: ${escapeControl(text)}\n`),
     })
     if (held.isHeld) return code
     const { reason } = held.signal
     const why = reason instanceof BalsaError ? `${reason.code}: ${escapeControl(reason.message)}` : 'LEASE_LOST: the lease ended'
-    io.err(`balsactl ${said}: ${why}${command.length === 0 ? '' : '; the command was terminated'}\n`)
+    io.err(`balsactl ${subcommand}: ${why}${command.length === 0 ? '' : '; the command was terminated'}\n`)
     return EXIT.failed
   } finally {
     await held.release()
@@ -134,7 +134,7 @@ async function listen(name: string, flags: ElectFlags, io: Io): Promise<number> 
   const signals = new Signals(() => controller.abort())
   try {
     return await withStore(common, async (store) => {
-      await demandAnswer(store, name, controller.signal)
+      await requireReachable(store, name, controller.signal)
       for await (const leader of store.election(name).observe({ signal: controller.signal })) {
         await io.out(`${leader === null ? '' : escapeControl(leader.text())}\n`)
         if (!io.hasReader()) break

@@ -15,7 +15,7 @@ export interface KeepAliveFlags extends CommonFlags {
   readonly once?: boolean
 }
 
-const ASKED_AT_A_TIME = 64
+const MAX_CONCURRENT_REQUESTS = 64
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)}s`
 
@@ -48,17 +48,17 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
   const id = parseLease(leaseText)
   return withStore(options, (store) =>
     untilInterrupted(async (signal) => {
-      for (let isKept = false; ; ) {
+      for (let hasRenewed = false; ; ) {
         let nextMs = RETRY_MS
         try {
           const { ttlMs } = await store.keepLeaseAlive(id, { signal })
           await io.out(options.output === 'json' ? jsonLine({ lease: formatLease(id), ttlMs }) : `kept alive for ${seconds(ttlMs)}\n`)
-          isKept = true
+          hasRenewed = true
           nextMs = ttlMs / 3
         } catch (error) {
           if (signal.aborted) return EXIT.ok
           // Retry only after one renewal has succeeded, so that a wrong endpoint is reported.
-          if (!isKept || !mayPass(error)) throw error
+          if (!hasRenewed || !isTransient(error)) throw error
           io.err(`balsactl lease keep-alive: ${escapeControl(messageOf(error))}; trying again\n`)
         }
         if (flags.once === true || !io.hasReader() || !(await pause(nextMs, signal))) return EXIT.ok
@@ -68,7 +68,7 @@ export async function keepAlive(leaseText: string, flags: KeepAliveFlags, io: Io
 }
 
 /** Whether the error may be transient. The lease can outlive a failed renewal, so a retry is worthwhile. */
-function mayPass(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   const code = exitCodeOf(error)
   return code === EXIT.unreachable || code === EXIT.unknown
 }
@@ -94,8 +94,8 @@ export async function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const leases = await withStore(options, async (store) => {
     const ids = await store.leases()
     const found: LeaseInfo[] = []
-    for (let at = 0; at < ids.length; at += ASKED_AT_A_TIME) {
-      const infos = await Promise.all(ids.slice(at, at + ASKED_AT_A_TIME).map((id) => store.leaseInfo(id, { keys: true })))
+    for (let at = 0; at < ids.length; at += MAX_CONCURRENT_REQUESTS) {
+      const infos = await Promise.all(ids.slice(at, at + MAX_CONCURRENT_REQUESTS).map((id) => store.leaseInfo(id, { keys: true })))
       // A lease may have expired since it was listed.
       for (const info of infos) if (info !== null) found.push(info)
     }

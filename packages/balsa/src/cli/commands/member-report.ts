@@ -87,7 +87,7 @@ export async function askCluster(
   const members = new Map(reports.flatMap(({ status }) => status?.members ?? []).map((member) => [member.id, member]))
   const missing = [...members.values()].filter(({ id }) => !seen.has(id))
   const elsewhere = missing.filter(({ clientAddress }) => clientAddress !== '' && !endpoints.includes(clientAddress))
-  const nowhere = missing.filter(({ clientAddress }) => clientAddress === '')
+  const unlocated = missing.filter(({ clientAddress }) => clientAddress === '')
   const named = reports.map((report) => {
     if (report.status !== null) return report
     return { ...report, name: missing.find(({ clientAddress }) => clientAddress === report.endpoint)?.name ?? '' }
@@ -95,21 +95,21 @@ export async function askCluster(
   const others = await Promise.all(
     elsewhere.map(async ({ name, clientAddress }) => ({ ...(await askStatus(clientAddress, timeoutMs, tls)), name })),
   )
-  return [...withNowhere(named, nowhere), ...others]
+  return [...withUnlocated(named, unlocated), ...others]
 }
 
 /**
  * Adds a row for each member whose client address is unknown, unless there are enough unreachable, unnamed endpoints to account for them
  * all. If there is exactly one of each, the endpoint gets the member's name.
  */
-function withNowhere(reports: readonly EndpointReport[], nowhere: MemberReport['members']): readonly EndpointReport[] {
+function withUnlocated(reports: readonly EndpointReport[], unlocated: MemberReport['members']): readonly EndpointReport[] {
   const unnamed = reports.filter(({ status, name }) => status === null && name === '')
-  if (unnamed.length < nowhere.length) {
+  if (unnamed.length < unlocated.length) {
     const error = (address: string): string => `client address not known (peer address ${address}): add it to --endpoints`
-    return [...reports, ...nowhere.map(({ name, address }) => ({ endpoint: '', name, status: null, error: error(address) }))]
+    return [...reports, ...unlocated.map(({ name, address }) => ({ endpoint: '', name, status: null, error: error(address) }))]
   }
   const [only] = unnamed
-  const [member] = nowhere
+  const [member] = unlocated
   if (unnamed.length !== 1 || only === undefined || member === undefined) return reports
   return reports.map((report) => (report === only ? { ...report, name: member.name } : report))
 }

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { startingPoint } from '../../daemon/starting-point.js'
 import { LocalCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
-import { joinFlag, quorumWords, usualClientAddress } from '../membership.js'
+import { joinFlag, quorumText, usualClientAddress } from '../membership.js'
 
 let cluster: LocalCluster
 let directory: string
@@ -32,7 +32,7 @@ const listed = async () =>
 const memberNamed = async (name: string) => (await listed()).members.find((member) => member['name'] === name)
 
 /** Starts a member in this process from a printed `balsad` command. */
-async function obey(command: string, folder: string): Promise<Member> {
+async function startFromCommand(command: string, folder: string): Promise<Member> {
   const [program, ...words] = command.trim().split(' ')
   expect(program).toBe('balsad')
   const dataDir = join(directory, folder)
@@ -70,7 +70,7 @@ describe('member commands', () => {
     // Repeating the call prints the same command again.
     const again = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client, '--no-wait')
     expect(again).toMatchObject({ code: 0, out: added.out, err: expect.stringMatching(/n4 \([0-9a-f]{12}\) was already added/) })
-    const member = await obey(added.out, 'n4')
+    const member = await startFromCommand(added.out, 'n4')
     await member.whenReady()
     await expect.poll(async () => (await memberNamed('n4'))?.['role'], { timeout: 30_000 }).toBe('voter')
     // Repeating it after the promotion reports success and prints no start command.
@@ -116,7 +116,7 @@ describe('member commands', () => {
     await expect.poll(async () => (await listed()).members.length, { timeout: 30_000 }).toBe(4)
     // `run` returns the output only at the end, so the test builds the printed command itself.
     const command = `balsad --name n3 --data-dir n3 --listen-peer-urls http://${config.advertisePeer} --listen-client-urls http://${config.advertiseClient} --join ${cluster.endpoints[0]}`
-    await obey(command, 'n3-new')
+    await startFromCommand(command, 'n3-new')
     const replaced = await replacing
     expect(replaced, replaced.err).toMatchObject({ code: 0, out: expect.stringMatching(/has replaced/) })
     expect(replaced.out).toContain(`--listen-peer-urls http://${config.advertisePeer}`)
@@ -232,7 +232,7 @@ describe('member commands', () => {
   })
 
   it('subtracts unreachable voters from the failures that the summary line says are tolerated', () => {
-    const words = [quorumWords(3), quorumWords(3, 1), quorumWords(5, 1), quorumWords(5, 3)].map((text) => text.replace(/.*quorum \d, /, ''))
+    const words = [quorumText(3), quorumText(3, 1), quorumText(5, 1), quorumText(5, 3)].map((text) => text.replace(/.*quorum \d, /, ''))
     expect(words).toEqual([
       '1 may fail',
       '1 is unreachable, no other may fail',

@@ -12,9 +12,9 @@ import {
   insecureWarning,
   joinFlag,
   loopbackWarning,
-  News,
+  ProgressPrinter,
   progressOf,
-  quorumWords,
+  quorumText,
   readPeerAddress,
   startCommand,
   usualClientAddress,
@@ -50,7 +50,7 @@ export interface UpdateFlags extends ChangeFlags {
 }
 
 /** How long a stopped member may still be reported as healthy: two election timeouts plus a margin. */
-const SILENCE_MS = 5000
+const STOP_DETECTION_MS = 5000
 
 /** The context of one command that changes the membership. */
 class Change {
@@ -107,8 +107,8 @@ class Change {
     unfinished: string,
   ): Promise<ExitCode> {
     const { client, waitMs, options, io } = this
-    const news = new News(io, waitMs === 0)
-    const { view, missing } = await waitUntil(client, remaining, { waitMs, callMs: options.timeoutMs, news })
+    const printer = new ProgressPrinter(io, waitMs === 0)
+    const { view, missing } = await waitUntil(client, remaining, { waitMs, callMs: options.timeoutMs, printer })
     const done = missing === null
     const text = done ? final(view) : unfinished
     if (options.output === 'json') await io.out(json({ ...result, done, waitingFor: missing, members: view?.members.map(rowJson) ?? [] }))
@@ -164,17 +164,17 @@ export async function list(flags: CommonFlags, io: Io): Promise<ExitCode> {
   await io.out(listing(options.output, COLUMNS, rows, value, tableWidth(io)))
   const voters = votersOf(view)
   const silent = voters.filter(({ healthy }) => !healthy).length
-  if (options.output === 'table') io.err(`cluster ${value.clusterId}: ${quorumWords(voters.length, silent)}\n`)
+  if (options.output === 'table') io.err(`cluster ${value.clusterId}: ${quorumText(voters.length, silent)}\n`)
   return EXIT.ok
 }
 
 function rowOf(member: MemberDetail, view: MembersView): readonly string[] {
   const { name, id, address, clientAddress, lag } = member
-  return [name, formatId(id), roleWords(member, view), healthWords(member), String(lag), address, clientAddress]
+  return [name, formatId(id), roleText(member, view), healthText(member), String(lag), address, clientAddress]
 }
 
 /** Marks the leader with a star, as `status` does. Unlike colour, it survives a pipe and suits colour-blind users. */
-function roleWords({ id, role, stage, replaces, rounds }: MemberDetail, view: MembersView): string {
+function roleText({ id, role, stage, replaces, rounds }: MemberDetail, view: MembersView): string {
   if (id === view.leaderId) return 'leader *'
   if (stage === 'settled') return role
   if (stage === 'leaving') return `${role} (leaving)`
@@ -183,7 +183,7 @@ function roleWords({ id, role, stage, replaces, rounds }: MemberDetail, view: Me
   return `${role} (${into}, round ${rounds})`
 }
 
-function healthWords({ healthy, stalled, heardMsAgo, sending }: MemberDetail): string {
+function healthText({ healthy, stalled, heardMsAgo, sending }: MemberDetail): string {
   if (stalled) return 'disk stalled'
   if (!healthy) return heardMsAgo === 0 ? 'silent' : `silent for ${Math.max(1, Math.round(heardMsAgo / 1000))} s`
   return sending === 'snapshot' ? 'receives a snapshot' : 'healthy'
@@ -198,7 +198,7 @@ const rowJson = ({ id, replaces, ...member }: MemberDetail): object => ({
 // --- changes ---
 
 /** The ID of the added member, and a log index at which it is in the configuration. */
-interface Made {
+interface AddedMember {
   readonly id: number
   readonly index: number
 }
@@ -214,12 +214,13 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
     const others = view.members.filter((other) => other !== waiting)
     const clientAddress = flags.client === undefined ? usualClientAddress(address, others) : readPeerAddress(flags.client, '--client')
     const member: Member = { id: asMemberId(0), name, address, clientAddress }
-    const { id, index } = waiting === undefined ? await beginAdding(change, member, flags) : goOnAdding(change, waiting)
+    const { id, index } = waiting === undefined ? await beginAdding(change, member, flags) : resumeAdding(change, waiting)
     const command = joinCommand(change, member, view)
     const introduction = `${describe({ name, id })} was added. Start it on its machine, with an empty data directory:`
     // A voter has already been started, and must not be started again on an empty directory.
-    if (waiting === undefined || waiting.stage === 'joining' || waiting.role === 'learner') await tellCommand(change, command, introduction)
-    const done = flags.learner === true ? (seen: MembersView) => learns(seen, id) : (seen: MembersView) => progressOf(seen, id)
+    if (waiting === undefined || waiting.stage === 'joining' || waiting.role === 'learner')
+      await printCommand(change, command, introduction)
+    const done = flags.learner === true ? (seen: MembersView) => learnerProgress(seen, id) : (seen: MembersView) => progressOf(seen, id)
     return change.finish(
       done,
       { id: formatId(id), name, address, index, command },
@@ -235,13 +236,13 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
 const wasAdded = ({ stage, role, healthy }: MemberDetail, { learner = false }: AddFlags): boolean =>
   (stage === 'joining' && !learner) || (stage === 'settled' && (role === 'learner') === learner && (learner || healthy))
 
-async function beginAdding(change: Change, member: Member, { learner, witness = false }: AddFlags): Promise<Made> {
+async function beginAdding(change: Change, member: Member, { learner, witness = false }: AddFlags): Promise<AddedMember> {
   const { name } = member
   const becomes = witness ? 'witness (votes, stores no data)' : 'voter'
   change.say(
     learner === true
       ? `${name} joins as a learner: it replicates data but does not vote. To promote it: balsactl member promote ${name}.`
-      : `${name} joins as a learner and becomes a ${becomes} automatically once it has caught up. Afterwards: ${quorumWords(votersOf(change.view).length + 1)}.`,
+      : `${name} joins as a learner and becomes a ${becomes} automatically once it has caught up. Afterwards: ${quorumText(votersOf(change.view).length + 1)}.`,
   )
   change.warn(loopbackWarning(change.view, member))
   const { index, ids } = await change.make({ type: 'add', member, promote: learner !== true, witness })
@@ -249,7 +250,7 @@ async function beginAdding(change: Change, member: Member, { learner, witness = 
 }
 
 /** Resumes an earlier `member add`, for example because the user lost its output. */
-function goOnAdding(change: Change, waiting: MemberDetail): Made {
+function resumeAdding(change: Change, waiting: MemberDetail): AddedMember {
   change.say(`${describe(waiting)} was already added. To cancel: balsactl member remove ${formatId(waiting.id)}`)
   return { id: waiting.id, index: change.view.commitIndex }
 }
@@ -270,9 +271,9 @@ export const replace = (which: string, flags: ReplaceFlags, io: Io): Promise<Exi
     const member: Member = { id: asMemberId(0), name, address, clientAddress }
     const others = { ...view, members: view.members.filter(({ id }) => id !== old.id && id !== pending?.id) }
     const { id, index } =
-      pending === undefined ? await beginReplacing(change, old, member, others) : goOnReplacing(change, old, member, pending)
+      pending === undefined ? await beginReplacing(change, old, member, others) : resumeReplacing(change, old, member, pending)
     const command = joinCommand(change, member, others)
-    await tellCommand(change, command, `${describe({ name, id })} was added. Start it with an empty data directory:`)
+    await printCommand(change, command, `${describe({ name, id })} was added. Start it with an empty data directory:`)
     return change.finish(
       (seen) => progressOf(seen, id) ?? (seen.members.some((other) => other.id === old.id) ? `${describe(old)} is leaving` : null),
       { id: formatId(id), name, address, replaced: formatId(old.id), index, command },
@@ -281,11 +282,11 @@ export const replace = (which: string, flags: ReplaceFlags, io: Io): Promise<Exi
     )
   })
 
-async function beginReplacing(change: Change, old: MemberDetail, member: Member, others: MembersView): Promise<Made> {
+async function beginReplacing(change: Change, old: MemberDetail, member: Member, others: MembersView): Promise<AddedMember> {
   const { name, address } = member
-  if (sameAddress(address, old.address)) await demandSilence(change, old)
+  if (sameAddress(address, old.address)) await requireStopped(change, old)
   change.say(
-    `A new ${name} joins as a learner and atomically replaces ${describe(old)} once it has caught up. Unchanged: ${quorumWords(votersOf(change.view).length)}. The old ID is never reused.`,
+    `A new ${name} joins as a learner and atomically replaces ${describe(old)} once it has caught up. Unchanged: ${quorumText(votersOf(change.view).length)}. The old ID is never reused.`,
   )
   if (sameAddress(address, old.address)) change.say(`Both have the address ${address}: the old process must be stopped.`)
   change.warn(loopbackWarning(others, member))
@@ -294,11 +295,15 @@ async function beginReplacing(change: Change, old: MemberDetail, member: Member,
 }
 
 /** Throws if the old member still runs at its replacement's address. This often means that the user repeated a finished replacement. */
-async function demandSilence({ client, io, options, forced }: Change, { id, name, address }: MemberDetail): Promise<void> {
+async function requireStopped({ client, io, options, forced }: Change, { id, name, address }: MemberDetail): Promise<void> {
   if (forced) return
   const runs = (view: MembersView) => (view.members.some((member) => member.id === id && member.healthy) ? 'it runs' : null)
   // A member that has just stopped is still reported as healthy for a moment.
-  const { view } = await waitUntil(client, runs, { waitMs: SILENCE_MS, callMs: options.timeoutMs, news: new News(io, true) })
+  const { view } = await waitUntil(client, runs, {
+    waitMs: STOP_DETECTION_MS,
+    callMs: options.timeoutMs,
+    printer: new ProgressPrinter(io, true),
+  })
   if (view === null || runs(view) === null) return
   throw new BalsaError('INVALID', `${describe({ id, name })} is still running at the address of its replacement, ${address}`, {
     hint: 'If you have just replaced it, nothing more is needed. Otherwise stop it first, or pass another --peer.',
@@ -306,7 +311,7 @@ async function demandSilence({ client, io, options, forced }: Change, { id, name
 }
 
 /** Resumes an earlier `member replace`. Throws MEMBERSHIP_PENDING if that one has another name or address. */
-function goOnReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): Made {
+function resumeReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): AddedMember {
   const undo = `balsactl member remove ${formatId(pending.id)}`
   const words = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
   if (member.name !== pending.name || !sameAddress(member.address, pending.address))
@@ -316,7 +321,7 @@ function goOnReplacing(change: Change, old: MemberDetail, member: Member, pendin
 }
 
 /** Rejects a change that the cluster would refuse, before it is announced. */
-function demand(condition: boolean, reason: string): void {
+function requireValid(condition: boolean, reason: string): void {
   if (!condition) throw new BalsaError('INVALID', reason, { hint: 'balsactl member list shows who votes.' })
 }
 
@@ -324,9 +329,9 @@ export const remove = (which: string, flags: ChangeFlags, io: Io): Promise<ExitC
   Change.run('member remove', flags, io, async (change) => {
     const member = findMember(change.view, which)
     const voters = votersOf(change.view).filter(({ id }) => id !== member.id).length
-    demand(voters > 0, 'the cluster would have no voters left')
+    requireValid(voters > 0, 'the cluster would have no voters left')
     const first = member.id === change.view.leaderId ? 'Leadership is transferred first. ' : ''
-    change.say(`Removing ${describe(member)}; its ID is never reused. ${first}Afterwards: ${quorumWords(voters)}.`)
+    change.say(`Removing ${describe(member)}; its ID is never reused. ${first}Afterwards: ${quorumText(voters)}.`)
     const { index } = await change.make({ type: 'remove', id: asMemberId(member.id) })
     return change.finish(
       (seen) => (seen.members.some(({ id }) => id === member.id) ? `${describe(member)} is leaving` : null),
@@ -339,8 +344,8 @@ export const remove = (which: string, flags: ChangeFlags, io: Io): Promise<ExitC
 export const promote = (which: string, flags: ChangeFlags, io: Io): Promise<ExitCode> =>
   Change.run('member promote', flags, io, async (change) => {
     const member = findMember(change.view, which)
-    demand(member.role === 'learner', `${describe(member)} is a ${member.role} already`)
-    change.say(`Promoting ${describe(member)} once it has caught up. Afterwards: ${quorumWords(votersOf(change.view).length + 1)}.`)
+    requireValid(member.role === 'learner', `${describe(member)} is a ${member.role} already`)
+    change.say(`Promoting ${describe(member)} once it has caught up. Afterwards: ${quorumText(votersOf(change.view).length + 1)}.`)
     const { index } = await promoteWhenReady(change, member)
     return change.finish(
       (seen) => progressOf(seen, member.id),
@@ -353,7 +358,7 @@ export const promote = (which: string, flags: ChangeFlags, io: Io): Promise<Exit
 /** Retries the promotion while the learner lags, for up to --wait. */
 async function promoteWhenReady(change: Change, member: MemberDetail): Promise<MembershipChanged> {
   const untilMs = performance.now() + change.waitMs
-  const news = new News(change.io, false)
+  const printer = new ProgressPrinter(change.io, false)
   for (;;) {
     try {
       return await change.make({ type: 'promote', id: asMemberId(member.id) })
@@ -362,9 +367,9 @@ async function promoteWhenReady(change: Change, member: MemberDetail): Promise<M
       if (!behind) throw error
       // The last error may come from another endpoint and say nothing about the learner.
       const view = await change.client.admin.members().catch(() => null)
-      const missing = (view === null ? null : learns(view, member.id)) ?? error.message
+      const missing = (view === null ? null : learnerProgress(view, member.id)) ?? error.message
       if (performance.now() >= untilMs) throw new BalsaError(error.code, missing, { cause: error })
-      news.tell(missing)
+      printer.print(missing)
     }
   }
 }
@@ -373,11 +378,11 @@ export const demote = (which: string, flags: ChangeFlags, io: Io): Promise<ExitC
   Change.run('member demote', flags, io, async (change) => {
     const member = findMember(change.view, which)
     const voters = votersOf(change.view).filter(({ id }) => id !== member.id).length
-    demand(member.role !== 'learner', `${describe(member)} is a learner already`)
-    demand(member.role !== 'witness', `${describe(member)} is a witness and cannot become a learner: remove it instead`)
-    demand(voters > 0, 'the cluster would have no voters left')
+    requireValid(member.role !== 'learner', `${describe(member)} is a learner already`)
+    requireValid(member.role !== 'witness', `${describe(member)} is a witness and cannot become a learner: remove it instead`)
+    requireValid(voters > 0, 'the cluster would have no voters left')
     const first = member.id === change.view.leaderId ? 'Leadership is transferred first. ' : ''
-    change.say(`${describe(member)} keeps its data and stops voting. ${first}Afterwards: ${quorumWords(voters)}.`)
+    change.say(`${describe(member)} keeps its data and stops voting. ${first}Afterwards: ${quorumText(voters)}.`)
     const { index } = await change.make({ type: 'demote', id: asMemberId(member.id) })
     return change.finish(
       (seen) => (roleIn(seen, member.id) === 'learner' ? null : `${describe(member)} still votes`),
@@ -409,7 +414,7 @@ export const update = (which: string, flags: UpdateFlags, io: Io): Promise<ExitC
 const roleIn = (view: MembersView | null, id: number): string => view?.members.find((member) => member.id === id)?.role ?? 'member'
 
 /** Returns what a permanent learner is still waiting for, or null once it is healthy and replicating normally. */
-function learns(view: MembersView, id: number): string | null {
+function learnerProgress(view: MembersView, id: number): string | null {
   const member = view.members.find((candidate) => candidate.id === id)
   if (member?.healthy === true && member.sending === 'replicate') return null
   return progressOf(view, id) ?? 'no longer a learner'
@@ -430,7 +435,7 @@ const joinCommand = ({ options }: Change, member: Member, others: MembersView): 
   startCommand(member, { secure: options.secure, others: joinFlag(others, options.endpoints, member.address) })
 
 /** Prints only the start command to standard output, so that a script can capture it. The explanations go to standard error. */
-async function tellCommand(change: Change, command: string, introduction: string): Promise<void> {
+async function printCommand(change: Change, command: string, introduction: string): Promise<void> {
   change.say(introduction)
   if (change.options.output === 'json') change.say(command)
   else await change.io.out(`${command}\n`)

@@ -32,7 +32,7 @@ export interface MigrateFlags extends CommonFlags {
 }
 
 /** etcd's default limit of operations per transaction, minus one for the migration's progress record. */
-const MOST_BATCHED = 127
+const MAX_BATCH = 127
 /** The default timeout per call. It is long because one call may carry many keys. */
 const CALL_MS = 15_000
 /** Intervals between progress lines: on a terminal, where each overwrites the last, and in a log. */
@@ -63,16 +63,16 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
   const targetTls = { ...tls, ...readTls({ cacert: flags.toCacert, cert: flags.toCert, key: flags.toKey }, targets, '--to-') }
   if (finish && !once) throw new UsageError('--finish requires --once; without --once, Ctrl-C finishes the migration')
   const batch = wholeNumber(flags.batch, '--batch') ?? 1
-  if (batch < 1 || batch > MOST_BATCHED) throw new UsageError(`--batch must be between 1 and ${MOST_BATCHED}`)
+  if (batch < 1 || batch > MAX_BATCH) throw new UsageError(`--batch must be between 1 and ${MAX_BATCH}`)
   const clock = new NodeClock()
   const random = new NodeRandom()
-  const open = (endpoints: readonly string[], ofSide: TlsOptions, user: string | undefined, flag: string): EtcdClient =>
+  const open = (endpoints: readonly string[], sideTls: TlsOptions, user: string | undefined, flag: string): EtcdClient =>
     EtcdClient.open({
       endpoints,
       login: user === undefined ? options.login : readLogin(user, io, flag),
       clock,
       random,
-      dialer: new NodeHttp2Dialer(ofSide),
+      dialer: new NodeHttp2Dialer(sideTls),
       deadlineMs: flags.timeout === undefined ? CALL_MS : options.timeoutMs,
     })
   const [from, to] = [open(sources, sourceTls, flags.fromUser, '--from-user'), open(targets, targetTls, flags.toUser, '--to-user')]
@@ -92,9 +92,9 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
       allowLowerRevisions: flags.allowLowerRevisions === true,
       onProgress: (progress) => lines.show(progress),
     })
-    const isGuarded = async (client: EtcdClient, user?: string): Promise<boolean> =>
+    const requiresLogin = async (client: EtcdClient, user?: string): Promise<boolean> =>
       (await hasAuthentication(client)) ?? (user ?? options.login) !== null
-    if ((await isGuarded(from, flags.fromUser)) && !(await isGuarded(to, flags.toUser))) io.err(NO_AUTHENTICATION)
+    if ((await requiresLogin(from, flags.fromUser)) && !(await requiresLogin(to, flags.toUser))) io.err(NO_AUTHENTICATION)
     if (migration.revision > 0) io.err(`balsactl migrate: resuming after revision ${migration.revision} of the source\n`)
     const compared = await run(migration, once, io)
     const isLast = finish || !once

@@ -93,7 +93,7 @@ function versionSummary(reports: readonly EndpointReport[]): { readonly text: st
 }
 
 /** Below this much free space, `status` and `doctor` warn. The log, or one flush of the tables, can need as much. */
-export const LITTLE_FREE_BYTES: number = 256 * 1024 * 1024
+export const LOW_DISK_BYTES: number = 256 * 1024 * 1024
 
 /** Describes problems for the operator: mixed clusters, no leader, divergence and low disk space. */
 export function warnings(reports: readonly EndpointReport[]): readonly string[] {
@@ -107,7 +107,7 @@ export function warnings(reports: readonly EndpointReport[]): readonly string[] 
       found.push(`${name} reports: ${divergence.text}; see "Diverged members" in docs/troubleshooting.md`)
   }
   for (const { name, diskFreeBytes } of alive) {
-    if (typeof diskFreeBytes === 'number' && diskFreeBytes < LITTLE_FREE_BYTES)
+    if (typeof diskFreeBytes === 'number' && diskFreeBytes < LOW_DISK_BYTES)
       found.push(
         `the disk of ${name} has ${Math.floor(diskFreeBytes / 1024 ** 2)} MiB left, and the member refuses writes when it is full: enlarge it, or free space on it`,
       )

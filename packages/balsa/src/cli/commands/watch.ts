@@ -21,7 +21,7 @@ export interface WatchFlags extends CommonFlags, EncodingFlags, SelectionFlags {
 }
 
 /** Linux refuses to start a program with an environment variable of 128 KiB or more. */
-const MOST_VARIABLE_BYTES = 64 * 1024
+const MAX_VARIABLE_BYTES = 64 * 1024
 
 type Change = Exclude<WatchEvent, { readonly type: 'progress' }>
 
@@ -97,15 +97,15 @@ async function run(
   const environment = {
     BALSA_WATCH_TYPE: event.type,
     BALSA_WATCH_KEY: displayBytes(event.key, encoding),
-    BALSA_WATCH_VALUE: Buffer.byteLength(shownValue) > MOST_VARIABLE_BYTES ? undefined : shownValue,
+    BALSA_WATCH_VALUE: Buffer.byteLength(shownValue) > MAX_VARIABLE_BYTES ? undefined : shownValue,
     BALSA_WATCH_REVISION: String(event.revision),
   }
   const { text, code } = await new Promise<{ readonly text: string | null; readonly code: number | null }>((resolve) => {
     const child = spawn(program, args, { stdio: ['pipe', 'inherit', 'inherit'], env: { ...io.environment, ...environment } })
     // Only SIGTERM is forwarded: the terminal has already sent Ctrl-C to the child.
-    const passOn = (): boolean => stop.reason === 'SIGTERM' && child.kill('SIGTERM')
-    stop.addEventListener('abort', passOn)
-    child.once('close', () => stop.removeEventListener('abort', passOn))
+    const forwardSignal = (): boolean => stop.reason === 'SIGTERM' && child.kill('SIGTERM')
+    stop.addEventListener('abort', forwardSignal)
+    child.once('close', () => stop.removeEventListener('abort', forwardSignal))
     // Ignore EPIPE: the command need not read its input.
     child.stdin.on('error', () => undefined)
     child.stdin.end(value)

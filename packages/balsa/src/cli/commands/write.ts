@@ -104,7 +104,7 @@ export async function del(keyText: string, flags: DeleteFlags, io: Io): Promise<
   if (previous && inPieces) throw new UsageError('--prev and --in-pieces cannot be combined')
   const { entries, ...result } = await withStore(options, (store) =>
     withStatusLine(io, 'deleting', (_io, progress) =>
-      inPieces ? deletePieces(store, selection, progress) : store.delete(selection, { previous }),
+      inPieces ? deleteInBatches(store, selection, progress) : store.delete(selection, { previous }),
     ),
   )
   await report(String(result.count), { ...result, ...(flags.prev === true ? { entries } : {}) }, encoding, options, io)
@@ -113,15 +113,15 @@ export async function del(keyText: string, flags: DeleteFlags, io: Io): Promise<
   return EXIT.notFound
 }
 
-const KEYS_OF_PIECE = 10_000
+const DELETE_BATCH_KEYS = 10_000
 
 /**
  * Deletes a range in batches, each at its own revision. One large delete would stay in every member's memory until it is durable, and would
  * block other writes.
  */
-async function deletePieces(store: KeyValueStore, selection: Selection, progress: (detail: string) => void): Promise<DeleteResult> {
+async function deleteInBatches(store: KeyValueStore, selection: Selection, progress: (detail: string) => void): Promise<DeleteResult> {
   for (let count = 0; ; ) {
-    const { isLast, result } = await deletePiece(store, selection).catch((cause: unknown) => {
+    const { isLast, result } = await deleteBatch(store, selection).catch((cause: unknown) => {
       if (count === 0) throw cause
       // The exit code of the cause would claim that nothing was changed.
       throw new BalsaError('OUTCOME_UNKNOWN', `${count} keys are deleted; run it again for the rest: ${messageOf(cause)}`, { cause })
@@ -132,11 +132,11 @@ async function deletePieces(store: KeyValueStore, selection: Selection, progress
   }
 }
 
-async function deletePiece(
+async function deleteBatch(
   store: KeyValueStore,
   selection: Selection,
 ): Promise<{ readonly isLast: boolean; readonly result: DeleteResult }> {
-  const { entries, more } = await store.range(selection, { keysOnly: true, limit: KEYS_OF_PIECE })
+  const { entries, more } = await store.range(selection, { keysOnly: true, limit: DELETE_BATCH_KEYS })
   const [first] = entries
   const last = entries.at(-1)
   const isLast = !more || first === undefined || last === undefined

@@ -1,7 +1,7 @@
 import { crc32, freeDiskBytes, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { BalsaError, type Diagnosis, diagnoseStore, type FileSystem, IDENTITY_NAME, IncarnationTable } from '@balsa/raft'
 import { dropDamagedHistory, rewindTables } from '@balsa/host/internal'
-import { LITTLE_FREE_BYTES } from '../commands/status.js'
+import { LOW_DISK_BYTES } from '../commands/status.js'
 import { requireMember, verifyState } from './stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
 
@@ -73,6 +73,6 @@ async function adviceFor({ fileSystem, directory }: Place, found: Exclude<Diagno
 
 function checkSpace(subject: string): Finding[] {
   const bytes = freeDiskBytes(subject)
-  if (bytes === null || bytes >= LITTLE_FREE_BYTES) return []
+  if (bytes === null || bytes >= LOW_DISK_BYTES) return []
   return [{ level: 'warning', subject, text: `the disk has ${Math.floor(bytes / 1024 ** 2)} MiB left`, next: 'Free space or enlarge it.' }]
 }

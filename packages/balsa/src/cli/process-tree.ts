@@ -12,7 +12,7 @@ interface Running {
  * terminal and could not prompt for a password. So descendants are also tracked by polling, which misses a process whose parent exited
  * between two polls.
  */
-export class Family {
+export class ProcessTree {
   readonly #group: number | null
   /** The pids seen so far, including those whose parent has since exited. */
   #known: Set<number>
@@ -23,7 +23,7 @@ export class Family {
   }
 
   /** Returns the processes that are still running. The others are dropped, because their pids may be reused. */
-  look(): readonly Running[] {
+  poll(): readonly Running[] {
     const running = runningProcesses()
     if (running === null) return []
     for (const { pid, group } of running) if (group === this.#group) this.#known.add(pid)
@@ -36,7 +36,7 @@ export class Family {
 
   /** Signals each process exactly once. Many programs treat a second signal as a forced exit. */
   send(name: NodeJS.Signals): void {
-    const members = this.look()
+    const members = this.poll()
     if (this.#group === null) return this.#known.forEach((pid) => send(pid, name))
     send(-this.#group, name)
     for (const { pid, group } of members) if (group !== this.#group) send(pid, name)
