@@ -55,7 +55,7 @@ export class Auditor {
     void this.#watch()
   }
 
-  /** Begins what is due, if this member leads. */
+  /** On the leader, starts the switch or a periodic check if one is due. */
   async tick(): Promise<void> {
     const context = this.#context
     if (this.#isBusy || !context.isLeader || this.#due() === null) return
@@ -124,7 +124,7 @@ export class Auditor {
     return votes.find((hash) => 2 * votes.filter((other) => other === hash).length > electorate.length)
   }
 
-  /** Appends the entry and collects the hashes for it. Commands wait during a freeze, so that ends as soon as a majority agrees. */
+  /** Appends the entry and collects the members' hashes at it. A freeze blocks commands, so its poll ends as soon as a majority agrees. */
   async #poll(type: 'check' | 'freeze'): Promise<Poll> {
     const context = this.#context
     const { replica, ports } = context
@@ -162,7 +162,7 @@ export class Auditor {
     this.#publishing = version
     collect(machine.encodeShared())
       .then((payload) => context.append('adopt', version, hash, payload))
-      // The leader asks again.
+      // The leader will repeat its request.
       .catch(() => (this.#publishing = null))
     return true
   }

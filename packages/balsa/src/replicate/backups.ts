@@ -14,7 +14,10 @@ export async function saveState(path: string, index: number, state: () => AsyncI
   return saveBackup(path, () => backupState(index, state()))
 }
 
-/** While the file cannot be written, for example on a full disk, the member applies nothing. A replay replaces the file with its equal. */
+/**
+ * Returns the hook that saves a diverged state. The member applies nothing until the file is written, for example on a full disk. A replay
+ * rewrites the same file.
+ */
 export function keepingIn(dataDir: string, logger: InstancePorts['logger'], isStopping: () => boolean): MachineHooks['keepAside'] {
   const directory = resolve(dataDir)
   return async (state, index, hash) => {

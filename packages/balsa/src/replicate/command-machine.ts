@@ -42,7 +42,7 @@ import { decodeValue, valueCodec } from './values.js'
 interface Replicated extends SharedState {
   members: Map<number, KnownMember>
   mode: 'calls' | 'frozen' | 'changes'
-  /** Rises with every entry that invalidates what was computed before it. */
+  /** Increases with every entry that invalidates earlier computed batches. */
   version: number
   /** How long this version is reserved for; 0 if it is not. */
   reservedMs: number
@@ -67,14 +67,14 @@ const empty = (): Replicated => ({
 
 export interface MachineHooks {
   readonly pause: Pause
-  /** A call has its outcome. If it has just failed, the state is the one that it ran on. */
+  /** Called when a call's outcome is known. For a call that has just failed, the state is still the one that it ran on. */
   onOutcome(call: SessionCommand, outcome: SessionOutcome<CommandResult>, entry: AppliedCommand): void
-  /** Entries were applied. */
+  /** Called after entries were applied. */
   onApplied(): void
   isWatched(): boolean
-  /** A command has made a mistake that its caller cannot be told. */
+  /** Reports a command's misuse of the state when its caller can no longer get the error, such as a late write. */
   readonly onMistake: (error: BalsaError) => void
-  /** This member's state differs from the cluster's. It is replaced once this resolves. */
+  /** Saves this member's state, which differs from the cluster's. The state is replaced once this resolves. */
   keepAside(backup: () => AsyncIterable<Uint8Array>, index: number, hash: string): Promise<void>
 }
 
@@ -306,7 +306,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return count
   }
 
-  /** Calls `first` only if the session table does not know the call. */
+  /** Records and reports a call's outcome. Calls `first` only if the session table does not know the call yet. */
   #conclude(call: SessionCommand, entry: AppliedCommand, first: () => Exclude<SessionOutcome<CommandResult>, string>): void {
     let outcome = this.#sessions.check(call, entry.index)
     if (outcome === null) this.#sessions.record(call, (outcome = first()))

@@ -63,12 +63,12 @@ export class Dispatcher {
   readonly #routing: Routing
   readonly #suspects: Suspects
   readonly #guards: CallGuards
-  /** By sequence number. */
+  /** The pending attempts, by sequence number. */
   readonly #attempts = new Map<number, Attempt>()
   readonly #queue = new Fifo<Attempt>()
   /** The messages that the current runner has not responded to. */
   readonly #inFlight = new Map<Attempt[], Delivery>()
-  /** The messages that it has responded to recently. */
+  /** Messages that the runner has responded to, but whose outcomes this member may not have applied yet. */
   readonly #unapplied: Attempt[][] = []
   #resendMs = RESEND_MS
   #isScheduled = false
@@ -147,7 +147,7 @@ export class Dispatcher {
 
   #explain({ call, verdict }: Attempt, error: BalsaError): BalsaError {
     if (verdict === 'interrupted') this.#suspects.confirm(call.sequence)
-    // An unknown outcome must stay one.
+    // An unknown outcome must not become a refusal.
     return verdict === undefined || verdict === 'unfit' || error.family === 'unknown' ? error : this.#suspects.refusal(call)
   }
 
@@ -259,7 +259,9 @@ export class Dispatcher {
     if (this.#unapplied.push(attempts) === 1) void this.#retryUnapplied()
   }
 
-  /** What the leader has applied, and is still pending after this member has caught up, was skipped by a snapshot. */
+  /**
+   * Retries calls that the leader has applied but that are still pending after this member has caught up: a snapshot skipped their entries.
+   */
   async #retryUnapplied(): Promise<void> {
     await this.#context.sleep(APPLY_WAIT_MS)
     const attempts = this.#unapplied

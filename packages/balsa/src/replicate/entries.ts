@@ -37,7 +37,7 @@ export interface Announcement extends KnownMember {
   readonly id: number
   /** Members whose announcements no longer count. */
   readonly removed: readonly number[]
-  /** Encoded. */
+  /** The encoded initial state. */
   readonly initial: Uint8Array
   /** The migrations that `initial` does not need. */
   readonly migrations?: readonly string[]

@@ -29,20 +29,20 @@ export interface Request {
   readonly call: SessionCommand
   /** The encoding of `call`. */
   readonly bytes: Uint8Array
-  /** The member of the caller. */
+  /** The member on which the call was made. */
   readonly origin: MemberId
   readonly caution?: Caution | undefined
   /** Set before `done` is called with a refusal. */
   verdict?: Verdict
   /** Runs on this member even if it does not lead. */
   isPinned?: boolean
-  /** From release 0.3.0, whose retries would not arrive in order. */
+  /** Set for calls from release 0.3.0, whose retries do not arrive in order. */
   readonly isUnordered?: boolean
-  /** It was in a batch that may have been applied. */
+  /** Whether the call was in a batch that may have been applied. */
   wasProposed?: boolean
-  /** Its caller no longer waits. */
+  /** Whether the caller has stopped waiting. */
   isAbandoned?: boolean
-  /** Of the last failed run on this member. */
+  /** The result of the call's last failed run on this member. */
   failure?: CommandResult
   /** Called with null once this member has applied the outcome. */
   done(error: BalsaError | null): void
@@ -55,7 +55,7 @@ const RESERVATION_FACTOR = 3
 const SLOW_MS = 50
 const POLL_MS = 5
 const LEADER_FIRST_MS = 500
-/** For a call that another member has lost (suspects.ts). */
+/** The time limit for a call that may have hung or crashed another member (suspects.ts). */
 const CAUTIOUS_LIMIT_MS = 1000
 const MAX_INTERRUPTED = 1024
 
@@ -70,7 +70,7 @@ export class Executor {
   readonly #interrupted = new Set<string>()
   /** The call whose command is running. */
   #current: Request | undefined
-  /** The calls that have run since the event loop last went on. A promise that one of them rejects ends the process within that time. */
+  /** The calls that ran in this event-loop iteration. An unhandled rejection from one of them would end the process before the next. */
   #recent: readonly Request[] = []
   #isRunning = false
   #mayMigrate = false
@@ -153,14 +153,17 @@ export class Executor {
     await this.#runAndAppend()
   }
 
-  /** All members find at once that the cluster version can be raised. Each would reserve a version for that. */
+  /**
+   * Whether a follower should briefly let the leader write the first schema. All members notice at once that it is due, and each would
+   * reserve a version.
+   */
   #leavesStepToLeader(): boolean {
     if (this.#queue.length > 0 || this.#context.isLeader || !this.#migrator.isFirstSchemaNext) return false
     const nowMs = this.#context.ports.clock.now()
     return nowMs < (this.#leaderFirstUntilMs ??= nowMs + LEADER_FIRST_MS)
   }
 
-  /** Call it on the state that the commands would run on. */
+  /** Refuses the queued calls that this member may not run. Call it on the state that they would run on. */
   #refuseUnrunnable(): void {
     const { lacking } = this.#migrator
     if (lacking === undefined && this.#queue.every(({ caution }) => caution === undefined)) return
@@ -175,7 +178,9 @@ export class Executor {
     }
   }
 
-  /** A call runs only after the one before it in its session. Its member retries in order, with a floor above abandoned calls. */
+  /**
+   * Refuses calls that would overtake an earlier call of their session. Their member retries in order, with a floor above abandoned calls.
+   */
   #refuseEarly(): void {
     const machine = this.#context.machine()
     const lastQueued = new Map<number, number>()
@@ -290,7 +295,7 @@ export class Executor {
     return count
   }
 
-  /** The other requests of the batch stay in the queue. */
+  /** Records and logs the interrupted call. The other requests of the batch stay in the queue. */
   #dropInterrupted(): Request[] {
     const request = this.#current
     this.#current = undefined

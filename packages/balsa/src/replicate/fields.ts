@@ -14,7 +14,7 @@ type Fields = Record<string, unknown>
 /** A UUID, a hash or a timestamp. Such a key differs at each start, so it is data. */
 const GENERATED_KEY = /^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16,}|\d{10,})$/i
 
-/** A field comes before those inside it. */
+/** Lists the fields, each before those nested in it. */
 export function fieldsOf(initial: object): Field[] {
   const fields: Field[] = []
   // The map grows during the loop, and holds each object once.

@@ -52,7 +52,7 @@ export function commandCalls<Defined>(
 }
 
 export interface Assembly {
-  /** For the replica, and again after each repair. */
+  /** Creates the state machine, at the start and after each repair. */
   newMachine(): CommandMachine
   start(replica: InstanceReplica, ports: InstancePorts): Instance
 }
@@ -183,7 +183,7 @@ export class Instance {
     while (this.dispatcher.pending > 0 && this.#clock.now() < untilMs) await this.#context.sleep(POLL_MS)
   }
 
-  /** The reactions run after the apply loop has returned, and before the callers of the applied commands continue. */
+  /** Reacts to applied entries in a microtask: after the apply loop has returned, and before the commands' callers continue. */
   onApplied(): void {
     void Promise.resolve().then(() => {
       const { clusterVersion } = this.machine
@@ -237,7 +237,7 @@ export class Instance {
     await retryCall(this.#clock, {}, attempt, (error) => error.code !== 'STOPPED').catch(() => undefined)
   }
 
-  /** Returns the options for the rest of the call. */
+  /** Waits until the member is ready, and returns the options with the deadline for the rest of the call. */
   #untilReady<Options extends CallOptions>(waiting: Set<() => void>, options: Options): Promise<Options> {
     const { signal } = options
     const nowMs = this.#clock.now()

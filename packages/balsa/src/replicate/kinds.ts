@@ -4,7 +4,7 @@ import { BalsaError } from '@balsa/raft'
 
 export type Kind = 'date' | 'bytes' | 'buffer' | 'object' | 'bareObject' | 'array' | 'map' | 'set'
 
-/** By name, so that values from another realm, as in some test runners, are accepted. */
+/** Looked up by class name, so that values from another realm, as in some test runners, are accepted. */
 const BUILT_INS = new Map<unknown, Kind>([
   ['Object', 'object'],
   ['Array', 'array'],
@@ -29,7 +29,7 @@ function refuseInstance(prototype: object): never {
   throw unserializable(`an instance of ${classNameOf(prototype) || 'an unnamed class'}`)
 }
 
-/** Throws INVALID. */
+/** Classifies an object. Throws INVALID if it cannot be serialized. */
 export function kindOf(value: object): Kind {
   const prototype = prototypeOf(value)
   if (prototype === Object.prototype) return 'object'
@@ -91,13 +91,13 @@ const hasContentsOnly = (kind: Kind): boolean => kind !== 'object' && kind !== '
 
 export const refuseProperty = (object: object): BalsaError => unserializable(`a property on a ${classNameOf(prototypeOf(object) ?? {})}`)
 
-/** For an argument, which is copied at the call: a getter gives its value then. Throws INVALID. */
+/** Checks an object in a command's arguments. Getters are allowed, because arguments are copied at the call. Throws INVALID. */
 export function requirePassable(object: object, kind: Kind): void {
   requireGenuine(object, kind)
   if (hasContentsOnly(kind) && hasProperties(object, false)) throw refuseProperty(object)
 }
 
-/** For a part of the state, which later commands must find as it was stored. Throws INVALID. */
+/** Checks an object that is stored in the state, where later commands must find it unchanged. Throws INVALID. */
 export function requireStorable(object: object, kind: Kind): void {
   requireGenuine(object, kind)
   if (hasContentsOnly(kind)) {

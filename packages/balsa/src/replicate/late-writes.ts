@@ -1,9 +1,12 @@
 import { BalsaError } from '@balsa/raft'
 
-/** A loop such as `while (list.length > 0) list.pop()` would never end if all its writes were dropped. */
+/** Late writes throw after this many, because a loop such as `while (list.length > 0) list.pop()` would never end if all were dropped. */
 const MAX_DROPPED = 1_000_000
 
-/** Returns the function to call for each write of one run after it has returned. A throw there would end the process. */
+/**
+ * Returns the handler for a command's writes after it has returned. It reports the first one instead of throwing, which would end the
+ * process.
+ */
 export function lateWriteHandler(name: string, report: (error: BalsaError) => void): () => void {
   let count = 0
   return () => {

@@ -33,7 +33,7 @@ export class MemberContext {
   readonly program: Program
   readonly replica: InstanceReplica
   readonly ports: InstancePorts
-  /** A repair replaces the state machine. */
+  /** Returns the current state machine, which a repair replaces. */
   readonly machine: () => CommandMachine
   readonly partBytes: number
   isClosed = false
@@ -57,7 +57,7 @@ export class MemberContext {
     return Math.min(this.program.maxClusterVersion, this.replica.peerVersion(this.replica.id) ?? 1)
   }
 
-  /** A failed replica keeps its last role. */
+  /** Also checks `isClosed`, because a failed replica keeps its last role. */
   get isLeader(): boolean {
     return !this.isClosed && this.replica.role === 'leader'
   }
@@ -72,7 +72,10 @@ export class MemberContext {
     return this.machine().data.mode === 'calls' && !this.allMembersHave('replicatedChanges')
   }
 
-  /** An absent member counts as it last announced itself. A new cluster therefore does not wait for members that never started. */
+  /**
+   * Whether all members support the rule. An absent member counts with the version that it last announced, so a new cluster does not wait
+   * for members that never started.
+   */
   allMembersHave(rule: 'replicatedChanges' | 'guardedCommands'): boolean {
     const { replica, ownVersion } = this
     const supports = (version: number | null | undefined): boolean => hasRule(version ?? 1, rule)

@@ -36,7 +36,7 @@ describe('a new field of initial', () => {
     expect([await call(3, 'mean'), errors]).toEqual([[0, NaN], []])
   })
 
-  it('is not a key that each start generates', async () => {
+  it('is not added if its key is generated anew at each start', async () => {
     const release = () => ({ initial: { users: { [crypto.randomUUID()]: { name: 'admin' } } } })
     const first = release()
     const { deploy, errors } = await deployed(first)
@@ -68,7 +68,7 @@ describe('a migration', () => {
     },
   )
 
-  it('may return what its last expression happens to give', async () => {
+  it('may return an object by accident, as an arrow function does', async () => {
     const { deploy } = await deployed({ initial: { list: [] } })
     const migrations = {
       stored: (state: State) => (state['nested'] = { list: 1 }),

@@ -114,7 +114,7 @@ export class Migrator {
     const records: BatchRecord[] = [{ migration, changes: this.#runMigration(migration) }]
     if (schema !== undefined || context.allMembersHave('guardedCommands')) {
       const own = new Set(this.#fields.map(({ id }) => id))
-      // Earlier programs can no longer add their fields, so a later one may use those names anew.
+      // Programs from before an incompatible migration can no longer add their fields, so a later program may reuse those names.
       const isKept = (id: string): boolean => own.has(id) || context.program.migrations.get(migration)?.compatible === true
       const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
       records.push({ schema: next, changes: NO_CHANGES })

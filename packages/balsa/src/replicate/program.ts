@@ -39,9 +39,9 @@ interface Migration {
 
 /** A checked definition. */
 export interface Program {
-  /** As every release can read it. */
+  /** The encoded initial state, in the format that every release can read. */
   readonly initial: Uint8Array
-  /** With its Buffers. */
+  /** The same, with Buffers preserved. */
   readonly exactInitial: Uint8Array
   /** The first thing in `initial` that its copy lacks, such as a getter. Earlier releases accepted those, so it is only reported. */
   readonly initialFlaw: string | undefined
@@ -54,7 +54,7 @@ export interface Program {
 /** The cluster version of release 0.2.0, the first with `replicate`. */
 const FIRST_VERSION = RULE_VERSIONS.peerCalls
 const DEFAULT_MAX_COMMAND_BYTES = 1024 * 1024
-/** For the member's name, the removed members and the session header. */
+/** The space that an announcement needs for the member's name, the removed members and the session header. */
 const ANNOUNCEMENT_OVERHEAD_BYTES = 4096
 
 /** Throws CONFIG (fatal). */

@@ -95,7 +95,7 @@ describe('replicate', { timeout: 60_000 }, () => {
     expect(await (await open(held, { add })).closed).toMatchObject({ code: 'VERSION_MISMATCH' })
   })
 
-  it('takes an argument on a follower that no peer call can hold', async () => {
+  it('accepts an argument on a follower that is too large for a peer call', async () => {
     const place = await placesFor('a', 'b')
     const commands = { count: (state: State, bytes: Uint8Array) => (state.n += bytes.length) }
     const large = (id: string) => ({ ...place(id), limits: { maxCommandBytes: 10_000_000 } })

@@ -50,7 +50,7 @@ export function adoptError(logged: CommandResult, local: CommandResult): void {
   if (Buffer.compare(logged.value, local.value) !== 0) {
     const { className, fields } = decodeError(logged)
     if (!(error instanceof Error) || className !== decodeError(local).className) return
-    // A time or a random value in the error is that of the run that counts.
+    // Copy the logged fields, so that times and random values come from the run that was committed.
     for (const [key, value] of Object.entries(fields)) if (Reflect.get(error, key) !== value) Reflect.defineProperty(error, key, { value })
   }
   thrown.set(logged, error)

@@ -31,13 +31,13 @@ describe('during a deploy', () => {
     expect([balances, errors]).toEqual([[1500, 2000, 2500, 3000, 3500, 4000, 4500, 5000, 5500], []])
   })
 
-  it("an edited command runs as the caller's member has it", async () => {
+  it("an edited command runs with the code of the caller's member", async () => {
     const { leader, first, second, deploy, deposit } = await bank()
     await deploy(first, EDITED)
     expect([await deposit(first), await deposit(second), await deposit(leader)]).toEqual([510, 515, 520])
   })
 
-  it('below cluster version 4, new code still runs its own calls, and says what it cannot prevent', async () => {
+  it('below cluster version 4, new code runs its own calls, and warns that old code still runs commands', async () => {
     const releases = new Map<number, Release>()
     const held = { ...DOLLARS, maxClusterVersion: 3 }
     const { call, follower, restart, errors } = await simulate<State>((member) => releases.get(member) ?? held)
@@ -78,7 +78,7 @@ describe('a rollback', () => {
     expect([await deposit(1), errors]).toEqual([16, []])
   })
 
-  it('is guarded for a migration from before cluster version 4, unless the program had dropped it by then', async () => {
+  it('is refused after a migration from before cluster version 4, unless the program had dropped that migration by then', async () => {
     for (const [upgraded, outcome] of [
       [CENTS, 'FEATURE_UNAVAILABLE'],
       [DOLLARS, 5],

@@ -20,7 +20,7 @@ export function slowCommandReporter(name: string, index?: number): () => void {
     try {
       writeSync(STDERR, `BalsaWarning: replicate: ${what}. ${advice}\n`)
     } catch {
-      // An error would fail the command on this member only.
+      // Ignore a failed write, which would fail the command on this member only.
     }
   }
 }

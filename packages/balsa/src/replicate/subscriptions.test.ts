@@ -4,7 +4,7 @@ import { simulate } from './simulation/simulate.js'
 type State = { a: number[]; b: number[] }
 const program = () => ({ initial: { a: [], b: [] }, commands: { push: (state: State, key: keyof State, n: number) => state[key].push(n) } })
 
-it('tells a member when its selection has changed, before the caller continues, until it ends', async () => {
+it('notifies a listener of changes to its selection before the caller continues, until it unsubscribes', async () => {
   const { call, instance, follower, errors } = await simulate<State>(program)
   const [member, seen] = [await follower(), [] as unknown[]]
   const { subscriptions } = instance(member)

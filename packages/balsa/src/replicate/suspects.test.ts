@@ -67,7 +67,7 @@ describe('a call that was lost with its runner', () => {
     expect([calls, processes.harmed]).toMatchObject([[{ outcome: 1 }, { outcome: NAMED }], [leader]])
   })
 
-  it('is not run a third time if two runners died without a word', async () => {
+  it('is not run a third time if two runners died without reporting it', async () => {
     const { cluster, begin, processes, caller } = await clusterOf(5)
     const call = begin('bad', 'kill')
     await cluster.advance(21_000)

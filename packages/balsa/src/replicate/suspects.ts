@@ -15,9 +15,9 @@ import type { CallEntry } from './entries.js'
 import type { MemberContext } from './member-context.js'
 import { decodeValue, encodeValue } from './values.js'
 
-/** Nothing -> for how many ms the member has been running. */
+/** Peer call without arguments. Returns the member's uptime in ms. */
 const UPTIME = 'balsa.replicate.uptime'
-/** [session, sequence][] -> nothing. The sender is exiting because of these calls. */
+/** Peer call with `[session, sequence][]`. Reports that the sender is exiting because of these calls. */
 const EXITING = 'balsa.replicate.exiting'
 const CALL_TIMEOUT_MS = 500
 /** How long a confirmed suspect may hold up later ones. */
@@ -28,7 +28,7 @@ export type Caution = 'limit' | 'lookup'
 /** One message of calls to a runner. */
 export interface Delivery {
   readonly member: MemberId
-  /** Equal for the messages on one connection. */
+  /** Identifies the connection that carried the message. */
   readonly connection: string
   readonly sentMs: number
   /** What became of the process that got it. */
@@ -45,7 +45,7 @@ interface Suspect {
 
 export class Suspects {
   readonly #context: MemberContext
-  /** By sequence number. */
+  /** The suspected calls, by sequence number. */
   readonly #calls = new Map<number, Suspect>()
   readonly #disconnects = new Map<MemberId, number>()
   readonly #probing = new Set<MemberId>()
@@ -84,7 +84,7 @@ export class Suspects {
     if (suspect !== undefined) suspect.isConfirmed = true
   }
 
-  /** For the next attempt of this call. */
+  /** Returns the precaution for the next attempt of this call, if it needs one. */
   cautionFor({ session, sequence, floor }: SessionCommand): Caution | undefined {
     this.#session = session
     this.#lastSequence = Math.max(this.#lastSequence, sequence)
@@ -119,7 +119,7 @@ export class Suspects {
     return new BalsaError(mustGiveWay || (open.length === 0 && ended.size > 0) ? 'ABORTED' : 'NO_LEADER', message)
   }
 
-  /** Tells the callers' members. It sends synchronously, because the process is exiting. */
+  /** Reports these calls to their callers' members. It sends synchronously, because the process is exiting. */
   reportExit(requests: readonly { readonly origin: MemberId; readonly call: SessionCommand }[]): void {
     const { replica } = this.#context
     for (const member of new Set(requests.map(({ origin }) => origin))) {

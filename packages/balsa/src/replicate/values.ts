@@ -275,7 +275,7 @@ export class Decoder {
     this.root = this.#value()
   }
 
-  /** Decodes about `bytes` more, and returns whether there is a rest. */
+  /** Decodes about `bytes` more bytes, and returns whether any remain. */
   next(bytes: number): boolean {
     const reader = this.#reader
     for (const end = reader.offset + bytes; reader.offset < end; ) {

@@ -36,7 +36,7 @@ function programOf(release: number, hang: () => void): Definition<State, Command
 }
 
 class DeployRun {
-  /** The first one that a callback has found. */
+  /** The first violation that a callback has found. */
   violation: Violation | null = null
   /** The first cluster, and the one that was restored from its backup. */
   readonly simulations: Simulation<State>[] = []
@@ -230,7 +230,7 @@ class DeployRun {
   }
 }
 
-/** Runs one seed. Never throws for what the run finds: the report says it. */
+/** Runs one seed. Violations are returned in the report, not thrown. */
 export async function runDeploySeed(
   seed: number,
   onTrace?: (line: string) => void,

@@ -31,7 +31,7 @@ export interface Reached {
 /** After this many linear searches in one command, arrays get an index. */
 const MAX_SEARCHES = 64
 
-/** The command must be rolled back already. `reachedBy` takes an object of the state or its view. */
+/** Encodes a command's operations, after it has been rolled back. `reachedBy` takes an object of the state or its view. */
 export function encodeChanges(
   operations: readonly unknown[],
   reachedBy: (object: object) => Reached | undefined,
@@ -66,7 +66,7 @@ class Paths {
     return number
   }
 
-  /** Only a splice moves objects that the command has not reached yet. */
+  /** The object's key before the command ran. Only a splice moves objects that the command has not reached yet. */
   #originalKey({ target, parent, key }: Reached): unknown {
     const array = parent?.target
     if (!Array.isArray(array) || array[key as number] === target) return key

@@ -35,7 +35,7 @@ export class Draft implements Editor {
   readonly #undo: (() => unknown)[] = []
   readonly #overlays = new Map<object, Overlay>()
 
-  /** For `rollBack`. */
+  /** The current position in the undo log, to pass to `rollBack`. */
   get savepoint(): number {
     return this.#undo.length
   }
@@ -161,7 +161,10 @@ export class Draft implements Editor {
     })
   }
 
-  /** A loop that keeps deleting the first key would pass all earlier ones each time. Once that has cost as much as a copy, delete them. */
+  /**
+   * Really deletes the hidden keys, once skipping them has cost as much as a copy. A loop that keeps deleting the first key would otherwise
+   * be quadratic.
+   */
   #purge(collection: Collection, overlay: Overlay): void {
     const hidden = [...overlay.hidden]
     this.#saveEntries(collection, [...collection.keys()])

@@ -17,7 +17,7 @@ export type Collection = Map<unknown, unknown> | Set<unknown>
 
 export const isCollection = (value: object): value is Collection => value instanceof Map || value instanceof Set
 
-/** More arguments could overflow the stack. */
+/** The most items to spread into one call. More could overflow the stack. */
 const MAX_ARGUMENTS = 10_000
 
 export const DIRECT: Editor = {

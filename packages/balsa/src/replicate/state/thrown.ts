@@ -1,6 +1,6 @@
 import { isObject } from '../values.js'
 
-/** An error may refer to a request, and through it to most of the application. */
+/** Bounds the search: an error may refer to a request, and through it to most of the application. */
 const MAX_OBJECTS = 10_000
 
 /**

@@ -44,7 +44,7 @@ class Transaction {
   readonly context: Context
   /** In the format of changes.ts, with views for the objects of the state. */
   readonly operations: unknown[] = []
-  /** By object of the state, and by its view unless that is a proxy. */
+  /** The nodes by object of the state, and also by view if the view is not a proxy. */
   readonly #nodes = new Map<object, Node>()
   /** Nodes whose views are not proxies, and can change unobserved. */
   readonly unobserved: Node[] = []

@@ -130,7 +130,7 @@ type View = Collection & { readonly [HANDLE]: Handle }
 
 const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
 
-/** Unlike a generator it has no `return`, so it can go on after a `break`. */
+/** Returns an iterator without `return`, so that it can continue after a `break`, like the built-in ones. */
 function iterate({ draft, target }: Handle, map: (key: unknown) => unknown): object {
   const keys = draft.keys(target)
   const next = (): IteratorResult<unknown> => {
