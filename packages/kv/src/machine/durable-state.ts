@@ -3,7 +3,9 @@ import { hasRule } from '@balsa/raft/internal'
 import type { Backend } from '../backend/backend.js'
 import { encodeReference } from './snapshot-codec.js'
 
-/** What survives the process, as the replica sees it: the tables of a backend, and snapshots that refer to them. */
+/**
+ * Presents a persistent backend to the replica as its `DurableState`, so that snapshots can refer to the tables instead of copying them.
+ */
 export function durableState(backend: Backend, clusterVersion: () => number): DurableState {
   const { transfer } = backend
   return {
@@ -20,7 +22,7 @@ export function durableState(backend: Backend, clusterVersion: () => number): Du
     ready: () => backend.ready(),
     logDurable: (index) => backend.limitDurability(index),
     flush: (index) => {
-      // What is applied up to there and is no command leaves no trace in the tables.
+      // Log entries that are not commands never reach the backend, so an empty batch advances its applied index.
       if (index > backend.appliedIndex) backend.write(index, () => undefined)
       return backend.flush()
     },

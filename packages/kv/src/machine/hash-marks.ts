@@ -1,4 +1,4 @@
-/** The hash of a state at one place of the log; members that differ in it have diverged. */
+/** A checkpoint of the state hash at a log index. Members whose hashes differ at the same index have diverged. */
 export interface HashMark {
   /** Log index of a command. */
   readonly index: number
@@ -6,22 +6,22 @@ export interface HashMark {
   readonly hash: string
 }
 
-/** Commands between two marks of the finest level. */
+/** The number of log entries between marks of the finest level. */
 const FINEST_SPACING = 64
-/** Each level is so many times coarser than the one before. */
+/** The ratio between the spacings of consecutive levels. */
 const FACTOR = 16
 const LEVELS = 5
-/** Newest marks that are kept of each level. */
+/** The number of marks kept per level. */
 const KEPT = 8
 
 /**
- * Hashes at places that all members agree on without a word: after the first command at or behind every multiple of the spacing. Several
- * levels, ever coarser, so that members find a common place however far one is behind the other, in a few dozen marks.
+ * Records the state hash after the first command at or past each multiple of a spacing, so all members choose the same indexes. With
+ * several ever coarser levels, a few dozen marks give two members a common index even if one lags far behind.
  */
 export class HashMarks {
   readonly #levels: HashMark[][] = Array.from({ length: LEVELS }, () => [])
 
-  /** The command at `index` was applied, and the one before it was at `previous`. `hash` is asked only when this is such a place. */
+  /** Call after applying the command at `index`; `previous` is the index of the one before. `hash` is called only if a mark is due. */
   applied(previous: number, index: number, hash: () => string): void {
     if (Math.floor(index / FINEST_SPACING) === Math.floor(previous / FINEST_SPACING)) return
     const mark = { index, hash: hash() }
@@ -34,12 +34,12 @@ export class HashMarks {
     }
   }
 
-  /** Another state has taken the place of the one that these were of. */
+  /** Call when the state has been replaced. */
   clear(): void {
     for (const level of this.#levels) level.length = 0
   }
 
-  /** Ascending, each once. */
+  /** All marks in ascending order, without duplicates. */
   get all(): readonly HashMark[] {
     const byIndex = new Map(this.#levels.flat().map((mark) => [mark.index, mark]))
     return [...byIndex.values()].sort((a, b) => a.index - b.index)

@@ -66,7 +66,7 @@ describe('downtime', () => {
     expect(remainingMs(machine, 'k')).toBe(1000)
   })
 
-  it('is not taken from a reading of another term, or from a client', () => {
+  it('ignores a clock command of another term, and refuses one from a client', () => {
     const machine = started(expiring('k', 5000))
     restart(machine, 1000, clock(1, 60_000))
     expect([remainingMs(machine, 'k'), machine.admit(clock(2, 0))?.code]).toEqual([4000, 'INVALID'])
@@ -125,7 +125,7 @@ describe('key leases', () => {
   })
 })
 
-describe('the commands of cluster version 3', () => {
+describe('commands of cluster version 3', () => {
   const commands = [expiring('k', 5000), txn(touch('k', 5000)), acquire('lock/', 7n), clock(1, 0)]
 
   it.each(commands)('$type has format 11 only, and is refused at version 2', (command) => {
@@ -135,7 +135,7 @@ describe('the commands of cluster version 3', () => {
     expect(machineAfter(epoch(1)).run(command)).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })
   })
 
-  it('do not include a transaction that older members would be sent', () => {
+  it('does not accept a transaction without a TTL in format 11', () => {
     expect(() => decodeCommand(Uint8Array.of(11, ...encodeCommand(put('k')).subarray(1)))).toThrow(/not supported/)
   })
 
@@ -156,7 +156,7 @@ describe('the commands of cluster version 3', () => {
     expect(machine.run({ type: 'space', full: true }, acquire('c/', 8n))).toMatchObject({ code: 'NO_SPACE' })
   })
 
-  it('need write permission, and a lock also needs read permission on its queue', () => {
+  it('requires write permission, and for a lock also read permission on its queue', () => {
     const grant = (access: 'read' | 'write', from: string, to: string): AuthChange => ({
       type: 'grant',
       role: 'app',

@@ -61,7 +61,7 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
   return whole
 }
 
-/** Element by element, `toEqual` takes seconds for a megabyte. */
+/** `toEqual` takes seconds to compare a megabyte. */
 const sameBytes = (a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean => bytesEqual(joined(a), joined(b))
 
 const codeOf = async (action: () => unknown): Promise<string> => {
@@ -74,7 +74,7 @@ const codeOf = async (action: () => unknown): Promise<string> => {
 }
 
 describe('exactly once', () => {
-  it('answers a retry across snapshot and restore with the first answer', async () => {
+  it('returns the first result to a retry, even after a snapshot and restore', async () => {
     const machine = new KvStateMachine()
     const [, first] = machine.applyAtOnce([entry(1, open(1)), entry(2, append('k', 'a', 1))])
     const restored = await copyOf(machine)
@@ -88,7 +88,7 @@ describe('exactly once', () => {
     expect(valueOf(restored, 'k')).toBe('ab')
   })
 
-  it('remembers refusals too: a retry never succeeds where the first answer said no', () => {
+  it('records refusals too, so a retry of a refused write is refused again', () => {
     const machine = new KvStateMachine()
     const big = new Uint8Array(MAX_VALUE_BYTES - 10)
     const results = machine.applyAtOnce([
@@ -103,7 +103,7 @@ describe('exactly once', () => {
     expect(valueOf(machine, 'k')).toBeNull()
   })
 
-  it('goes by cluster time alone, also after a restore', async () => {
+  it('expires sessions by cluster time only, also after a restore', async () => {
     const machine = new KvStateMachine()
     machine.applyAtOnce([entry(1, open(1), 5000)])
     const restored = await copyOf(machine)
@@ -118,7 +118,7 @@ describe('exactly once', () => {
 })
 
 describe('limits and bad commands', () => {
-  it('stops at a command of a newer format and answers damage', async () => {
+  it('refuses a malformed command, and stops at one of a newer format', async () => {
     const machine = new KvStateMachine()
     const [format = 0] = encodeCommand(put('k', 'v'))
     expect(machine.applyAtOnce([entry(1, Uint8Array.of(format, 4, 0, 99))])).toEqual([{ type: 'refused', code: 'INVALID' }])
@@ -127,13 +127,13 @@ describe('limits and bad commands', () => {
     expect(await codeOf(() => machine.applyAtOnce([entry(3, Uint8Array.of(format, 200))]))).toBe('NEWER_VERSION')
   })
 
-  it('refuses an index twice', async () => {
+  it('throws if an index is applied twice', async () => {
     const machine = new KvStateMachine()
     machine.applyAtOnce([entry(5, put('k', 'v'))])
     expect(await codeOf(() => machine.applyAtOnce([entry(5, put('k', 'v'))]))).toBe('INVARIANT')
   })
 
-  it('takes values up to the limit and not one byte more', () => {
+  it('accepts values up to the limit and refuses one byte more', () => {
     const machine = new KvStateMachine()
     const results = machine.applyAtOnce([
       entry(1, append('k', new Uint8Array(MAX_REQUEST_BYTES - 1))),
@@ -150,7 +150,7 @@ describe('limits and bad commands', () => {
     expect(machine.revision).toBe(3)
   })
 
-  it('knows no key over the limit, however long the question', () => {
+  it('returns null for a key that exceeds the length limit', () => {
     expect(new KvStateMachine().query({ type: 'get', key: new Uint8Array(1_600_000) }).record).toBeNull()
   })
 
@@ -162,7 +162,7 @@ describe('limits and bad commands', () => {
     expect(machine.query({ type: 'stats' })).toMatchObject({ keys: 1, dataBytes: 1, revision: 6 })
   })
 
-  it('never changes a value that somebody read, however appends share memory', () => {
+  it('never modifies a value that was read, although appends share memory', () => {
     const machine = new KvStateMachine()
     machine.applyAtOnce([entry(1, put('k', 'a'.repeat(600))), entry(2, append('k', 'b'))])
     const read = machine.query({ type: 'get', key: text('k') }).record
@@ -178,7 +178,7 @@ describe('limits and bad commands', () => {
 })
 
 describe('scan', () => {
-  it('gives its entries away by and by to who wants to see each of them once', async () => {
+  it('passes each entry to the visitor once, in several batches', async () => {
     const machine = new KvStateMachine()
     const names = Array.from({ length: 2000 }, (_, at) => `k${String(at).padStart(4, '0')}`)
     machine.applyAtOnce(names.map((name, at) => entry(at + 1, put(name, 'v'))))
@@ -199,7 +199,7 @@ describe('snapshot', () => {
     return machine
   }
 
-  it('is the state at the call, though it is read later while writes go on', async () => {
+  it('captures the state at the call, although writes continue while it is read', async () => {
     const machine = filled(3000)
     const before = await collect(machine.snapshot())
     const stream = machine.snapshot()[Symbol.asyncIterator]()
@@ -216,7 +216,7 @@ describe('snapshot', () => {
     expect(sameBytes(later, before)).toBe(true)
   })
 
-  it('comes in pieces of at most 64 KiB and takes pieces of any size', async () => {
+  it('is written in chunks of at most 64 KiB, and restored from chunks of any size', async () => {
     const machine = filled(500)
     machine.applyAtOnce([
       entry(1000, append('big', new Uint8Array(1_000_000).fill(7))),
@@ -233,7 +233,7 @@ describe('snapshot', () => {
     }
   })
 
-  it('gives equal bytes for equal states that came about in different ways', async () => {
+  it('has the same bytes on a restored copy as on a machine that applied the log', async () => {
     const upwards = new KvStateMachine()
     const withDetours = new KvStateMachine()
     for (let at = 0; at < 400; at++) upwards.applyAtOnce([entry(at + 1, put(`k${at}`, 'v'))])
@@ -242,7 +242,7 @@ describe('snapshot', () => {
     expect(sameBytes(await collect(copy.snapshot()), await collect(upwards.snapshot()))).toBe(true)
   })
 
-  it('empty stream resets everything', async () => {
+  it('resets everything when restored from an empty stream', async () => {
     const machine = filled(10)
     machine.applyAtOnce([entry(20, open(3))])
     await machine.restore(pieces([]))
@@ -250,7 +250,7 @@ describe('snapshot', () => {
     expect(machine.applyAtOnce([entry(1, put('k', 'v'))])[0]).toMatchObject({ metadata: { modRevision: 2 } })
   })
 
-  it('reports every cut and every flipped bit as damage or restores a state, and keeps the old state on failure', async () => {
+  it('reports truncation as CORRUPT and keeps the old state; a flipped bit gives a clear error or a valid state', async () => {
     const machine = filled(20)
     machine.applyAtOnce([entry(100, open(1)), entry(101, put('a', 'b', 100))])
     const whole = joined(await collect(machine.snapshot()))
@@ -270,7 +270,7 @@ describe('snapshot', () => {
     }
   })
 
-  it('gives other work its turn between slices when it has a clock', async () => {
+  it('yields to the event loop between slices if the machine has a clock', async () => {
     const clock = new ManualClock()
     let slow = 0
     const machine = new KvStateMachine({
@@ -290,7 +290,7 @@ describe('snapshot', () => {
     expect(turns).toBeGreaterThan(1)
   })
 
-  it('is asked for after so many bytes of commands', () => {
+  it('is requested after snapshotAfterBytes of commands', () => {
     const machine = new KvStateMachine({ snapshotAfterBytes: 100 })
     machine.applyAtOnce([entry(1, put('k', 'v'.repeat(50)))])
     expect(machine.wantsSnapshot()).toBe(false)
@@ -364,7 +364,7 @@ describe('against the naive store', () => {
       ]),
     )
 
-  /** Sessions are numbered by their open command; generated commands name them by position. */
+  /** Generated commands refer to sessions by position. This substitutes the real ids. */
   const resolve = (given: Command, sessions: readonly number[]): Command => {
     const real = (n: number): number => sessions[n] ?? 999_999
     if (given.type === 'openSession' || given.type === 'epoch' || given.type === 'clock') return given
@@ -374,7 +374,7 @@ describe('against the naive store', () => {
     return { ...given, stamp: { ...given.stamp, session: real(given.stamp.session) } }
   }
 
-  it('gives the same results, states and expiries, through restarts, and snapshots stay what they were', async () => {
+  it('gives the same results and states across restores, and earlier snapshots stay unchanged', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 100, maxLength: 300, size: 'max' }), async (steps) => {
         const naive = new NaiveStore()
@@ -409,13 +409,13 @@ describe('against the naive store', () => {
           expect(restored.revision).toBe(expected.revision)
         }
       }),
-      // A failure of such long runs takes minutes to shrink; the first seconds of it help most.
+      // Shrinking such a long run would take minutes.
       { numRuns: 150, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
     )
   }, 630_000)
 })
 
-it('a snapshot can be read when a session keeps as many and as long answers as it may', async () => {
+it('restores a snapshot in which a session holds the maximum number and size of results', async () => {
   const machine = new KvStateMachine()
   const apply = (command: Command) => machine.applyAtOnce([entry(machine.appliedIndex + 1, command)])[0]
   apply(open(1))

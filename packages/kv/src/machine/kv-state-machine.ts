@@ -56,11 +56,11 @@ import { CommandExecutor, refused } from './command-executor.js'
 
 export type { KvStateMachineOptions, LongCommands }
 
-/** At least that is given to a long command: all other writes wait for it. */
+/** The minimum time slice of a long command, because all other writes wait for it. */
 const LONG_COMMAND_SLICE_MS = 4
 const LONG_COMMAND_KEYS = 1024
 
-/** What the state shows of sessions and time while a long command is under way, which moves both before its end. */
+/** The session counts and time from before a long command. Readers see these while it runs, because it changes the real ones early. */
 interface Held {
   readonly timeMs: number
   readonly sessions: number
@@ -68,7 +68,7 @@ interface Held {
   readonly isClock: boolean
 }
 
-/** The replicated key/value store: data, revisions and sessions, changed by commands from the log alone. */
+/** The replicated key/value store. Only commands from the log change its keys, revisions and sessions. */
 export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAnswer> {
   readonly #clock: Clock | null
   readonly #pacing: Pacing
@@ -78,11 +78,11 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** The highest cluster version that this member supports, and announces to its peers. */
   readonly maxClusterVersion: number
   readonly #options: KvStateMachineOptions
-  /** Users, roles, and who may do what. */
+  /** Users, roles and permissions. */
   readonly guard = new Guard()
   /** Watches on the applied state of this member. */
   readonly watches: WatchHub
-  /** Null when the backend ends with the process. */
+  /** Null if the backend is not persistent. */
   readonly durable: DurableState | null
   readonly #journal = new EventJournal()
   #store: MvccStore
@@ -94,9 +94,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #appliedIndex = 0
   #bytesSinceSnapshot = 0
   readonly #longCommands: LongCommands
-  /** A long command is under way: the state is shown as it was before. */
+  /** Set while a long command runs. */
   #held: Held | null = null
-  /** The long command that was begun last. */
+  /** The latest long command. */
   #long: Promise<unknown> | null = null
   #timeSeenAtMs = 0
 
@@ -126,7 +126,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#stateHash.text
   }
 
-  /** Hashes at places that all members have in common, and the present one; empty when nothing was applied. */
+  /** The hash checkpoints followed by the current hash. Empty if nothing has been applied. */
   get hashMarks(): readonly HashMark[] {
     if (this.#appliedIndex === 0) return []
     const older = this.#hashMarks.all.filter(({ index }) => index < this.#appliedIndex)
@@ -157,7 +157,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#held?.isClock === true
   }
 
-  /** Whether the keys of this lease have expired and only wait to be deleted. Without a lease, whether any key may. */
+  /** Whether the keys of this lease have expired but are not deleted yet. Without `lease`, whether that may be true of any key. */
   isOverdue(lease?: bigint): boolean {
     return this.#store.isOverdue(this.timeMs, lease)
   }
@@ -182,7 +182,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return admissionRefusal(command, this.#store, this.guard.authorizer)
   }
 
-  /** What the state takes where it lives: pages of a file, or about so much memory. */
+  /** The size of the state: used file pages, or an estimate of memory. */
   get usedBytes(): number {
     return this.#backend.usedBytes
   }
@@ -205,12 +205,12 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#held?.timeMs ?? this.#sessions.timeMs
   }
 
-  /** When that was, by the clock that was given; 0 without one. */
+  /** The local clock's time when the latest command was applied; 0 without a clock. */
   get timeSeenAtMs(): number {
     return this.#timeSeenAtMs
   }
 
-  /** When an `advance` has something to do though nobody else writes, in cluster time; 0 = now, null = never. See {@link Upkeep}. */
+  /** The cluster time at which an `advance` command will have work to do: 0 for now, null for never. See {@link Upkeep}. */
   get advanceAtMs(): number | null {
     if (this.#held !== null) return null
     const [store, sessions] = [this.#store.advanceAfter(this.timeMs), this.#sessions.sweepAtMs]
@@ -219,9 +219,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   /**
-   * A promise when a command is about very many keys or bytes, and there is a clock: it is done in several turns of the event loop, and
-   * until its end everybody sees the state as it was before. Stops behind the command after which `isTimeUp` says so. Throws
-   * NEWER_VERSION (fatal) for a command of a newer format.
+   * Applies commands in order, and stops after the first one for which `isTimeUp` returns true. With a clock, a command that touches very
+   * many keys or bytes runs over several event-loop iterations: the result is then a promise, and readers see the previous state until the
+   * command ends. Throws NEWER_VERSION (fatal) for a command of a newer format.
    */
   apply(entries: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly CommandResult[] | Promise<readonly CommandResult[]> {
     this.#demandRest()
@@ -230,7 +230,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return batch.next === null ? batch.results : this.#applyInTurns(batch)
   }
 
-  /** As `apply`, all of it in this turn. */
+  /** Like `apply`, but always synchronous and complete. */
   applyAtOnce(entries: readonly AppliedCommand[]): readonly CommandResult[] {
     this.#demandRest()
     const batch = new CommandBatch(entries, undefined, this.maxClusterVersion)
@@ -238,7 +238,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return batch.results
   }
 
-  /** From a long command on. */
+  /** Applies the rest of a batch whose next command is long. */
   async #applyInTurns(batch: CommandBatch): Promise<readonly CommandResult[]> {
     const pause = this.#pacerOfCommands()
     while (batch.next !== null) {
@@ -254,7 +254,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     while (batch.next !== null && !this.#isLong(batch.next)) this.#applyShort(batch)
   }
 
-  /** The next command, and those behind it up to one that may be long, as one batch of the tables. */
+  /** Applies commands in one backend batch, until the next one that may be long. */
   #applyShort(batch: CommandBatch): void {
     const run = (writes: StoreWrites): void => {
       for (let isFirst = true; batch.next !== null && (isFirst || !this.#mayBeLong(batch.next)); isFirst = false)
@@ -267,14 +267,14 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
   }
 
-  /** What is there is decided by the state at the time of the command: so nothing comes before it in one batch of the tables. */
+  /** A cheap first test. `#isLong` reads the committed tables, so a command that passes it must start a new backend batch. */
   #mayBeLong({ entry, command }: DecodedEntry): boolean {
     if (this.#clock === null) return false
     if (command?.type === 'txn' && mayBeHeavy(command.txn)) return true
     return this.#sessions.sweepsAt(entry.timeMs) || this.#store.mayEndWholeLease(command, entry.timeMs)
   }
 
-  /** By itself, or because very many sessions or leased keys end with it. */
+  /** Whether the command touches very many keys, or very many sessions or leased keys expire with it. */
   #isLong(next: DecodedEntry): boolean {
     if (!this.#mayBeLong(next)) return false
     const [{ command }, { timeMs }] = [next, next.entry]
@@ -287,7 +287,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys, this.clusterVersion, this.#pacing.stepTimer())
   }
 
-  /** About how many keys it would look at or change if it were applied now. To count ends somewhere above `most`. */
+  /** Estimates how many keys the command would read or write now. Counting stops soon after `most`. */
   keysConcerned(command: Command, most: number): number {
     if (command.type === 'txn') return operationsIn(command.txn) + keysInRanges(this.#backend, command.txn, most)
     if (command.type !== 'leaseRevoke') return 1
@@ -319,7 +319,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return next.value
   }
 
-  /** No long command is under way, and none has failed. */
+  /** Requires that no long command is running or has failed. */
   #demandRest(): void {
     invariant(this.#held === null, 'one command after the other, and nothing else meanwhile')
   }
@@ -351,7 +351,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     }
   }
 
-  /** As the query, for ranges of any size: nobody else has to wait for it. */
+  /** Reads a range of any size in time slices, without blocking other work. */
   scan(query: ScanQuery): Promise<RangeAnswer> {
     return this.#reads.scan(query, this.timeMs)
   }
@@ -381,7 +381,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return verifiedStream(this.#backend.snapshot(), (tables) => paced(encodeSnapshot({ ...cut, tables }), this.#pacing.pacer()))
   }
 
-  /** As `snapshot`, for those who do not know what is under way: of the state behind a long command. */
+  /** Like `snapshot`, but first waits for a running long command. */
   async *snapshotAtRest(): AsyncGenerator<Uint8Array, void, undefined> {
     while (this.#held !== null) await this.#long
     yield* this.snapshot()
@@ -413,7 +413,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.guard.load(this.#backend)
   }
 
-  /** With a batch goes what else it has changed. */
+  /** Adds the changes to users, sessions and metadata to the batch. */
   #save(batch: WriteBatch, clusterVersion = this.clusterVersion): void {
     this.guard.save(batch)
     this.#saveSessions(batch)
@@ -460,7 +460,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return result
   }
 
-  /** As `#applyOne`, without what comes last, in steps. */
+  /** Like `#applyOne`, but in steps and without `#finish`. */
   *#applySteps(batch: WriteBatch, writes: StoreWrites, entry: AppliedCommand, command: Command | null): Steps<CommandResult> {
     const stepKeys = this.#longCommands.stepKeys ?? STEP_KEYS
     this.#demandNext(entry)

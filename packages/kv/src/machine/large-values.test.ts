@@ -1,4 +1,4 @@
-/** Work is sliced by the bytes that it reads, too: a few hundred keys can be as much as a million. */
+/** Work is also sliced by the bytes that it reads: a few hundred large values can cost as much as a million small ones. */
 import { asIndex, asTerm, type Clock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import type { Backend, TableEntry } from '../backend/backend.js'
@@ -15,7 +15,7 @@ import { WatchStreams } from '../serving/watch-streams.js'
 const MIB = 1024 * 1024
 const KEYS = 100
 const LARGE = new Uint8Array(MIB / 2)
-/** Of 50 MiB and more. */
+/** The most that one event-loop iteration may read, out of 50 MiB or more. */
 const MOST_IN_A_TURN = 10 * MIB
 const LEASE = 7n
 const NO_END = new Uint8Array(0)
@@ -29,7 +29,7 @@ const put = (key: Uint8Array, value: Uint8Array | null, lease = 0n): TxnOperatio
 const exists = (key: Uint8Array, rangeEnd: Uint8Array): Compare => ({ key, rangeEnd, target: 'version', result: 'greater', operand: 0 })
 const DELETE_ALL = txn({ success: [{ type: 'delete', ...ALL, previous: false }] })
 
-/** The same tables, and all batches and snapshots of them, which tell of every value that is read. */
+/** Wraps the tables, and their batches and snapshots, to report the size of every value read. */
 function metered<Tables extends object>(tables: Tables, onRead: (bytes: number) => void): Tables {
   const call = (name: string | symbol, method: (...args: unknown[]) => unknown, args: unknown[]): unknown => {
     const [index, run, reached] = args as [number, (batch: object) => unknown, unknown]
@@ -46,7 +46,7 @@ function metered<Tables extends object>(tables: Tables, onRead: (bytes: number) 
   })
 }
 
-/** A member whose time passes by reading alone: a millisecond for each MiB. */
+/** A member whose clock advances only by reading: 1 ms per MiB. */
 class Member implements Clock {
   #readBytes = 0
   readonly #turns: (() => void)[] = []
@@ -76,7 +76,7 @@ class Member implements Clock {
     return { index: asIndex(this.machine.appliedIndex + 1), term: asTerm(1), timeMs: this.timeMs, command: encodeCommand(command) }
   }
 
-  /** And lets others have a turn. */
+  /** Applies the command, then yields one event-loop iteration. */
   async apply(command: Command): Promise<CommandResult | undefined> {
     const [result] = await this.machine.apply([this.#entryOf(command)])
     await new Promise<void>((resolve) => this.defer(resolve))
@@ -99,7 +99,7 @@ class Member implements Clock {
     return bytes
   }
 
-  /** Resolves to what a client is sent up to the end of a revision, when that is so many events. */
+  /** Watches like a client, and resolves at the end of the revision that brings the count to `events`. */
   watch(startRevision: number, events: number, noDelete = false): Promise<readonly string[]> {
     const seen: string[] = []
     return new Promise((resolve, reject) => {
@@ -121,7 +121,7 @@ class Member implements Clock {
     })
   }
 
-  /** Takes turns until there are none, none of which may read much. */
+  /** Runs event-loop iterations until the work is done, and asserts that none of them reads too much. */
   async inShortTurns<Result>(work: () => Promise<Result>): Promise<Result> {
     let before = this.#readBytes
     let isOver = false
@@ -140,7 +140,7 @@ class Member implements Clock {
   }
 }
 
-describe('no turn reads more than a few of many large values', () => {
+describe('one event-loop iteration reads only a few of many large values', () => {
   const newest = { ...PLAIN_RANGE, ...ALL, sortTarget: 'modRevision', descending: true, limit: 1, keysOnly: true } as const
   const other = put(text.encode('other'), NO_END)
 
@@ -181,7 +181,7 @@ describe('no turn reads more than a few of many large values', () => {
   it.each<[string, Command]>([
     ['deleted', DELETE_ALL],
     ['replaced', txn({ success: each((at) => put(keyOf(at), NO_END)) })],
-  ])('when they are counted, watched and forgotten after they were %s', async (_, command) => {
+  ])('when they are counted, watched and compacted after they were %s', async (_, command) => {
     const member = new Member()
     const { machine } = member
     const before = machine.revision
@@ -198,7 +198,7 @@ describe('no turn reads more than a few of many large values', () => {
     expect(await member.inShortTurns(() => member.snapshotBytes())).toBeGreaterThan(KEYS * LARGE.length)
   })
 
-  it('when their deletions, one in each revision, wait for a watcher that has not pulled', async () => {
+  it('when a lagging watcher pulls their deletions, one per revision', async () => {
     const member = new Member()
     const before = member.machine.revision
     for (let at = 0; at < KEYS; at++) await member.inShortTurns(() => member.apply({ type: 'delete', stamp: null, key: keyOf(at) }))
@@ -211,7 +211,7 @@ describe('no turn reads more than a few of many large values', () => {
     }
   })
 
-  it('when a watch wants no deletions, and the last event of a revision is one', async () => {
+  it('when a watch filters out deletions, and a revision ends with one', async () => {
     const member = new Member()
     const before = member.machine.revision
     const deletion: TxnOperation = { type: 'delete', key: keyOf(1), rangeEnd: ALL.rangeEnd, previous: false }
@@ -232,7 +232,7 @@ describe('no turn reads more than a few of many large values', () => {
   })
 })
 
-it('a watcher hears of a deletion of more than the history keeps, although others go on writing', async () => {
+it('a watcher receives a deletion larger than the history limit, while other writes continue', async () => {
   const keys = (2 * MAX_HISTORY_BYTES) / LARGE.length
   const member = new Member(keys)
   const writeOthers = async (): Promise<void> => {

@@ -36,7 +36,7 @@ it('ignores absent members only in a new cluster', () => {
   expect(member([2, 2], {}, 1).duty.firstCommand({ index: 1 })).toBeNull()
 })
 
-it('begins one epoch per leadership, and calls only the first a restart', () => {
+it('begins one epoch per leadership, and flags only the first as a restart', () => {
   const { duty, replica } = member([])
   const begin = () => decodeCommand(duty.firstCommand({ index: 5 }) ?? new Uint8Array(0))
   expect([begin(), begin()]).toMatchObject([{ restarted: true }, { restarted: false }])

@@ -29,7 +29,7 @@ export interface LeaderDutyReplica extends UpkeepReplica {
   readonly leaderId: number | null
 }
 
-/** While the version can still rise, and afterwards. */
+/** The tick intervals while the cluster version can still rise, and after that. */
 const UPGRADE_TICK_MS = 100
 const TICK_MS = 500
 const TIMEOUT_MS = 2000

@@ -14,7 +14,7 @@ const text = (from: Uint8Array): string => String.fromCharCode(...from)
 const EVERYTHING = { key: bytes('\0'), rangeEnd: bytes('\0') }
 const LEASES: readonly [bigint, ...bigint[]] = [1n, 2n]
 
-/** Turns are taken by hand. */
+/** A clock whose deferred callbacks the test runs itself. */
 class HandClock implements Clock {
   turns: (() => void)[] = []
 
@@ -25,7 +25,7 @@ class HandClock implements Clock {
     this.turns.push(callback)
   }
 
-  /** Runs what waits for a turn, and what that wakes, until there is nothing left; `between` is called before each turn. */
+  /** Runs deferred callbacks until `isOver` and none is left. Calls `between` before each iteration. */
   async run(isOver: () => boolean, between: () => void): Promise<void> {
     while (!isOver() || this.turns.length > 0) {
       for (let at = 0; at < 20; at++) await Promise.resolve()
@@ -52,7 +52,7 @@ class Random {
   }
 }
 
-/** Commands as clients may send them, many of them about ranges. */
+/** Generates random client commands, many of them on ranges. */
 class Commands {
   readonly #random: Random
   #sequence = 0
@@ -74,7 +74,7 @@ class Commands {
     if (kind === 2 && withCompaction) return { type: 'compact', stamp: null, revision: 1 + random.below(revision) }
     if (kind < 8) return { type: 'put', stamp: null, key: this.#key(), value: bytes(`v${index}`) }
     if (kind < 11) return { type: 'append', stamp: null, key: this.#key(), value: bytes(`+${index}`) }
-    // Some of them are sent again.
+    // Some transactions reuse a sequence number, like a retry.
     if (kind > 12 || this.#sequence === 0) this.#sequence += 1
     const session = this.#sessions[random.below(this.#sessions.length)] ?? 1
     const stamp = { session, sequence: this.#sequence, firstUnanswered: Math.max(1, this.#sequence - 3) }
@@ -119,7 +119,7 @@ class Commands {
   }
 }
 
-/** Everything that can be seen of the state, as a text. */
+/** Serializes all observable state. */
 function viewOf(machine: KvStateMachine): string {
   const shown = (_key: string, value: unknown): unknown => {
     if (value instanceof Uint8Array) return text(value)
@@ -140,7 +140,7 @@ async function collect(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   return all
 }
 
-/** Events as texts; `compacted` at the end when there are no more for that reason. */
+/** Pulls all events as text. Ends with `compacted` if the watch was compacted. */
 function drain(watcher: Watcher): string[] {
   const seen: string[] = []
   for (let next = watcher.pull(1_000_000); next !== null; next = watcher.pull(1_000_000)) {
@@ -154,14 +154,14 @@ function drain(watcher: Watcher): string[] {
 const watch = (machine: KvStateMachine, range = EVERYTHING): Watcher =>
   machine.watches.open({ ...range, startRevision: 0, previous: true, noPut: false, noDelete: false }, () => undefined)
 
-/** As a replica does it: what the machine leaves, it is given again. */
+/** Like a replica, passes the commands that `apply` has left back to it. */
 async function applyAll(machine: KvStateMachine, batch: readonly AppliedCommand[], isTimeUp: () => boolean): Promise<CommandResult[]> {
   const results: CommandResult[] = []
   while (results.length < batch.length) results.push(...(await machine.apply(batch.slice(results.length), isTimeUp)))
   return results
 }
 
-describe('commands about ranges, in turns drawn at random', () => {
+describe('range commands that yield at random points', () => {
   async function check(seed: number, withCompaction: boolean): Promise<number> {
     const random = new Random(seed)
     const commands = new Commands(random)
@@ -211,7 +211,7 @@ describe('commands about ranges, in turns drawn at random', () => {
     return pauses
   }
 
-  it('answer the same, leave the same state and the same events; reads between see one command wholly or not at all', async () => {
+  it('give the same results, state and events as without yielding, and are atomic to readers', async () => {
     let pauses = 0
     await fc.assert(
       fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, withCompaction) => {
@@ -250,7 +250,7 @@ describe('a delete of very many keys', () => {
     return { machine, clock, entry }
   }
 
-  it('takes many turns, and everybody who watches gets all of its events, also who came meanwhile', async () => {
+  it('spans many iterations, and delivers every event to watchers, even those opened meanwhile', async () => {
     const { machine, clock, entry } = filled()
     const caughtUp = watch(machine)
     const applying = machine.apply([entry(remove), entry({ type: 'put', stamp: null, key: bytes('then'), value: bytes('v') })])
@@ -277,7 +277,7 @@ describe('a delete of very many keys', () => {
     }
   })
 
-  it('costs nothing for those who watch other keys, however many they are', async () => {
+  it('leaves watchers of other keys caught up', async () => {
     const backend = new MemoryBackend()
     const { machine, clock, entry } = filled(backend)
     const [before, behind, within] = ['a', 'l', 'k00001'].map((key) => watch(machine, { key: bytes(key), rangeEnd: bytes('') }))
@@ -292,7 +292,7 @@ describe('a delete of very many keys', () => {
     expect(machine.watches.caughtUp).toBe(3)
   })
 
-  it('lets nothing else change, save or replace the state meanwhile', async () => {
+  it('rejects apply, snapshot and restore while it runs', async () => {
     const { machine, clock, entry } = filled()
     const applying = machine.apply([entry(remove)])
     expect(() => machine.apply([entry(remove)])).toThrow('one command after the other')
@@ -308,7 +308,7 @@ describe('a delete of very many keys', () => {
     expect(await collect(machine.snapshot())).not.toBe('')
   })
 
-  it('is waited for by a snapshot that somebody asks for meanwhile', async () => {
+  it('delays snapshotAtRest until it has finished', async () => {
     const { machine, clock, entry } = filled()
     const applying = machine.apply([entry(remove)])
     let [isOver, saved] = [false, '']
@@ -321,7 +321,7 @@ describe('a delete of very many keys', () => {
     expect(saved).toBe(await collect(machine.snapshotAtRest()))
   })
 
-  it('ends a snapshot that waits for it with its error when it fails', async () => {
+  it('passes its error to a waiting snapshotAtRest', async () => {
     const backend = new MemoryBackend()
     const { machine, clock, entry } = filled(backend)
     const reasons: unknown[] = []
@@ -336,11 +336,11 @@ describe('a delete of very many keys', () => {
   })
 })
 
-describe('the end of very many sessions', () => {
+describe('the expiry of very many sessions', () => {
   const SESSIONS = 40
   const ANSWERS = 100
 
-  it('takes many turns, before the command that it comes with, and whoever asks sees the state before', async () => {
+  it('spans many iterations before the triggering command, while readers see the previous state', async () => {
     const clock = new HandClock()
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ clock, longCommands: { isTurnOver: () => true }, backend })

@@ -18,7 +18,7 @@ async function* pieces(text: string): AsyncGenerator<Uint8Array> {
   yield Uint8Array.from(text, (character) => character.charCodeAt(0))
 }
 
-/** Commands of a few clients that open sessions, repeat themselves, fall silent and come back. */
+/** Generates commands of a few clients that open sessions, retry, go idle and return. */
 class Clients {
   readonly #random: SeededRandom
   #timeMs = 0
@@ -62,8 +62,8 @@ class Clients {
   }
 }
 
-describe('a state machine over a backend that survives', () => {
-  it('is after any restart what it would be without one, to the byte', async () => {
+describe('a state machine on a persistent backend', () => {
+  it('has byte-identical state with and without restarts', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const clients = new Clients(seed)
       const backend = new MemoryBackend({ persistent: true })
@@ -83,7 +83,7 @@ describe('a state machine over a backend that survives', () => {
     }
   })
 
-  it('keeps what it took from another one', async () => {
+  it('keeps a restored snapshot across a restart', async () => {
     const clients = new Clients(99)
     const source = new KvStateMachine()
     for (let round = 0; round < 50; round++) source.applyAtOnce(clients.batch())
@@ -104,7 +104,7 @@ describe('a state machine over a backend that survives', () => {
     expect(again.apply(batch)).toEqual(source.apply(batch))
   })
 
-  it('takes a reference to what it has, and refuses one to more', async () => {
+  it('accepts a snapshot reference up to its applied index, and rejects a later one', async () => {
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ backend })
     machine.applyAtOnce(new Clients(3).batch())
@@ -120,7 +120,7 @@ describe('a state machine over a backend that survives', () => {
     })
   })
 
-  it('says when what it kept cannot be read', () => {
+  it('reports unreadable session records as CORRUPT', () => {
     const backend = new MemoryBackend({ persistent: true })
     new KvStateMachine({ backend }).applyAtOnce(new Clients(3).batch())
     backend.write(1000, (batch) => batch.put('answers', 'x'.repeat(16), bytes('?')))

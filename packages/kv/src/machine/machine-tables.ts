@@ -1,13 +1,12 @@
 /**
- * What the state machine keeps beside keys and leases, in the tables of a backend that survives:
+ * The state machine's own records in a persistent backend:
  *
- *     sessions   u64be id                     16 bytes nonce | varint ttlMs | varint lastActiveMs | varint firstUnanswered | varint place among the others |
- *                                             string user, if somebody had to say who he is
- *     answers    u64be id | u64be sequence    result (result.ts)
+ *     sessions   u64be id                     16 bytes nonce | varint ttlMs | varint lastActiveMs | varint firstUnanswered |
+ *                                             varint place in the activity order | string user, if authenticated
+ *     answers    u64be id | u64be sequence    result (model/result.ts)
  *     meta       'machine'                    u8 format | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs
  *
- * Written with the batch that changed it, so it always belongs to the keys beside it. In memory nobody would ever read it: there it is left
- * out.
+ * They are written in the batch that changes them, so they always match the keys. A memory backend omits them.
  */
 import { BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { allOf } from '../backend/all-of.js'
@@ -23,7 +22,7 @@ import { readCluster } from '../mvcc/cluster-state.js'
 
 /** The layout is the same in all formats. The number keeps an older release from opening a state that follows newer rules. */
 const formatOf = (clusterVersion: number): number => 1 + clusterVersion
-/** Behind the counters of the store: a replacement is written in ascending order. */
+/** Sorts after the other keys of `meta`, because a replacement is written in ascending order. */
 const MACHINE_KEY = 'machine'
 const PAGE_ENTRIES = 256
 const NUMBER_BYTES = 8
@@ -38,7 +37,7 @@ export interface MachineState {
 
 type Target = Pick<WriteBatch, 'put'> | BackendReplacement
 
-/** What has changed in the table. */
+/** Writes the sessions and results that have changed since the last call. */
 export function saveSessions(batch: WriteBatch, sessions: SessionTable): void {
   const changes = sessions.takeChanges()
   for (const [id, session] of changes.sessions) {
@@ -52,7 +51,7 @@ export function saveSessions(batch: WriteBatch, sessions: SessionTable): void {
   }
 }
 
-/** Everything, into a new content. `pause` is awaited between sessions. */
+/** Writes all sessions and the machine record to a replacement, awaiting `pause` between sessions. */
 export async function saveAll(replacement: BackendReplacement, state: MachineState, pause: () => Promise<void> | null): Promise<void> {
   const { sessions } = state
   for (const session of sessions.byId()) {
@@ -82,7 +81,7 @@ export function storedClusterVersion(tables: Pick<TableReader, 'get'>): number {
 export const recordedClusterVersion = (tables: Pick<TableReader, 'get'>): number =>
   (tables.get('meta', MACHINE_KEY)?.[0] ?? formatOf(1)) - formatOf(0)
 
-/** What a backend holds; an empty one holds nothing yet. Throws CORRUPT (fatal). */
+/** Loads the machine record and sessions, or the initial state from an empty backend. Throws CORRUPT (fatal). */
 export function loadMachine(tables: TableReader): MachineState {
   const clusterVersion = storedClusterVersion(tables)
   const bytes = tables.get('meta', MACHINE_KEY)
@@ -165,7 +164,7 @@ function putAnswer(to: Target, key: string, result: CommandResult): void {
   to.put('answers', key, writer.take())
 }
 
-/** All but the sessions. */
+/** Writes the machine record, without the sessions. */
 export function saveMachine(to: Target, { clusterVersion, appliedIndex, stateHash, sessions }: MachineState): void {
   const [high, low] = stateHash.words
   writer.reset()

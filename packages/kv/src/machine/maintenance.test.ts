@@ -13,7 +13,7 @@ describe('Upkeep', () => {
   let machine: KvStateMachine
   let role: string
   let failure: BalsaError | null
-  /** Cluster time runs behind the clock by so much. */
+  /** How far cluster time lags behind the clock. */
   let behindMs: number
   let proposed: number
   let upkeep: Upkeep
@@ -54,7 +54,7 @@ describe('Upkeep', () => {
     execute({ type: 'txn', stamp: null, txn: { compares: [], success: [put], failure: [] } })
   }
 
-  it('ends leases when they are due, not before, and asks for nothing while nothing is due', async () => {
+  it('expires leases when they are due, and proposes nothing before or after', async () => {
     await clock.advanceAsync(60_000)
     expect(proposed).toBe(0)
     grantAndPut(5000)
@@ -66,7 +66,7 @@ describe('Upkeep', () => {
     expect(proposed).toBe(1)
   })
 
-  it('asks again when cluster time was behind, and then knows', async () => {
+  it('proposes once more if cluster time lagged behind its estimate', async () => {
     grantAndPut(5000)
     behindMs = 3000
     await clock.advanceAsync(7900)
@@ -75,7 +75,7 @@ describe('Upkeep', () => {
     expect([keys(), proposed]).toEqual([0, 2])
   })
 
-  it('is the leader’s alone, and goes on when a proposal fails', async () => {
+  it('proposes only on the leader, and retries after a failure', async () => {
     grantAndPut(5000)
     role = 'follower'
     await clock.advanceAsync(20_000)
@@ -90,7 +90,7 @@ describe('Upkeep', () => {
     expect(keys()).toBe(0)
   })
 
-  it('ends very many leases without a pause: one command ends a few of them', async () => {
+  it('expires thousands of leases promptly, although each command expires only a few', async () => {
     for (let lease = 1n; lease <= 5000n; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 5000 })
     await clock.advanceAsync(5000)
     expect(machine.query({ type: 'leases', from: 0n }).leases.length).toBeGreaterThan(4000)
@@ -99,7 +99,7 @@ describe('Upkeep', () => {
     expect(machine.advanceAtMs).toBe(null)
   })
 
-  /** Each round takes `wayMs`, and `eachMs` for each of its commands. Answers how many the rounds had. */
+  /** Returns the size of each round. A round takes `wayMs`, plus `eachMs` per command. */
   async function roundsOfEnding(leases: number, wayMs: (round: number) => number, eachMs: number): Promise<number[]> {
     upkeep.stop()
     const rounds = new Map<number, number>()
@@ -117,17 +117,17 @@ describe('Upkeep', () => {
     return [...rounds.values()]
   }
 
-  it.each([1, 200])('ends very many leases in rounds that grow, when a round trip takes %i ms', async (wayMs) => {
+  it.each([1, 200])('expires very many leases in growing rounds, when a round trip takes %i ms', async (wayMs) => {
     const rounds = await roundsOfEnding(127 * LEASES_ENDED_PER_COMMAND, () => wayMs, 0.1)
     expect(rounds).toEqual([1, 2, 4, 8, 16, 32, 32, 32])
   })
 
-  it('keeps rounds of costly commands small, also when the first one was held up', async () => {
+  it('keeps rounds of expensive commands small, even if the first round was slow', async () => {
     const rounds = await roundsOfEnding(21 * LEASES_ENDED_PER_COMMAND, (round) => (round === 1 ? 500 : 1), 6)
     expect(rounds).toEqual([1, 2, 4, 2, 4, 2, 4, 2])
   })
 
-  it('begins with one command again when all was done', async () => {
+  it('starts with one command again after the backlog is done', async () => {
     for (let lease = 100n; lease < 1100n; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
     grantAndPut(5000)
     await clock.advanceAsync(4000)
@@ -136,7 +136,7 @@ describe('Upkeep', () => {
     expect([keys(), proposed]).toEqual([0, 1])
   })
 
-  it('goes on with compaction until nothing is left', async () => {
+  it('continues a compaction until it is finished', async () => {
     for (let at = 0; at < 5000; at++) execute({ type: 'put', stamp: null, key, value: key })
     execute({ type: 'compact', stamp: null, revision: 4900 })
     expect(machine.advanceAtMs).toBe(0)
@@ -147,7 +147,7 @@ describe('Upkeep', () => {
     expect(proposed).toBe(before)
   })
 
-  it('frees sessions that have ended', async () => {
+  it('frees expired sessions', async () => {
     execute({ type: 'openSession', ttlMs: 3000, clientNonce: new Uint8Array(16) })
     await clock.advanceAsync(3000)
     expect(machine.query({ type: 'stats' }).sessions).toBe(1)
@@ -155,7 +155,7 @@ describe('Upkeep', () => {
     expect(machine.query({ type: 'stats' }).sessions).toBe(0)
   })
 
-  it('refuses what adds while the quota is used up, and takes it again when there is space', async () => {
+  it('refuses writes that add data while over the quota, and accepts them again below it', async () => {
     upkeep.stop()
     const results: string[] = []
     const execute = (command: Command): void => {
@@ -197,7 +197,7 @@ describe('Upkeep', () => {
     other.stop()
   })
 
-  it('raises an alarm of its own where it follows, keeps and clears only that, and clears those of members that have left', async () => {
+  it('raises and clears its own full alarm as a follower, and clears those of removed members as leader', async () => {
     upkeep.stop()
     const members = [1, 2]
     const cluster = { id: 2, members: () => members, execute: async (command: Command) => execute(command) }
@@ -221,7 +221,7 @@ describe('Upkeep', () => {
     expect(result()).toBe('')
     await clock.advanceAsync(1000)
     expect(result()).toBe('full 2')
-    // It leads: then it says so as leaders do.
+    // A leader uses the `space` command instead of an alarm.
     role = 'leader'
     await clock.advanceAsync(2000)
     expect([machine.noSpace, result()]).toEqual([true, ''])
@@ -234,14 +234,14 @@ describe('Upkeep', () => {
     for (let at = 0; at < 10; at++) execute({ type: 'advance' })
     await clock.advanceAsync(1000)
     expect(machine.alarms).toEqual([])
-    // Whoever has left for good clears nothing any more.
+    // A removed member cannot clear its own alarm.
     execute({ type: 'alarm', raise: true, alarm: { kind: 'full', member: 3n } })
     role = 'leader'
     await clock.advanceAsync(2000)
     expect([machine.noSpace, machine.alarms]).toEqual([false, []])
   })
 
-  it('ends quietly when the store cannot be read any more: whoever owns that says why', async () => {
+  it('stops silently when the store becomes unreadable', async () => {
     const broken = {
       advanceAtMs: null,
       timeMs: 0,
@@ -258,7 +258,7 @@ describe('Upkeep', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('ends as quietly when that happens while its command is under way', async () => {
+  it('stops silently when the store becomes unreadable during a proposal', async () => {
     const propose = async (): Promise<void> => {
       vi.spyOn(machine, 'advanceAtMs', 'get').mockImplementation(() => {
         throw new BalsaError('DISK_FULL', 'no space left')
@@ -271,7 +271,7 @@ describe('Upkeep', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('leaves nothing behind when it stops, or when the replica has', async () => {
+  it('leaves no timer after it or its replica has stopped', async () => {
     upkeep.stop()
     expect(clock.pending).toBe(0)
     grantAndPut(1000)

@@ -2,60 +2,60 @@ import { BalsaError, type Clock, type Timer } from '@balsa/raft'
 import { type AdvanceCommand, type AlarmCommand, encodeCommand, type SpaceCommand } from '../model/command.js'
 import type { RaisedAlarm } from '../model/alarms.js'
 
-/** What upkeep needs of the state machine of this member; `KvStateMachine` offers it. */
+/** What {@link Upkeep} needs from the local state machine. Implemented by `KvStateMachine`. */
 export interface UpkeepMachine {
-  /** When an `advance` has something to do, in cluster time; 0 = now, null = never. */
+  /** The cluster time at which an `advance` will have work to do: 0 for now, null for never. */
   readonly advanceAtMs: number | null
   /** Cluster time of the newest command that was applied. */
   readonly timeMs: number
-  /** When that was, by the clock of this member. */
+  /** The local time at which that command was applied. */
   readonly timeSeenAtMs: number
   readonly usedBytes: number
   readonly noSpace: boolean
   readonly alarms: readonly RaisedAlarm[]
 }
 
-/** What a member that has a quota needs of its cluster. */
+/** What a member needs to raise and clear quota alarms. */
 export interface UpkeepCluster {
-  /** Of this member. */
+  /** This member's id. */
   readonly id: number
-  /** Of everybody who belongs to it. */
+  /** The ids of all members. */
   members(): readonly number[]
-  /** Through whoever leads. */
+  /** Proposes the command through the current leader. */
   execute(command: AlarmCommand): Promise<unknown>
 }
 
-/** `Replica` offers it. */
+/** Implemented by `Replica`. */
 export interface UpkeepReplica {
   propose(command: Uint8Array, options: { readonly timeoutMs: number }): Promise<unknown>
   readonly role: string
 }
 
-/** How often it looks when there is nothing to wait for. No lease is shorter, so none is overlooked until it is due. */
+/** The idle polling interval. Every lease lasts longer, so each is noticed before it is due. */
 const TICK_MS = 500
-/** How often it looks when something will end. */
+/** The polling interval while an expiry is scheduled. */
 const BUSY_TICK_MS = 100
-/** The quota counts as free again below this share of it, so that it is not used up again at once. */
+/** Hysteresis: an exceeded quota counts as free again only below this share of it. */
 const FREE_SHARE = 0.95
 const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
-/** Of one round. */
+/** The most commands per round. */
 const MOST_COMMANDS = 32
-/** So much longer than the quickest a round of several may take: writes of clients wait behind it. */
+/** A round grows only if it took at most this much longer than the quickest, because client writes queue behind it. */
 const ROUND_GROWS_BY_MS = 10
 
 /** Commands that are proposed together. */
 interface Round {
   readonly commands: number
-  /** Of the rounds since there is work: about the way through network and disks, which many commands take as fast as one. */
+  /** The shortest round of this backlog. It estimates the network and disk latency, which does not depend on the round's size. */
   readonly quickestMs: number
 }
 
 const FIRST_ROUND: Round = { commands: 1, quickestMs: Number.POSITIVE_INFINITY }
 
 /**
- * One command does little, so that none takes long. One by one they would need half a minute for the leases of a fleet that has died, and
- * a lock whose lease ended after those would wait as long. So rounds grow while work is left and they stay short.
+ * Each command does little work, so that none is slow. One at a time, they would take half a minute to expire the leases of a failed fleet,
+ * and delay the expiry of locks as long. So the round size doubles while rounds stay short, and halves otherwise.
  */
 function roundAfter({ commands, quickestMs }: Round, tookMs: number): Round {
   const isShort = tookMs <= quickestMs + ROUND_GROWS_BY_MS
@@ -66,10 +66,9 @@ function roundAfter({ commands, quickestMs }: Round, tookMs: number): Round {
 }
 
 /**
- * What has to happen although no client writes: leases and sessions end, compacted versions go, and the quota is watched. Commands do that
- * on their way; while there are none that need it, the leader proposes empty ones. Whether something has ended is decided by the log alone,
- * so it does no harm when several members believe that they lead, or when one proposes too early: then the command finds nothing to do. It
- * never makes anything end early.
+ * Background maintenance: expires leases and sessions, removes compacted versions and enforces the quota. Every command does some of this
+ * work, and the leader proposes empty `advance` commands when clients do not write. Expiry is decided by the log alone, so an early
+ * proposal, or one from a stale leader, finds nothing to do and never expires anything early.
  */
 export class Upkeep {
   readonly #clock: Clock
@@ -89,8 +88,8 @@ export class Upkeep {
   }
 
   /**
-   * `quotaBytes`: what the state may take on this member. The leader compares it with its own; the same state takes more on one member than
-   * on another, so one that follows raises an alarm of its own, when it is told how.
+   * `quotaBytes` limits the size of the state on this member. The same state can differ in size between members, so a follower raises its
+   * own alarm if it is given `cluster`.
    */
   static begin(
     clock: Clock,
@@ -104,7 +103,7 @@ export class Upkeep {
     return upkeep
   }
 
-  /** Nothing runs any more. Not needed when the clock ends with the member. */
+  /** Cancels the timer. Not needed if the clock stops with the member. */
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
@@ -118,7 +117,7 @@ export class Upkeep {
     try {
       look()
     } catch {
-      // The store cannot be read any more: whoever owns it ends the member, and says why.
+      // The store is unreadable. Its owner stops the member and reports the error.
       this.stop()
     }
   }
@@ -135,12 +134,15 @@ export class Upkeep {
     this.#propose({ type: 'advance' }, round)
   }
 
-  /** Once over, it is until some of it is free again. */
+  /** Whether the quota is exceeded, with hysteresis. */
   #isOver(wasOver: boolean): boolean {
     return this.#machine.usedBytes > this.#quotaBytes * (wasOver ? FREE_SHARE : 1)
   }
 
-  /** A leader says by another command that its quota is used up; and those who have left can clear nothing any more. */
+  /**
+   * Returns the next change to the `full` alarms. A follower manages its own. A leader uses `space` instead, and clears the alarms of
+   * removed members.
+   */
   #alarmDue(leads: boolean): AlarmCommand | null {
     if (this.#cluster === null) return null
     const own = BigInt(this.#cluster.id)
@@ -170,17 +172,17 @@ export class Upkeep {
     )
   }
 
-  /** When there is more to compact or to end, half of the time is left to others. */
+  /** If work remains, pauses for as long as the round took, which leaves half of the time to clients. */
   #goOn(round: Round, tookMs: number): void {
     if (this.#waitMs() === 0) this.#again(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
     else this.#again(BUSY_TICK_MS)
   }
 
-  /** Until an advance is worth while, as far as this member can tell; 0 = it is. */
+  /** Returns the delay before the next check, or 0 if an `advance` is due now. */
   #waitMs(): number {
     const { advanceAtMs, timeMs, timeSeenAtMs } = this.#machine
     if (advanceAtMs === null) return TICK_MS
-    // Cluster time goes on from there at the pace of this clock, or has stood still for a while.
+    // Assumes that cluster time has kept pace with the local clock. If it has stood still, the proposal is merely early.
     const leftMs = advanceAtMs - timeMs - (this.#clock.now() - timeSeenAtMs)
     return leftMs <= 0 ? 0 : Math.min(BUSY_TICK_MS, Math.max(SHORTEST_WAIT_MS, leftMs))
   }

@@ -32,7 +32,7 @@ it.each([restored, recovered])('bumps the revision and marks it compacted: %o', 
   }
 })
 
-it('starts a restored cluster at the latest version unless it is held down, identically on every member', async () => {
+it('starts a restored cluster at the latest version unless one is given, identically on every member', async () => {
   const old = machineAfter(put('a'))
   const [a, b] = [await restored(old, {}), await restored(old, {})]
   expect([a.clusterVersion, a.epoch, a.stateHash]).toEqual([4, b.epoch, b.stateHash])

@@ -14,7 +14,7 @@ function opened(limits?: ConstructorParameters<typeof SessionTable>[0]): Session
 }
 
 describe('SessionTable', () => {
-  it('answers a repeated request with the first answer, also out of order', () => {
+  it('returns the recorded result to a retry, also for writes that arrive out of order', () => {
     const table = opened()
     for (const sequence of [3, 1, 2]) {
       expect(table.check(stamp(1, sequence))).toBe('execute')
@@ -24,7 +24,7 @@ describe('SessionTable', () => {
     expect(table.results).toBe(3)
   })
 
-  it('forgets answers below firstUnanswered and refuses to execute them again', () => {
+  it('drops results below firstUnanswered, and refuses to execute those writes again', () => {
     const table = opened()
     for (let sequence = 1; sequence <= 5; sequence++) {
       table.check(stamp(1, sequence))
@@ -34,12 +34,12 @@ describe('SessionTable', () => {
     expect(table.results).toBe(1)
     expect(table.check(stamp(1, 4, 1))).toEqual({ refused: 'STALE_REQUEST' })
     expect(table.check(stamp(1, 5, 5))).toEqual({ answer: answer(5) })
-    // A leap that no honest client makes must not take time in proportion to it.
+    // A huge jump, which no correct client makes, must not take proportional time.
     expect(table.check(stamp(1, Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))).toBe('execute')
     expect(table.results).toBe(0)
   })
 
-  it('expires after the ttl of idle cluster time, not before, and never comes back', () => {
+  it('expires a session for good after its TTL of idle cluster time, and not before', () => {
     const table = opened()
     table.advance(1000 + TTL)
     expect(table.keepAlive(1)).toEqual({ type: 'sessionAlive' })
@@ -54,7 +54,7 @@ describe('SessionTable', () => {
     expect(table.size).toBe(0)
   })
 
-  it('expires at its time, not when it is swept', () => {
+  it('treats a session as expired before it is swept', () => {
     const table = new SessionTable()
     table.advance(1000)
     table.open(1, 1000, 'a')
@@ -73,7 +73,7 @@ describe('SessionTable', () => {
     expect(table.keepAlive(1)).toEqual({ type: 'refused', code: 'SESSION_EXPIRED' })
   })
 
-  it('answers the same session to the same nonce while it lives, a new one afterwards', () => {
+  it('returns the same session for a nonce while it lives, and a new one afterwards', () => {
     const table = opened()
     expect(table.open(9, TTL, 'a')).toEqual({ type: 'sessionOpened', session: 1, ttlMs: TTL })
     expect(table.open(10, TTL, 'b')).toEqual({ type: 'sessionOpened', session: 10, ttlMs: TTL })
@@ -83,7 +83,7 @@ describe('SessionTable', () => {
     expect(table.open(12, TTL, 'a')).toEqual({ type: 'sessionOpened', session: 12, ttlMs: TTL })
   })
 
-  it('keeps the nonces of users apart, also when it was loaded, whoever was active last', () => {
+  it('keeps equal nonces of different users apart, also after loading', () => {
     const table = new SessionTable()
     const users = ['', 'alice', 'bob']
     for (const [at, user] of users.entries()) table.open(at + 1, TTL, 'a', user)
@@ -97,13 +97,13 @@ describe('SessionTable', () => {
       expect(users.map((user, at) => each.open(10 + at, TTL, 'a', user))).toMatchObject([{ session: 1 }, { session: 2 }, { session: 3 }])
   })
 
-  it('grants a ttl within the limits', () => {
+  it('clamps the TTL to the limits', () => {
     const table = new SessionTable()
     expect(table.open(1, 0, 'a')).toMatchObject({ ttlMs: 1000 })
     expect(table.open(2, Number.MAX_SAFE_INTEGER, 'b')).toMatchObject({ ttlMs: 86_400_000 })
   })
 
-  it('ends the longest idle session when there are too many', () => {
+  it('evicts the longest idle session when the table is full', () => {
     const table = new SessionTable({ sessions: 2, sessionResults: 10, results: 10 })
     table.open(1, TTL, 'a')
     table.open(2, TTL, 'b')
@@ -114,7 +114,7 @@ describe('SessionTable', () => {
     expect(table.keepAlive(3)).toEqual({ type: 'sessionAlive' })
   })
 
-  it('makes room for a session at the cost of the user who has most', () => {
+  it('evicts from the user with the most sessions', () => {
     const table = new SessionTable({ sessions: 4, sessionResults: 10, results: 10 })
     table.open(1, TTL, 'a', 'root')
     for (let id = 2; id <= 20; id++) table.open(id, TTL, `${id}`, 'ann')
@@ -122,7 +122,7 @@ describe('SessionTable', () => {
     expect(table.byId().map(({ id }) => id)).toEqual([1, 19, 20, 21])
   })
 
-  it('bounds the answers of one session and of all', () => {
+  it('limits the results per session and in total', () => {
     const table = opened({ sessions: 10, sessionResults: 2, results: 3 })
     const write = (session: number, sequence: number, firstUnanswered = 1) => {
       const check = table.check(stamp(session, sequence, firstUnanswered))
@@ -140,7 +140,7 @@ describe('SessionTable', () => {
     expect(table.results).toBe(0)
   })
 
-  it('makes room among all answers by ending the longest idle session that keeps many; it refuses when only the one that asks does', () => {
+  it('at the total result limit, evicts another session that holds many, or else refuses the write', () => {
     const table = opened({ sessions: 4, sessionResults: 10, results: 8 })
     const write = (session: number, ...sequences: readonly number[]) =>
       sequences.map((sequence) => {
@@ -161,7 +161,7 @@ describe('SessionTable', () => {
     expect(write(3, 5, 6, 7)).toEqual(['execute', 'execute', { refused: 'SESSION_LIMIT' }])
   })
 
-  it('frees expired sessions without being asked for them', () => {
+  it('sweeps expired sessions as time advances', () => {
     const table = new SessionTable()
     for (let id = 1; id <= 100; id++) table.open(id, 1000 + id, `${id}`)
     table.advance(1050)
@@ -170,7 +170,7 @@ describe('SessionTable', () => {
     expect(table.size).toBe(0)
   })
 
-  it('leaves a cut as it was', () => {
+  it('never modifies a frozen version', () => {
     const table = opened()
     table.check(stamp(1, 1))
     table.record(stamp(1, 1), answer(1))

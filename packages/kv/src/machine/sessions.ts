@@ -5,38 +5,38 @@ import { type Steps, toEnd } from '../scheduling/steps.js'
 import { StateHash } from '../model/state-hash.js'
 
 /**
- * Who asked what, and what was answered (thesis, section 6.3): a repeated write finds its first answer here instead of being applied again.
- * Part of the replicated state, so everything in it depends on the log alone: order of commands and cluster time, never a local clock.
+ * The session table deduplicates writes (thesis, section 6.3): a retry gets the recorded result instead of being applied again. It is
+ * replicated state, so it depends only on the order of commands and on cluster time, never on a local clock.
  */
 
 export interface SessionState {
   /** See {@link SessionTable.uniqueId}. At cluster version 1, the log index of the command that opened it. */
   readonly id: number
-  /** The client's random bytes as a key string. */
+  /** The client's random bytes, as a ByteString. */
   readonly nonce: string
   readonly ttlMs: number
   lastActiveMs: number
   firstUnanswered: number
   readonly results: Map<number, CommandResult>
-  /** Who opened it; '' = nobody had to say. Its answers are for nobody else. */
+  /** The user who opened it, or '' without authentication. No other user may use it. */
   readonly user: string
 }
 
 export interface PlacedSession extends SessionState {
-  /** Whoever has the higher one was active later. */
+  /** Its rank in the activity order: higher means more recently active. */
   place: number
 }
 
 interface OwnedSession extends PlacedSession {
-  /** Whoever may change this object; see OrderedMap. */
+  /** The copy-on-write token of the table that may modify this object; see OrderedMap. */
   readonly owner: object
 }
 
-/** What is different since the last time that somebody asked. */
+/** The changes since the last `takeChanges`. */
 export interface SessionChanges {
-  /** Null = it has ended. */
+  /** Null for a session that has ended. */
   readonly sessions: ReadonlyMap<number, PlacedSession | null>
-  /** In their order; a result of null = it is not kept any more. */
+  /** In the order in which they happened. A null result means that it was dropped. */
   readonly answers: readonly { readonly id: number; readonly sequence: number; readonly result: CommandResult | null }[]
 }
 
@@ -48,11 +48,11 @@ export interface SessionLimits {
 
 const DEFAULT_LIMITS: SessionLimits = { sessions: MAX_SESSIONS, sessionResults: MAX_SESSION_RESULTS, results: MAX_RESULTS }
 
-/** Expired sessions answer as such at once; their memory is freed in one pass per this much cluster time. */
+/** Sessions expire exactly on time, but their memory is freed in one sweep per this much cluster time. */
 const SWEEP_INTERVAL_MS = 1000
 const FIRST_UNIQUE_ID = 2 ** 52
 
-/** The table at one moment. Nothing in it changes any more. */
+/** A frozen version of the table. */
 export interface SessionsCut {
   readonly timeMs: number
   readonly sweptMs: number
@@ -64,7 +64,9 @@ export type WriteCheck = { readonly answer: CommandResult } | { readonly refused
 
 const isExpired = ({ lastActiveMs, ttlMs }: SessionState, timeMs: number): boolean => timeMs - lastActiveMs > ttlMs
 
-/** Users may choose the same nonce. Which of their sessions it meant then would depend on whether a member was restarted. */
+/**
+ * Includes the user, because users can choose the same nonce. The session found would otherwise depend on whether a member had restarted.
+ */
 const nameOf = ({ nonce, user }: Pick<SessionState, 'nonce' | 'user'>): string => nonce + user
 
 const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
@@ -74,9 +76,9 @@ export class SessionTable {
   #owner: object = {}
   /** In the order of last activity, so that the first is the longest idle. */
   readonly #sessions = new Map<number, OwnedSession>()
-  /** By {@link nameOf}. Made when the first one is opened: whose a loaded session is, is told later. */
+  /** Session ids by {@link nameOf}. Built lazily, because a restore loads the sessions' users after the sessions. */
   #byName: Map<string, number> | null = null
-  /** Made when the table is first full, for the same reason. */
+  /** Built when the table first fills, for the same reason. */
   #countByUser: Map<string, number> | null = null
   #newest: OwnedSession | null = null
   #results = 0
@@ -100,12 +102,12 @@ export class SessionTable {
     return this.#sessions.size
   }
 
-  /** Answers kept for repeated requests. */
+  /** The number of results kept for retries. */
   get results(): number {
     return this.#results
   }
 
-  /** Of the kept answers; see {@link responseBytesOf}. */
+  /** The size of the kept results; see {@link responseBytesOf}. */
   get responseBytes(): number {
     return this.#responseBytes
   }
@@ -115,18 +117,18 @@ export class SessionTable {
     return this.#timeMs
   }
 
-  /** When the session that has been idle longest can be freed, in cluster time; null = there is none. */
+  /** The cluster time at which the longest idle session can be swept, or null if there are no sessions. */
   get sweepAtMs(): number | null {
     const [first] = this.#sessions.values()
     return first === undefined ? null : Math.max(this.#sweptMs + SWEEP_INTERVAL_MS, first.lastActiveMs + first.ttlMs + 1)
   }
 
-  /** Whether moving cluster time on to there frees the memory of expired sessions, if there are any. */
+  /** Whether advancing to `timeMs` triggers a sweep. */
   sweepsAt(timeMs: number): boolean {
     return timeMs - this.#sweptMs >= SWEEP_INTERVAL_MS
   }
 
-  /** Whether that would be more than so many sessions and answers. */
+  /** Whether advancing to `timeMs` would sweep more than `most` sessions and results. */
   endsMoreThan(most: number, timeMs: number): boolean {
     if (!this.sweepsAt(timeMs) || this.#sessions.size + this.#results <= most) return false
     let left = most
@@ -137,17 +139,17 @@ export class SessionTable {
     return false
   }
 
-  /** Moves cluster time on; every command does, before anything else. */
+  /** Advances cluster time. Every command does this first. */
   advance(timeMs: number): void {
     if (this.#moveOn(timeMs)) toEnd(this.#sweep(Number.POSITIVE_INFINITY))
   }
 
-  /** As `advance`, in steps of so many sessions and answers. Between them nothing else may be asked of the table but what has changed. */
+  /** Like `advance`, but yields every `stepEntries` sessions and results. Only `takeChanges` may be called between steps. */
   *advanceInSteps(timeMs: number, stepEntries: number): Steps<void> {
     if (this.#moveOn(timeMs)) yield* this.#sweep(stepEntries)
   }
 
-  /** Answers whether a sweep is due. */
+  /** Returns whether a sweep is due. */
   #moveOn(timeMs: number): boolean {
     if (timeMs <= this.#timeMs) return false
     this.#timeMs = timeMs
@@ -170,15 +172,15 @@ export class SessionTable {
     }
   }
 
-  /** Whether it may be used by this user; also a session that is none (any more), so that nobody learns which there are. */
+  /** Whether the user may use the session. True for an unknown session, which later fails with the same error as a foreign one. */
   isOf(id: number, user: string): boolean {
     const session = this.#sessions.get(id)
     return session === undefined || session.user === user
   }
 
   /**
-   * An id that no other history gives to another client, as log indexes do when a cluster is re-created. It is above every log index. The
-   * index is mixed in so that a delayed duplicate of `openSession` cannot revive an ended session without its results.
+   * Returns a session id that, unlike a log index, does not repeat in a re-created cluster. It is above every log index. The index is mixed
+   * in so that a delayed duplicate of `openSession` cannot revive an ended session without its results.
    */
   uniqueId(nonce: Uint8Array, epochId: number, index: number): number {
     const hash = new StateHash()
@@ -189,9 +191,9 @@ export class SessionTable {
     return FIRST_UNIQUE_ID + hash.id
   }
 
-  /** Answers this user's living session with this nonce, or a new one with this id. In a full table another one ends. */
+  /** Returns the user's live session with this nonce, or opens one with this id. A full table evicts another session. */
   open(id: number, ttlMs: number, nonce: string, user = ''): CommandResult {
-    // Of two with one name the earlier has expired, so it comes first.
+    // If two sessions have the same name, the earlier one has expired. It comes first, so the later one wins.
     this.#byName ??= new Map([...this.#sessions.values()].map((session) => [nameOf(session), session.id]))
     const known = this.#byName.get(nameOf({ nonce, user }))
     const existing = known === undefined ? null : this.#use(known)
@@ -212,7 +214,7 @@ export class SessionTable {
     return { type: 'sessionOpened', session: id, ttlMs: granted }
   }
 
-  /** The longest idle one of the user who has most: anybody may open sessions, and must not end those of all others by it. */
+  /** Evicts the longest idle session of the user who has the most, so that one user cannot evict everyone else's. */
   #endOneOfMany(): void {
     if (this.#countByUser === null) {
       this.#countByUser = new Map()
@@ -240,7 +242,7 @@ export class SessionTable {
     return { type: 'sessionClosed' }
   }
 
-  /** Whether a stamped write is to be executed (then `record` its result), was already, or is refused. */
+  /** Returns 'execute' for a new write, whose result must then be passed to `record`; otherwise the recorded result or a refusal. */
   check(stamp: WriteStamp): WriteCheck {
     const session = this.#use(stamp.session)
     if (session === null) return { refused: 'SESSION_EXPIRED' }
@@ -255,8 +257,8 @@ export class SessionTable {
   }
 
   /**
-   * Of the others that keep their share of all answers or more, the longest idle one ends. Answers are confirmed by the next write alone:
-   * clients that have fallen silent after a burst, or one who never confirms, would keep everybody else from writing.
+   * Evicts the longest idle other session that holds at least its share of all results. Only a later write acknowledges results, so clients
+   * that go idle after a burst, or never acknowledge, would otherwise block all writers.
    */
   #endHoarder(asking: OwnedSession): boolean {
     const share = this.#limits.results / this.#limits.sessions
@@ -268,7 +270,7 @@ export class SessionTable {
     return false
   }
 
-  /** Keeps the answer of a write that `check` let pass. Refusals too: a repetition must not succeed where the first answer said no. */
+  /** Records the result of a write that passed `check`. This includes refusals, so that a retry of a refused write cannot succeed. */
   record(stamp: WriteStamp, result: CommandResult): void {
     const session = this.#use(stamp.session)
     if (session === null) return
@@ -284,16 +286,13 @@ export class SessionTable {
     return { timeMs: this.#timeMs, sweptMs: this.#sweptMs, sessions: [...this.#sessions.values()] }
   }
 
-  /** Takes the times that a snapshot holds. Only while restoring. */
+  /** Sets the times from a snapshot. Only for restoring. */
   loadTimes(timeMs: number, sweptMs: number): void {
     this.#timeMs = timeMs
     this.#sweptMs = sweptMs
   }
 
-  /**
-   * Takes a session as a snapshot holds it, in the snapshot's order; its place is the next one, or the one that it had. Only while
-   * restoring.
-   */
+  /** Adds a stored session; call it in activity order. Without `place` it gets the next rank. Only for restoring. */
   load(session: SessionState, place?: number): void {
     if (place !== undefined) this.#place = place - 1
     this.#add({ ...session, owner: this.#owner, place: 0 })
@@ -301,7 +300,7 @@ export class SessionTable {
     for (const result of session.results.values()) this.#responseBytes += responseBytesOf(result)
   }
 
-  /** Who opened a session that was loaded. Only while restoring. */
+  /** Sets the user of a loaded session. Only for restoring. */
   loadUser(id: number, user: string): void {
     const session = this.#sessions.get(id)
     if (session === undefined) return
@@ -315,7 +314,7 @@ export class SessionTable {
     return [...this.#sessions.values()].sort((a, b) => a.id - b.id)
   }
 
-  /** For whoever keeps the table elsewhere too; to be asked after every batch. The sessions go on changing. */
+  /** Returns and clears the changes to persist. Call it after every batch. The returned sessions are live objects. */
   takeChanges(): SessionChanges {
     const changes = { sessions: this.#changedSessions, answers: this.#changedAnswers }
     this.#changedSessions = new Map()
@@ -323,7 +322,7 @@ export class SessionTable {
     return changes
   }
 
-  /** The living session, marked as active and ready to be changed; null when it is unknown or expired. */
+  /** Returns a modifiable session and marks it as active, or null if it is unknown or expired. */
   #use(id: number): OwnedSession | null {
     if (this.#newest?.id === id) return this.#stillAlive(this.#newest)
     const found = this.#sessions.get(id)
@@ -364,7 +363,7 @@ export class SessionTable {
     this.#drop(session)
   }
 
-  /** Whoever calls it notes what becomes of the answers. */
+  /** The caller records the removal of the session's results. */
   #drop(session: OwnedSession): void {
     this.#sessions.delete(session.id)
     this.#changedSessions.set(session.id, null)

@@ -25,7 +25,7 @@ function filled(): Watched {
   return backend
 }
 
-/** So many keys, and a pause behind each but the last. */
+/** Reads `count` keys, and yields between them. */
 function* valuesOf(reader: VersionReader, count: number): Steps<number[]> {
   const values: number[] = []
   for (const key of KEYS.slice(0, count)) {
@@ -36,17 +36,17 @@ function* valuesOf(reader: VersionReader, count: number): Steps<number[]> {
 }
 
 describe('readInSlices', () => {
-  it('takes no snapshot for what is done in one step', async () => {
+  it('takes no snapshot for a read that finishes in one step', async () => {
     const backend = filled()
     expect(await readInSlices(backend, new Pacing(null), (reader) => valuesOf(reader, 1))).toEqual([1])
     expect(backend.snapshots).toBe(0)
   })
 
-  it('goes on in the state of the call while others write, and lets go of it', async () => {
+  it('reads the state at the call while writes continue', async () => {
     const backend = filled()
     let nowMs = 0
     const clock = new ManualClock(0)
-    // Each look at the clock is the end of a slice.
+    // Every reading of this clock ends a time slice.
     const pacing = new Pacing({
       now: () => (nowMs += 10),
       setTimer: (ms, run) => clock.setTimer(ms, run),

@@ -8,9 +8,8 @@ import { timedSteps } from '../scheduling/step-timer.js'
 import type { Steps } from '../scheduling/steps.js'
 
 /**
- * Reads of any size, in slices between which others have their turn. What it reads is the state as it is at the call. A first step is often
- * all of it: only who has more to do goes on in a snapshot, which is not for nothing. Rejects with ABORTED (refused) when the caller waits
- * no more: a question of a few bytes may take minutes.
+ * Runs a read of any size in time slices, on the state at the call. Most reads finish in the first step; only the others pay for a
+ * snapshot. Rejects with ABORTED if the caller cancels, because even a tiny request can take minutes.
  */
 export async function readInSlices<Result>(
   backend: Backend,
@@ -42,7 +41,7 @@ export async function readInSlices<Result>(
   }
 }
 
-/** Whoever has asked may have been refused meanwhile: then nobody takes the answer, and nobody hears that it was given up. */
+/** Prevents an unhandled rejection: the request may be refused after the read has started, and its promise is then never awaited. */
 export function takenOrNot<Answer>(answer: Promise<Answer>): Promise<Answer> {
   answer.catch(() => undefined)
   return answer

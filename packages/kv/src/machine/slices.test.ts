@@ -4,7 +4,7 @@ import { encodeCommand } from '../model/command.js'
 import { KvStateMachine } from './kv-state-machine.js'
 import { PLAIN_RANGE } from '../model/key-range.js'
 
-/** Every look at it is some ms later; turns are taken by hand. */
+/** A clock that advances 4 ms on every reading. The test runs its deferred callbacks. */
 class SlowClock implements Clock {
   readonly turns: (() => void)[] = []
   #nowMs = 0
@@ -32,7 +32,7 @@ function filled(clock: Clock): KvStateMachine {
   return machine
 }
 
-it('large reads that go on together share the turns: one slice in each', async () => {
+it('concurrent large reads share one time slice per event-loop iteration', async () => {
   const clock = new SlowClock()
   const machine = filled(clock)
   const request = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l'), countOnly: true, minModRevision: 5 }
@@ -41,10 +41,10 @@ it('large reads that go on together share the turns: one slice in each', async (
     void machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY }).then((answer) => done.push(answer.result?.count ?? 0))
   let turns = 0
   for (; done.length < 3; turns++) {
-    // One of them only notes that a turn is over.
+    // One of the callbacks only marks the end of the iteration.
     expect(clock.turns.length).toBeLessThanOrEqual(2)
     clock.turns.shift()?.()
-    // What the turn has woken goes on before the next one.
+    // Let the woken read run before the next iteration.
     for (let at = 0; at < 20; at++) await Promise.resolve()
     expect(turns).toBeLessThan(1000)
   }
@@ -52,7 +52,7 @@ it('large reads that go on together share the turns: one slice in each', async (
   expect(turns).toBeGreaterThan(6)
 })
 
-it('a read ends when nobody waits for it any more: a few bytes can ask for hours of work', async () => {
+it('a read stops when its caller cancels', async () => {
   const clock = new SlowClock()
   const machine = filled(clock)
   const request = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l'), countOnly: true, minModRevision: 5 }
@@ -71,7 +71,7 @@ it('a read ends when nobody waits for it any more: a few bytes can ask for hours
   for (const answer of answers) await expect(answer).rejects.toMatchObject({ code: 'ABORTED', family: 'refused' })
 })
 
-it('hundreds of reads that are asked for at once do not all begin at once, and see the state of the call', async () => {
+it('hundreds of simultaneous reads start gradually, and all see the state at the call', async () => {
   const clock = new SlowClock()
   const machine = filled(clock)
   const request = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l'), limit: 1 }

@@ -1,20 +1,20 @@
 /**
- * The state machine's bytes in a snapshot: a sequence of blocks, each `u32le length | u8 kind | body`.
+ * The state stream of a snapshot: a sequence of blocks, each `u32le length | u8 kind | body`.
  *
- *     header   u8 format (3, or 4 at cluster version 2) | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs |
- *              in format 4: bytes cluster (mvcc/cluster-state.ts) | bytes counters (mvcc/counters.ts)
+ *     header   u8 format (2 + cluster version) | varint appliedIndex | u32 u32 state hash | varint timeMs | varint sweptMs |
+ *              from format 4: bytes cluster (mvcc/cluster-state.ts) | bytes counters (mvcc/counters.ts)
  *     sessions per session: varint id | 16 bytes nonce | varint ttlMs | varint lastActiveMs | varint firstUnanswered |
  *              varint count | count x (varint sequence | result), ascending; longest idle session first
  *     guard    when there are users: bytes users and roles (model/auth-codec.ts) | per session of a user: varint id | string user
  *     table    u8 table | per entry, in key order: bytes key | bytes value (mvcc/table-keys.ts); tables in the order of SNAPSHOT_TABLES
  *     end      varint number of sessions | varint number of entries in all tables
  *
- * Or, in place of all that, of a state that is on a disk of its own:
+ * A state in a persistent backend can instead be a single block:
  *
- *     reference varint index: what was applied up to there is in that state
+ *     reference  varint index: the backend holds everything applied up to this index
  *
- * Equal states give equal bytes on every member, whatever way led to them. Integrity is the business of the storage that holds the
- * stream; only its completeness and shape are checked here.
+ * Equal states encode to equal bytes on every member. The storage that holds a stream checks its integrity; this file checks only that it
+ * is complete and well formed.
  */
 import { BalsaError, ByteReader, ByteWriter, invariant } from '@balsa/raft'
 import { decodeAuth, encodeAuth, readAuth, writeAuth } from '../model/auth-codec.js'
@@ -40,7 +40,7 @@ import { writeCluster } from '../mvcc/cluster-state.js'
 import { encodeHeaderBlock, HEADER_KIND, readHeader } from './snapshot-head.js'
 
 const Kind = { header: HEADER_KIND, sessions: 2, table: 3, end: 4, reference: 5, guard: 6 } as const
-/** The tables that a snapshot carries, by their number in it. */
+/** The tables in a snapshot. The position is the table's number in the format. */
 const SNAPSHOT_TABLES = [
   'current',
   'history',
@@ -52,19 +52,16 @@ const SNAPSHOT_TABLES = [
 ] as const satisfies readonly Table[]
 const PAGE_ENTRIES = 64
 const LENGTH_BYTES = 4
-/** A block is handed out in pieces of this size. */
+/** Blocks are emitted in chunks of this size. */
 const CHUNK_BYTES = 64 * 1024
-/**
- * A block is closed when it is at least this long: a little less than a piece, so that records of usual size do not leave a tiny second
- * one.
- */
+/** A block ends at this length. It is a little less than a chunk, so that typical records do not spill into a tiny second chunk. */
 const FULL_BLOCK_BYTES = 60 * 1024
 const SMALLEST_BLOCK_ROOM = 1024 * 1024
-/** No entry is divided between blocks, nor is a session with its answers. */
+/** An entry, or a session with its results, is never split between blocks. */
 const LARGEST_RECORD_BYTES = Math.max(MAX_TABLE_KEY_BYTES + MAX_TABLE_VALUE_BYTES, MAX_SESSION_RESULTS * MAX_KEPT_ANSWER_BYTES)
 const MAX_BLOCK_BYTES = CHUNK_BYTES + LARGEST_RECORD_BYTES + SMALLEST_BLOCK_ROOM
 
-/** The whole state at one moment; nothing in it changes any more. */
+/** A frozen version of the whole state. */
 export interface StateCut {
   readonly appliedIndex: number
   readonly stateHash: StateHash
@@ -82,7 +79,7 @@ export function encodeReference(index: number): Uint8Array {
   return bytes
 }
 
-/** Pieces of at most 64 KiB; each is made when it is asked for, so the reader decides the pace. */
+/** Yields chunks of at most 64 KiB lazily, so the consumer sets the pace. */
 export function* encodeSnapshot(cut: StateCut): Generator<Uint8Array, void, undefined> {
   try {
     yield* encodeBlocks(cut)
@@ -162,7 +159,7 @@ function writeSession(writer: ByteWriter, session: SessionState): void {
   writer.varint(session.lastActiveMs)
   writer.varint(session.firstUnanswered)
   writer.varint(session.results.size)
-  // Sorted: answers may have been recorded out of order, and equal states must give equal bytes.
+  // Results may have been recorded out of order, and equal states must encode to equal bytes.
   for (const [sequence, result] of [...session.results].sort(([a], [b]) => a - b)) {
     writer.varint(sequence)
     writeResult(writer, result)
@@ -185,10 +182,10 @@ function readSession(reader: ByteReader): SessionState {
 }
 
 /**
- * Rebuilds the state from a stream, whatever the size of its pieces: the tables in the backend, which it replaces as a whole at the end. No
- * piece at all is the empty state. `pause` is awaited between blocks. Throws CORRUPT (fatal) when the stream is incomplete or makes no
- * sense, NEWER_VERSION when it is above `maxVersion`; then the backend keeps what it had. Null = it is a reference to what the backend
- * has; when that was received as it is, it is taken over first.
+ * Restores the state from chunks of any size, and atomically replaces the backend's tables at the end. An empty stream is the empty state.
+ * `pause` is awaited between blocks. For a reference it returns null if the backend has that index already, and otherwise adopts the state
+ * that the backend has received. Throws CORRUPT (fatal) for an incomplete or malformed stream, and NEWER_VERSION above `maxVersion`; the
+ * backend is then unchanged.
  */
 export async function decodeSnapshot(
   chunks: AsyncIterable<Uint8Array>,
@@ -216,7 +213,7 @@ export async function decodeSnapshot(
   }
 }
 
-/** What has been read of a stream. The backend begins a replacement with the first block that is of a state. */
+/** A restore in progress. It starts a replacement at the first block, unless that is a reference. */
 class Restoring {
   readonly #backend: Backend
   readonly #pause: () => Promise<void> | null
@@ -283,7 +280,7 @@ class Restoring {
 const corrupt = (reason: string, cause?: unknown): BalsaError =>
   new BalsaError('CORRUPT', `snapshot of the key/value state cannot be read: ${reason}`, { cause })
 
-/** Gathers pieces of any size into blocks. */
+/** Reassembles blocks from chunks of any size. */
 class BlockReader {
   #pieces: Uint8Array[] = []
   #available = 0
@@ -312,7 +309,7 @@ class BlockReader {
     return block.subarray(LENGTH_BYTES)
   }
 
-  /** The first `count` bytes as one piece. Joins pieces only when it must, and then all that are needed at once. */
+  /** Returns the first `count` bytes as one array. If they span chunks, it joins all of those in one copy. */
   #first(count: number): Uint8Array {
     const first = this.#pieces[0] as Uint8Array
     if (first.length >= count) return first.subarray(0, count)
@@ -397,7 +394,7 @@ class SnapshotDecoder {
       if (bytes.length === 0 || bytes.length > MAX_TABLE_KEY_BYTES) reader.fail('key', `${bytes.length} bytes`)
       const key = keyToString(bytes)
       if (key <= this.#lastKey) reader.fail('key', 'not in order')
-      // A copy: the stream's buffer must not stay in memory for every value in it.
+      // Copy the value, so that it does not keep the stream's whole buffer in memory.
       const value = reader.bytes('value').slice()
       checkEntry(table, key, value, this.#revision)
       this.#replacement.put(table, key, value)

@@ -4,8 +4,8 @@ import { encodeCommand } from '../model/command.js'
 import { KvStateMachine } from './kv-state-machine.js'
 import { readSnapshotHead } from './snapshot-head.js'
 
-describe('the head of a snapshot', () => {
-  it('tells what it holds without its tables', async () => {
+describe('readSnapshotHead', () => {
+  it('reads the summary from the first chunk, and rejects other bytes', async () => {
     const machine = new KvStateMachine()
     const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
     const command = encodeCommand({ type: 'put', stamp: null, key: bytes('key'), value: bytes('value') })

@@ -6,18 +6,18 @@ import { decodeCluster, encodeCluster, INITIAL_CLUSTER } from '../mvcc/cluster-s
 import { type Counters, decodeCounters, writeCounterBytes } from '../mvcc/counters.js'
 import { StateHash } from '../model/state-hash.js'
 
-/** What a snapshot of the state machine says of itself at its beginning. */
+/** The summary at the start of a snapshot. */
 export interface SnapshotHead {
   readonly appliedIndex: number
   /** Cluster time. */
   readonly timeMs: number
   readonly revision: number
   readonly keys: number
-  /** Of keys and values. */
+  /** The total size of keys and values. */
   readonly dataBytes: number
 }
 
-/** As many bytes are enough for `readSnapshotHead`, in any case. */
+/** This many bytes always suffice for `readSnapshotHead`. */
 export const SNAPSHOT_HEAD_BYTES = 64 * 1024
 export const HEADER_KIND = 1
 

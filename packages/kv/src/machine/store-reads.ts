@@ -31,9 +31,9 @@ import type { Steps } from '../scheduling/steps.js'
 import { MAX_SORT_BYTES } from '../model/limits.js'
 import type { KvStateMachineOptions } from './machine-options.js'
 
-/** Keys that a scan looks at before it asks how long it has been at it. */
+/** The number of keys that a scan reads between checks of the clock. */
 const SCAN_STEP_KEYS = 512
-/** A read that holds less is not refused because of others. */
+/** A read that holds less memory is never refused because of other reads. */
 const SMALL_READ_BYTES = 8 * 1024 * 1024
 
 /** Reports the heap that a read holds now. False means that it must give up. */
@@ -79,7 +79,7 @@ export class StoreReads {
       const stored = rangeEnd.length > 0 || keyRefusal(key) !== null ? undefined : backend.get('current', keyToString(key))
       return stored !== undefined && expiry.endsBy(decodeHead(stored).lease, time.startMs)
     }
-    // Several keys are not looked up here, where nothing can interrupt the work.
+    // Multiple keys are not looked up one by one, because this code cannot yield.
     const [only] = all
     const isUndecided = all.length === 1 && only?.rangeEnd.length === 0 ? expires(only) : expiry.expiresIn(all.map(boundsOf), time.startMs)
     return isUndecided ? decided(time) : timeMs
@@ -118,7 +118,7 @@ export class StoreReads {
     return new RangeScan(reader, request, revision, maxBytes, this.#maxSortBytes, options)
   }
 
-  /** As the query, for ranges of any size: nobody else has to wait for it. */
+  /** Reads a range of any size in time slices, without blocking other work. */
   scan(query: ScanQuery, timeMs: number): Promise<RangeAnswer> {
     return this.#scan(
       query,

@@ -1,7 +1,4 @@
-/**
- * Alarms: those that an operator has raised by hand last until one clears them, on every member and over restarts; `full` comes and goes by
- * itself.
- */
+/** Alarms are replicated state. Those that an operator raises last until they are cleared; members raise and clear `full` themselves. */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
@@ -19,17 +16,17 @@ export interface RaisedAlarm {
   readonly member: bigint
 }
 
-/** More are not taken: nobody has as many members. */
+/** Further alarms are ignored. No cluster has this many members. */
 const MAX_ALARMS = 100
-/** Position + 1 = number in bytes: only ever append. */
+/** The encoded number is the position + 1, so only append to this list. */
 const KINDS: readonly AlarmKind[] = ['noSpace', 'corrupt', 'full']
 
 const isSame = (a: RaisedAlarm, b: RaisedAlarm): boolean => a.kind === b.kind && a.member === b.member
 
-/** Whether one of them refuses what would add. */
+/** Whether any of the alarms blocks writes that add data. */
 export const saysFull = (alarms: readonly RaisedAlarm[]): boolean => alarms.some(({ kind }) => kind === 'noSpace' || kind === 'full')
 
-/** The list with the alarm, or without it. */
+/** Returns the list with the alarm raised or cleared. */
 export function alarmsWith(alarms: readonly RaisedAlarm[], alarm: RaisedAlarm, raise: boolean): readonly RaisedAlarm[] {
   const others = alarms.filter((other) => !isSame(other, alarm))
   return raise && others.length < MAX_ALARMS ? [...others, alarm] : others

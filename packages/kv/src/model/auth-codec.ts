@@ -1,16 +1,16 @@
 /**
- * Users and roles as bytes: of a change in the log, and of all of them in the table `meta` and in snapshots.
+ * The encoding of users and roles: single changes in the log, and the whole state in the `meta` table and in snapshots.
  *
- *     state   varint revision | boolean enabled | bytes secret | varint users | per user: string name | bytes password hash | varint password revision |
- *             varint roles | strings | varint roles | per role: string name | varint permissions | per permission: u8 access | bytes key |
- *             bytes range end
+ *     state   varint revision | boolean enabled | bytes secret | varint users, each | varint roles, each
+ *     user    string name | bytes password hash | varint password revision | varint roles | strings
+ *     role    string name | varint permissions | per permission: u8 access | bytes key | bytes range end
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import type { KeyRange } from './key-range.js'
 import { ACCESSES, type AuthChange, type AuthState, NO_AUTH, type Permission, type Role, type User } from './auth-state.js'
 
-/** Position + 1 = number in bytes: only ever append. */
+/** The encoded number is the position + 1, so only append to this list. */
 const CHANGES = [
   'addUser',
   'setPassword',
@@ -39,7 +39,7 @@ export function writeAuthChange(writer: ByteWriter, change: AuthChange): void {
 
 export function readAuthChange(reader: ByteReader): AuthChange {
   const type = CHANGES[reader.u8('change') - 1]
-  // Not skipped as broken bytes would be: members of a newer version apply it.
+  // Not MALFORMED, which would skip the command: members of a newer version apply it.
   if (type === undefined) throw new BalsaError('VERSION_MISMATCH', 'an unknown kind of user or role change')
   switch (type) {
     case 'addUser':
@@ -104,7 +104,7 @@ export function encodeAuth({ revision, enabled, secret, users, roles }: AuthStat
   writer.boolean(enabled)
   writer.bytes(secret)
   writer.varint(users.size)
-  // Sorted: equal states have equal bytes, whatever way led to them.
+  // Sorted, so that equal states encode to equal bytes.
   for (const [name, user] of sorted(users)) writeUser(writer, name, user)
   writer.varint(roles.size)
   for (const [name, role] of sorted(roles)) writeRole(writer, name, role)
@@ -114,7 +114,7 @@ export function encodeAuth({ revision, enabled, secret, users, roles }: AuthStat
 const sorted = <Value>(map: ReadonlyMap<string, Value>): readonly (readonly [string, Value])[] =>
   [...map].sort(([a], [b]) => (a < b ? -1 : 1))
 
-/** How many bytes more all users and roles take after a change. Writes only those that have changed. */
+/** Returns the growth of the encoded users and roles. It encodes only those that have changed. */
 export const addedBytes = (before: AuthState, after: AuthState): number =>
   addedIn(before.users, after.users, writeUser) + addedIn(before.roles, after.roles, writeRole)
 
@@ -130,7 +130,7 @@ function addedIn<Value>(
   return come.length - gone.length
 }
 
-/** MALFORMED (refused) when the bytes are none. */
+/** Throws MALFORMED for invalid bytes. */
 export function decodeAuth(bytes: Uint8Array): AuthState {
   const reader = new ByteReader(bytes, 'users and roles')
   const revision = reader.varint('revision')
@@ -156,7 +156,7 @@ export function decodeAuth(bytes: Uint8Array): AuthState {
   return { revision, enabled, secret, users, roles }
 }
 
-/** Between the counters of the store and what the state machine keeps of itself: a replacement is written in ascending order. */
+/** Sorts between 'counters' and 'machine', because a replacement is written in ascending order. */
 const AUTH_KEY = 'guard'
 
 export const writeAuth = (to: Pick<WriteBatch, 'put'>, state: AuthState): void => to.put('meta', AUTH_KEY, encodeAuth(state))

@@ -28,7 +28,7 @@ const PEOPLE: readonly AuthChange[] = [
 ]
 
 describe('users and roles', () => {
-  it('change one by one, each with a revision; what changes nothing has none', () => {
+  it('increments the revision for each change, but not for a no-op', () => {
     const state = after(...ENABLED, ...PEOPLE)
     expect(state.revision).toBe(ENABLED.length + PEOPLE.length)
     expect(state.users.get('ann')?.roles).toEqual(['a', 'z'])
@@ -38,20 +38,20 @@ describe('users and roles', () => {
     expect(changed(off, { type: 'disable' })).toBe(off)
   })
 
-  it('take another secret at any time, but none that could be guessed', () => {
+  it('accepts a new secret at any time, but not a short one', () => {
     const state = after(...ENABLED)
     const other = bytes('another secret of theirs')
     expect(changed(state, { type: 'enable', secret: other })).toMatchObject({ enabled: true, secret: other })
     for (const from of [state, after(...ROOTED)]) expect(changed(from, { type: 'enable', secret: bytes('short') })).toBe('INVALID')
   })
 
-  it('forget what was proved before a new password', () => {
+  it('records the revision of a password change, which invalidates earlier tokens', () => {
     const before = after(...PEOPLE)
     const state = changed(before, { type: 'setPassword', user: 'ann', passwordHash: bytes('new') }) as AuthState
     expect(state.users.get('ann')).toMatchObject({ passwordHash: bytes('new'), passwordRevision: state.revision, roles: ['a', 'z'] })
   })
 
-  it('a role that is deleted is taken from everybody; a permission for the same keys takes the place of the old one', () => {
+  it('removes a deleted role from its users, and replaces a permission for the same range', () => {
     const permission = (access: 'read' | 'write', key: string) => ({ access, key: bytes(key), rangeEnd: NONE })
     const state = after(
       ...PEOPLE,
@@ -82,13 +82,13 @@ describe('users and roles', () => {
     [PEOPLE, { type: 'deleteRole', role: 'q' }, 'ROLE_UNKNOWN'],
     [PEOPLE, { type: 'grant', role: 'q', permission: { access: 'read', key: NONE, rangeEnd: NONE } }, 'ROLE_UNKNOWN'],
     [PEOPLE, { type: 'revoke', role: 'a', range: { key: bytes('k'), rangeEnd: NONE } }, 'NOT_GRANTED'],
-    // Nobody locks himself out.
+    // Root cannot be locked out.
     [ENABLED, { type: 'deleteUser', user: 'root' }, 'ROOT_REQUIRED'],
     [ENABLED, { type: 'revokeRole', user: 'root', role: 'root' }, 'ROOT_REQUIRED'],
     [ENABLED, { type: 'deleteRole', role: 'root' }, 'ROOT_REQUIRED'],
-  ])('after %j refuse %j: %s', (before, change, code) => expect(changed(after(...before), change)).toBe(code))
+  ])('after %j refuses %j with %s', (before, change, code) => expect(changed(after(...before), change)).toBe(code))
 
-  it('come back from their bytes, which are the same whatever way led to them', () => {
+  it('round-trips through an encoding that does not depend on insertion order', () => {
     const permission = { access: 'readWrite', key: bytes('k'), rangeEnd: Uint8Array.of(0) } as const
     const state = after(...ENABLED, ...PEOPLE, { type: 'grant', role: 'a', permission })
     expect(decodeAuth(encodeAuth(state))).toEqual(state)

@@ -1,7 +1,6 @@
 /**
- * Users, roles and what roles may do: part of the replicated state, changed by commands of the log alone. Nobody changes a state that was
- * made: each change makes another one. Passwords are here only as what a member has made of them (a salted hash); what it is, the state
- * machine does not know.
+ * Users, roles and permissions, as replicated state that only log commands change. A state is immutable: each change creates a new one.
+ * Passwords are stored only as salted hashes, which the state machine treats as opaque bytes.
  */
 import { compareBytes } from '../backend/byte-string.js'
 import type { KeyRange } from './key-range.js'
@@ -10,17 +9,17 @@ import type { RefusalCode } from './result.js'
 export const ACCESSES = ['read', 'write', 'readWrite'] as const
 export type Access = (typeof ACCESSES)[number]
 
-/** Keys as {@link KeyRange} names them. */
+/** Access to a {@link KeyRange}. */
 export interface Permission extends KeyRange {
   readonly access: Access
 }
 
 export interface User {
-  /** Empty = none: only a certificate proves that it is this user. */
+  /** Empty if the user has no password and can authenticate only by certificate. */
   readonly passwordHash: Uint8Array
   /** Sorted. */
   readonly roles: readonly string[]
-  /** Revision of the users and roles at which the password was set last: whatever was proved before is void. */
+  /** The auth revision at which the password was last set. Tokens from before it are invalid. */
   readonly passwordRevision: number
 }
 
@@ -29,9 +28,9 @@ export type Role = readonly Permission[]
 
 export interface AuthState {
   readonly enabled: boolean
-  /** At least one more with each change; 0 = there was none. */
+  /** Increases with every change; 0 before the first. */
   readonly revision: number
-  /** Random bytes that the members alone know: so each believes what another one has certified. */
+  /** Random bytes that only the members know, so that each can verify the tokens that another has issued. */
   readonly secret: Uint8Array
   readonly users: ReadonlyMap<string, User>
   readonly roles: ReadonlyMap<string, Role>
@@ -39,10 +38,10 @@ export interface AuthState {
 
 export const NO_AUTH: AuthState = { enabled: false, revision: 0, secret: new Uint8Array(0), users: new Map(), roles: new Map() }
 
-/** May do everything, as a role; and there has to be a user of this name with it before anything is guarded. */
+/** The role that may do everything. A user with this name and role must exist before authentication can be enabled. */
 export const ROOT = 'root'
 
-/** Who could guess it could be anybody. */
+/** Guessing the secret would allow forging a token for any user. */
 const MIN_SECRET_BYTES = 16
 /** Leaves room for all later changes below the largest safe integer. */
 const MAX_RAISED_REVISION = 2 ** 52
@@ -59,9 +58,9 @@ export type AuthChange =
   /** Skips the revisions below this one. */
   | { readonly type: 'raiseRevision'; readonly revision: number }
 
-/** The state with the change, or why there is none. The same object when there is nothing to change. */
+/** Returns the new state, the same object if nothing changes, or a refusal. */
 export function changed(state: AuthState, change: AuthChange): AuthState | RefusalCode {
-  // The members themselves have no name.
+  // The empty name is reserved for the members themselves.
   if (('user' in change && change.user === '') || ('role' in change && change.role === '')) return 'INVALID'
   const next = { ...state, revision: state.revision + 1 }
   switch (change.type) {
@@ -95,7 +94,7 @@ export function changed(state: AuthState, change: AuthChange): AuthState | Refus
       return withPermission(state, next, change)
     case 'enable':
       if (change.secret.length < MIN_SECRET_BYTES) return 'INVALID'
-      // Also where it is enabled: another secret voids everything that was proved, by whoever may have known the old one.
+      // If authentication is already enabled, this rotates the secret, which invalidates all tokens.
       return isRoot(state, ROOT) ? { ...next, enabled: true, secret: change.secret } : 'ROOT_REQUIRED'
     case 'disable':
       return state.enabled ? { ...next, enabled: false, secret: NO_AUTH.secret } : state
@@ -120,7 +119,7 @@ function withRoles(state: AuthState, next: AuthState, name: string, role: string
   if (user === undefined) return 'USER_UNKNOWN'
   const has = user.roles.includes(role)
   if (granted) {
-    // What root may do needs no list.
+    // The root role can be granted without being defined.
     if (role !== ROOT && !state.roles.has(role)) return 'ROLE_UNKNOWN'
     return has ? state : { ...next, users: withUser(next, name, { ...user, roles: [...user.roles, role].sort(byText) }) }
   }
@@ -151,7 +150,7 @@ function withPermission(
   return others.length === role.length ? 'NOT_GRANTED' : { ...next, roles: new Map(state.roles).set(change.role, others) }
 }
 
-/** By their text alone, whatever the locale. */
+/** Compares by code unit, independent of the locale. */
 const byText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)
 
 const compare = (a: KeyRange, b: KeyRange): number => compareBytes(a.key, b.key) || compareBytes(a.rangeEnd, b.rangeEnd)

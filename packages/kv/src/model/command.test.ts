@@ -63,14 +63,14 @@ const command: fc.Arbitrary<Command> = fc
   .map(([asked, user]) => (user === null ? asked : { ...asked, user }))
 
 describe('command codec', () => {
-  it('gives every command bytes that no later one changes, small or large', () => {
+  it('returns buffers that later calls do not overwrite', () => {
     const values = Array.from({ length: 300 }, (_, at) => new Uint8Array(at % 50 === 49 ? 100_000 : (at * 37) % 3000).fill(at))
     const key = new Uint8Array([1])
     const all = values.map((value) => encodeCommand({ type: 'put', stamp: null, key, value }))
     all.forEach((encoded, at) => expect(decodeCommand(encoded)).toEqual({ type: 'put', stamp: null, key, value: values[at] }))
   })
 
-  it('gives back what was encoded', () => {
+  it('round-trips every command', () => {
     fc.assert(
       fc.property(command, (given) => {
         expect(decodeCommand(encodeCommand(given))).toEqual(given)
@@ -79,7 +79,7 @@ describe('command codec', () => {
     )
   })
 
-  it('answers mutated and cut bytes with an error of its own, or with a command that encodes to exactly these bytes', () => {
+  it('rejects mutated or truncated bytes with a BalsaError, unless they encode a command exactly', () => {
     fc.assert(
       fc.property(command, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (given, position, flip, cut) => {
         const whole = encodeCommand(given)
@@ -96,7 +96,7 @@ describe('command codec', () => {
     )
   })
 
-  it('tells an unknown format and an unknown kind from damage', () => {
+  it('distinguishes an unknown format or kind from corruption', () => {
     const code = (bytes: number[]): string => {
       try {
         decodeCommand(Uint8Array.from(bytes))
@@ -113,7 +113,7 @@ describe('command codec', () => {
     expect(code([9, 2, 0])).toBe('MALFORMED')
   })
 
-  it('keeps keys that are no UTF-8, and names of Object.prototype, as they are', () => {
+  it('preserves keys that are not UTF-8, and Object.prototype names', () => {
     for (const key of [
       Uint8Array.of(0),
       Uint8Array.of(0xff, 0xfe),
@@ -134,7 +134,7 @@ describe('refusalOf', () => {
     value: new Uint8Array(valueBytes),
   })
 
-  it('lets the exact limits pass and refuses one byte more', () => {
+  it('accepts the exact limits and refuses one byte more', () => {
     expect(refusalOf(put(1, 0))).toBeNull()
     expect(refusalOf(put(0, 1))?.code).toBe('INVALID')
     expect(refusalOf(put(MAX_KEY_BYTES, 1))).toBeNull()
@@ -143,7 +143,7 @@ describe('refusalOf', () => {
     expect(refusalOf(put(10, MAX_REQUEST_BYTES - 9))?.code).toBe('TOO_LARGE')
   })
 
-  it('lets no command pass that is longer than a replica must accept', () => {
+  it('accepts no command longer than MAX_COMMAND_BYTES', () => {
     const largest = Number.MAX_SAFE_INTEGER
     const given: Command = {
       type: 'compareAndPut',
