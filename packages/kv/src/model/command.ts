@@ -1,5 +1,5 @@
 /**
- * The replicated commands as bytes in the log.
+ * The encoding of commands in the log.
  *
  *     u8 format (8 + the cluster version that the command needs) | u8 kind | body
  *     openSession   varint ttlMs | 16 bytes client nonce
@@ -12,22 +12,22 @@
  *     compact       stamp | varint revision
  *     leaseGrant    stamp | 8 bytes lease (0 = choose one) | varint ttlMs
  *     leaseRevoke, leaseKeepAlive   stamp | 8 bytes lease
- *     advance       nothing: cluster time goes on, leases end, compaction goes on
- *     space         u8 full: while it is, what would add is refused
- *     alarm         u8 raise | u8 alarm (1 noSpace, 2 corrupt) | 8 bytes member
- *     auth          change of users and roles (model/auth-codec.ts); format 12 for raiseRevision
+ *     advance       no body: advances cluster time, which expires leases and continues compaction
+ *     space         u8 full: while set, writes that add data are refused
+ *     alarm         u8 raise | u8 alarm (1 noSpace, 2 corrupt, 3 full) | 8 bytes member
+ *     auth          change of users and roles (auth-codec.ts); format 12 for raiseRevision
  *     epoch         (10) varint clusterVersion | varint id | varint maxHistoryBytes | u8 restarted
  *     increment     (10) stamp | bytes key | signed by | varint ttlMs
  *     bumpRevision  (10) stamp | varint by | varint atLeast | u8 markCompacted
  *     expiringPut   (11) stamp | bytes key | bytes value | varint ttlMs: a put with a TTL
  *     acquire       (11) stamp | bytes key | bytes value | varint ttlMs | 8 bytes lease
  *     clock         (11) varint term | varint wallMs
- *     as            string user | u8 kind | body: any of these, asked for by a user ('' = by the members themselves)
- *     stamp         varint session (0 = none) | when there is one: varint sequence | varint firstUnanswered
+ *     as            string user | u8 kind | body: wraps any command with its user ('' for the members themselves)
+ *     stamp         varint session (0 = none) | with a session: varint sequence | varint firstUnanswered
  *
  * A write with an ordered stamp has format 12, and the same kind and body as without one.
- * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets
- * an unknown format or kind must stop: skipping the command would be a silent divergence.
+ * A command is always written in the oldest format that can express it, so that new clients work with old members. A member that meets an
+ * unknown format or kind must stop: skipping the command would be a silent divergence.
  */
 import { type AppliedCommand, BalsaError, ByteReader, ByteWriter, messageOf } from '@balsa/raft'
 import { RULE_VERSIONS } from '@balsa/raft/internal'
@@ -69,8 +69,8 @@ const Kind = {
 } as const
 
 /**
- * Makes a write happen exactly once (thesis, section 6.3). The state machine keeps the answers of `session` from `firstUnanswered` on:
- * the client promises never to ask for anything below it again.
+ * The request ID that makes a write exactly-once (thesis, section 6.3). The state machine keeps the session's results from
+ * `firstUnanswered` on; the client promises never to retry an earlier write.
  */
 export interface WriteStamp {
   readonly session: number
@@ -81,18 +81,18 @@ export interface WriteStamp {
   readonly isOrdered?: boolean
 }
 
-/** What must hold for a compareAndPut to write. At least one of the two is given; both given must both hold. */
+/** The conditions of a compareAndPut. At least one must be given, and all that are given must hold. */
 export interface Expected {
-  /** Revision of the key's last write; 0 = the key is absent. Null = not compared. */
+  /** The revision of the key's last write, 0 for a missing key, or null for no condition. */
   readonly modRevision: number | null
-  /** The present value; an absent key has none and never matches. Null = not compared. */
+  /** The current value, or null for no condition. A missing key never matches. */
   readonly value: Uint8Array | null
 }
 
 export interface OpenSessionCommand {
   readonly type: 'openSession'
   readonly ttlMs: number
-  /** Random bytes: a repeated openSession with the nonce of a living session answers that session. */
+  /** Random bytes that deduplicate retries: the nonce of a live session returns that session. */
   readonly clientNonce: Uint8Array
 }
 
@@ -102,7 +102,7 @@ export interface SessionCommand {
 }
 
 interface Stamped {
-  /** Null = at least once: a repeated command is applied again. */
+  /** Null for at-least-once semantics: a retry is applied again. */
   readonly stamp: WriteStamp | null
 }
 
@@ -132,7 +132,7 @@ export interface TxnCommand extends Stamped {
   readonly txn: Txn
 }
 
-/** Revisions below this one are readable no longer. */
+/** Makes the revisions below `revision` unreadable. */
 export interface CompactCommand extends Stamped {
   readonly type: 'compact'
   readonly revision: number
@@ -154,21 +154,21 @@ export interface AdvanceCommand {
   readonly type: 'advance'
 }
 
-/** By the leader: its quota is used up, or not any more. */
+/** Proposed by the leader when it exceeds its quota, and when it is back below it. */
 export interface SpaceCommand {
   readonly type: 'space'
   readonly full: boolean
 }
 
-/** By hand. Repeated it changes nothing. */
+/** Raises or clears an alarm. Idempotent. */
 export interface AlarmCommand {
   readonly type: 'alarm'
-  /** False: it is over. */
+  /** False clears the alarm. */
   readonly raise: boolean
   readonly alarm: RaisedAlarm
 }
 
-/** Who may do what. */
+/** Changes users, roles or permissions. */
 export interface AuthCommand {
   readonly type: 'auth'
   readonly change: AuthChange
@@ -221,7 +221,7 @@ interface ClockCommand {
 
 /** Writes of one key. */
 export type KeyWriteCommand = PutCommand | DeleteCommand | CompareAndPutCommand
-/** Everything that may carry a stamp. */
+/** The commands that can carry a stamp. */
 export type WriteCommand =
   | KeyWriteCommand
   | TxnCommand
@@ -243,7 +243,7 @@ export type Command = (
   | EpochCommand
   | ClockCommand
 ) & {
-  /** Who asked for it, as a member has made sure; '' = the members themselves. Only looked at while there are users. */
+  /** The user that the receiving member authenticated, or '' for the members themselves. Checked only while authentication is enabled. */
   readonly user?: string
 }
 
@@ -280,8 +280,8 @@ const FLAG_VALUE = 2
 const writer = new ByteWriter(1024)
 const LARGEST_KEPT_BUFFER = 64 * 1024
 /**
- * Memory that small commands share: one of its own for each costs more than all the rest of encoding it. They end up side by side in the
- * log, and are let go together.
+ * Small commands share a slab, because allocating a buffer costs more than the rest of encoding. They are adjacent in the log, so they are
+ * freed together.
  */
 const SHARED_BYTES = 32 * 1024
 const LARGEST_SHARING_BYTES = 2048
@@ -302,9 +302,7 @@ function taken(): Uint8Array {
   return shared.subarray(start, sharedUsed)
 }
 
-/**
- * The command as bytes that nobody changes. INVALID (refused) when a number is not a safe integer >= 0 or the nonce has the wrong length.
- */
+/** Returns bytes that must not be modified. Throws INVALID if a number is not a safe integer >= 0, or the nonce has the wrong length. */
 export function encodeCommand(command: Command): Uint8Array {
   writer.reset()
   writer.u8(formatOf(requiredVersion(command)))
@@ -388,8 +386,8 @@ function encodeWrite(command: WriteCommand): void {
 }
 
 /**
- * Reads a command; its bytes are views of `bytes`. MALFORMED (refused) names the field that is wrong; VERSION_MISMATCH (refused) means a
- * format or kind that this version does not know.
+ * Decodes a command, whose byte fields are views into `bytes`. Throws MALFORMED for a bad field, and VERSION_MISMATCH for a format or kind
+ * that this release does not know.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new ByteReader(bytes, 'command')
@@ -528,8 +526,8 @@ function decodeExpected(reader: ByteReader): Expected {
 }
 
 /**
- * Why the state machine would refuse this command whatever the state is, or null. The state machine asks it too, so a caller that asks
- * first saves a trip through the log and gets the same answer.
+ * Returns why the state machine would refuse this command in any state, or null. The state machine runs the same check, so a caller can get
+ * that refusal without a trip through the log.
  */
 export function refusalOf(command: Command, clusterVersion = 1): Refusal | null {
   if (!isWrite(command)) return null
@@ -564,7 +562,7 @@ function keyWriteRefusal(command: KeyWriteCommand, clusterVersion: number): Refu
   return sizeRefusal('request', total, clusterVersion)
 }
 
-/** Of keys and values; the encoded command is a few dozen bytes more. */
+/** The size of the command's keys and values. Its encoding is a few dozen bytes longer. */
 export function payloadBytes(command: Command): number {
   if (command.type === 'txn') return txnBytes(command.txn)
   return 'key' in command ? command.key.length + ('value' in command ? command.value.length : 0) : 0

@@ -9,17 +9,17 @@ const bounds: fc.Arbitrary<Bounds> = fc.record({ from: letter.map((from) => from
 const has = ({ from, to }: Bounds, key: string): boolean => key >= from && (to === null || key < to)
 
 describe('intervals', () => {
-  it('join what touches, and nothing else', () => {
+  it('merges only ranges that overlap or touch', () => {
     expect(merged([{ from: 'c', to: 'd' }, { from: 'a', to: 'b' }])).toEqual([{ from: 'a', to: 'b' }, { from: 'c', to: 'd' }]) // biome-ignore format: pairs
     expect(merged([{ from: 'b', to: 'c' }, { from: 'a', to: 'b' }])).toEqual([{ from: 'a', to: 'c' }]) // biome-ignore format: pairs
     expect(merged([{ from: 'b', to: null }, { from: 'a', to: 'c' }, { from: 'x', to: 'z' }])).toEqual([{ from: 'a', to: null }]) // biome-ignore format: pairs
     expect(merged([{ from: 'b', to: 'a' }])).toEqual([])
   })
 
-  it('cover a range when they have every key of it', () => {
+  it('covers a range exactly if it contains all of its keys', () => {
     fc.assert(
       fc.property(fc.array(bounds, { maxLength: 6 }), bounds, (all, asked) => {
-        // Keys between two letters, and behind the last one.
+        // Include keys between two letters, and after the last one.
         const keys = [...LETTERS, 'i'].flatMap((key) => [key, `${key}!`])
         const wanted = keys.filter((key) => has(asked, key))
         expect(covers(merged(all), asked)).toBe(wanted.every((key) => all.some((one) => has(one, key))))

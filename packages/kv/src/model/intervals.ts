@@ -1,6 +1,6 @@
 import type { Bounds } from './key-range.js'
 
-/** Sets of keys as bounds that neither overlap nor touch, in their order. What two permissions cover together is covered. */
+/** A set of keys as sorted ranges that neither overlap nor touch, so adjacent permissions combine. */
 export type Intervals = readonly Bounds[]
 
 export function merged(all: readonly Bounds[]): Intervals {
@@ -14,7 +14,7 @@ export function merged(all: readonly Bounds[]): Intervals {
   return result
 }
 
-/** Whether all of these keys are in the set. No keys at all are in every set. */
+/** Whether the set contains the whole range. An empty range is always covered. */
 export function covers(intervals: Intervals, { from, to }: Bounds): boolean {
   if (to !== null && to <= from) return true
   const found = lastFrom(intervals, from)

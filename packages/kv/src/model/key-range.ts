@@ -6,26 +6,26 @@ export const SORT_TARGETS = ['key', 'version', 'createRevision', 'modRevision', 
 /** A field by which a range can be sorted. */
 export type SortTarget = (typeof SORT_TARGETS)[number]
 
-/** Keys as etcd names them: `rangeEnd` empty = the single key; one zero byte = every key from `key` on; else key <= k < rangeEnd. */
+/** A range in etcd's notation: `key` <= k < `rangeEnd`. An empty `rangeEnd` selects one key, and a zero byte means no upper bound. */
 export interface KeyRange {
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
 }
 
 export interface RangeRequest extends KeyRange {
-  /** Most keys in the answer; 0 = no limit. */
+  /** The most entries to return; 0 for no limit. */
   readonly limit: number
-  /** As the keys were after this revision; 0 = now. */
+  /** The revision to read at; 0 for the current one. */
   readonly revision: number
   readonly sortTarget: SortTarget
   readonly descending: boolean
-  /** Answers without values. */
+  /** Omit the values. */
   readonly keysOnly: boolean
-  /** Answers the count alone; filters and limit have no effect on it. */
+  /** Return only the count, which ignores the filters and the limit. */
   readonly countOnly: boolean
-  /** False spares the work of counting what lies behind the limit: `count` is then null. */
+  /** If false, keys past the limit are not counted, and `count` is null. */
   readonly counted: boolean
-  /** Only keys whose revisions lie in these bounds, both included; 0 = no bound. */
+  /** Inclusive revision filters; 0 for no bound. */
   readonly minModRevision: number
   readonly maxModRevision: number
   readonly minCreateRevision: number
@@ -34,15 +34,15 @@ export interface RangeRequest extends KeyRange {
 
 export interface RangeResult {
   readonly entries: readonly KeyEntry[]
-  /** True = a limit has cut something off. */
+  /** Whether a limit left entries out. */
   readonly more: boolean
-  /** Keys in the range at that revision, before filters and limit; null when they were not to be counted. */
+  /** The number of keys in the range before filters and limit, or null if `counted` was false. */
   readonly count: number | null
 }
 
 const ZERO = Uint8Array.of(0)
 
-/** A request for a range with nothing special about it. */
+/** The default options of a range request. */
 export const PLAIN_RANGE: Omit<RangeRequest, 'key' | 'rangeEnd'> = {
   limit: 0,
   revision: 0,
@@ -57,7 +57,7 @@ export const PLAIN_RANGE: Omit<RangeRequest, 'key' | 'rangeEnd'> = {
   maxCreateRevision: 0,
 }
 
-/** From and to, half-open; null = no upper bound. */
+/** The half-open range `from` <= key < `to`. A null `to` means no upper bound. */
 export interface Bounds {
   readonly from: ByteString
   readonly to: ByteString | null
@@ -74,5 +74,5 @@ export const isIn = ({ from, to }: Bounds, key: ByteString): boolean => key >= f
 export const isFiltered = (request: RangeRequest): boolean =>
   request.minModRevision > 0 || request.maxModRevision > 0 || request.minCreateRevision > 0 || request.maxCreateRevision > 0
 
-/** What an entry takes in an answer beside key and value, at most. */
+/** An upper bound on an entry's size in a response, besides its key and value. */
 export const ENTRY_BYTES = 48

@@ -13,22 +13,21 @@ export interface KeyRecord {
   readonly value: Uint8Array
 }
 
-/** What is read of a key. */
+/** A key with its record. */
 export interface KeyEntry extends KeyRecord {
-  /** Belongs to the receiver. */
   readonly key: ByteString
 }
 
 /** A version of a key. The value belongs to the store: copy it before it reaches a user. */
 export type KeyValueRecord = KeyRecord
 
-/** One change of one key. Shared by everybody who watches it: nothing in it may be changed. */
+/** One change of one key. All watchers share the object, so it must not be modified. */
 export interface StoreEvent {
   readonly type: 'put' | 'delete'
   readonly key: Uint8Array
-  /** The key as the put made it; null for a deletion. */
+  /** The new version, or null for a deletion. */
   readonly record: KeyValueRecord | null
-  /** The key as it was before; null when it was absent, when it was not asked for, and when it has been compacted. */
+  /** The previous version. Null if the key did not exist, or the version was not requested or is compacted. */
   readonly previous: KeyValueRecord | null
   readonly revision: number
 }

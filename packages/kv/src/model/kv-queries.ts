@@ -1,4 +1,4 @@
-/** What can be asked of the state machine, and what it answers. */
+/** The state machine's queries and their responses. */
 import type { ByteString } from '../backend/byte-string.js'
 import type { RaisedAlarm } from './alarms.js'
 import type { Txn, TxnOutcome } from './txn.js'
@@ -28,44 +28,39 @@ export interface StatsQuery {
   readonly type: 'stats'
 }
 
-/** Who has asked. */
+/** Connects a long read to its caller. */
 export interface QueryCaller {
-  /** Set as soon as he waits no more: an answer in slices is given up then (ABORTED, refused). */
+  /** Set when the caller stops waiting. A sliced read then rejects with ABORTED. */
   readonly cancelled: object | null
-  /** Told before each further slice of his answer. */
+  /** Called before each further time slice. */
   working?(): void
 }
 
 export interface RangeQuery extends TimedQuery {
   readonly type: 'range'
   readonly request: RangeRequest
-  /**
-   * The answer is cut, with `more`, behind the entry that brings it to so many bytes; refused when it is sorted by something else than
-   * keys, and longer.
-   */
+  /** A result in key order ends, with `more`, at the entry that reaches this size. In any other order a larger result is refused. */
   readonly maxBytes: number
   readonly caller?: QueryCaller | undefined
 }
 
-/** As `range`, but answered in slices on the state of the moment when it is asked: for ranges of any size. */
+/** Like `range`, but for any size: it runs in time slices, on the state at the time of the query. */
 export interface ScanQuery extends TimedQuery {
   readonly type: 'scan'
   readonly request: RangeRequest
   readonly maxBytes: number
-  /**
-   * Given the entries by and by, in the order of keys, instead of the answer having them: for whoever looks at very many, and keeps none.
-   */
+  /** Receives the entries in batches, in key order, instead of the response. For callers that process very many entries and keep none. */
   readonly visit?: (entries: readonly KeyEntry[]) => void
   /** For a result that must depend on the revision alone, such as a hash that members compare. */
   readonly includesExpired?: boolean
   readonly caller?: QueryCaller | undefined
 }
 
-/** A transaction that writes nothing, on the state of the moment when it is asked; large ones are answered in slices. */
+/** A read-only transaction on the state at the time of the query. A large one runs in time slices. */
 export interface TxnQuery extends TimedQuery {
   readonly type: 'txn'
   readonly txn: Txn
-  /** Told by and by how many bytes more its answer takes. What it throws ends the work, and is the answer. */
+  /** Called with each increase of the response's size. If it throws, the read stops and rejects with that error. */
   readonly found?: (bytes: number) => void
   readonly caller?: QueryCaller | undefined
 }
@@ -74,11 +69,11 @@ export interface LeaseQuery extends TimedQuery {
   readonly type: 'lease'
   readonly lease: bigint
   readonly withKeys: boolean
-  /** Keys from here on; empty = from the first one. */
+  /** The key at which the page starts; empty for the first page. */
   readonly keysFrom: ByteString
 }
 
-/** Ids from this one on, in the order of their unsigned bits; 0 = all. */
+/** Lists lease ids from `from` on, in unsigned order. Start with 0. */
 export interface LeasesQuery {
   readonly type: 'leases'
   readonly from: bigint
@@ -86,9 +81,9 @@ export interface LeasesQuery {
 
 export interface RangeAnswer {
   readonly type: 'range'
-  /** Revision of the store when it was read; the one of the request may be older. */
+  /** The store's revision at the time of the read, even if the request named an older one. */
   readonly revision: number
-  /** COMPACTED, FUTURE_REVISION, or TOO_LARGE when it is sorted by something else than keys: why there is no result. */
+  /** Why there is no result: COMPACTED, FUTURE_REVISION, or TOO_LARGE for a range that is not sorted by key. */
   readonly refusal: RefusalCode | null
   /** Values belong to the store: copy them before they leave the process or reach a user. */
   readonly result: RangeResult | null
@@ -116,14 +111,14 @@ export interface ScanAnswer {
 export interface LeaseAnswer {
   readonly type: 'lease'
   readonly revision: number
-  /** Null = there is no such lease (any more). */
+  /** Null if the lease does not exist. */
   readonly lease: {
     readonly ttlMs: number
     /** An estimate: the time left at the last applied command, minus the time that has passed on this member since. */
     readonly remainingMs: number
     /** Empty unless asked for. At most {@link MAX_LEASE_PAGE}, and about {@link MAX_PAGE_BYTES}. */
     readonly keys: readonly ByteString[]
-    /** There are others behind them. */
+    /** Whether more keys follow. */
     readonly more: boolean
   } | null
 }
@@ -133,7 +128,7 @@ export interface LeasesAnswer {
   readonly revision: number
   /** At most {@link MAX_LEASE_PAGE}. */
   readonly leases: readonly bigint[]
-  /** There are others behind them. */
+  /** Whether more leases follow. */
   readonly more: boolean
 }
 
@@ -155,20 +150,20 @@ export interface KvStats {
   readonly dataBytes: number
   /** Revisions below it have been compacted; 0 = none has. */
   readonly compactedRevision: number
-  /** Bytes of superseded versions and of events, roughly. */
+  /** The approximate size of the superseded versions and events. */
   readonly historyBytes: number
-  /** The quota is used up: what would add is refused with NO_SPACE, on every member. */
+  /** Whether the leader's quota is exceeded. Every member then refuses writes that add data with NO_SPACE. */
   readonly noSpace: boolean
-  /** Raised by hand. */
+  /** The active alarms. */
   readonly alarms: readonly RaisedAlarm[]
   readonly sessions: number
-  /** Answers kept for repeated requests, in all sessions. */
+  /** The number of results that all sessions keep for retries. */
   readonly sessionResults: number
-  /** Chain over all commands and results up to appliedIndex: equal on every member at an equal appliedIndex, or they have diverged. */
+  /** A running hash of all commands and results up to `appliedIndex`. Members that differ at the same index have diverged. */
   readonly stateHash: string
 }
 
 export type KvQuery = GetQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery
 export type KvAnswer = GetAnswer | KvStats | RangeAnswer | ScanAnswer | TxnAnswer | LeaseAnswer | LeasesAnswer
-/** What a query is answered with. */
+/** The response type of a query. */
 export type AnswerOf<Query extends KvQuery> = Extract<KvAnswer, { readonly type: Query['type'] }>

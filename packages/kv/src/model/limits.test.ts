@@ -74,7 +74,7 @@ it('refuses a read that would hold too much heap, and releases what it held', as
   expect([await read(50), await read(30), await read(30)]).toEqual(['TOO_LARGE', null, null])
 })
 
-it('compacts a history with more blocks than it keeps notes of, as a member without notes does', async () => {
+it("compacts the same way with and without cached block notes, even past the cache's limit", async () => {
   const machine = machineAfter(epoch(1))
   for (let at = 0; at < 17_000; at++) machine.run(value(2100))
   const copy = await machine.copy()

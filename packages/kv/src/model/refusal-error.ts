@@ -1,6 +1,6 @@
 import { BalsaError, type ErrorCode } from '@balsa/raft'
 
-/** What the state machine refuses, as its caller should hear it: the reason, and what to do next. */
+/** The message and hint for each refusal of the state machine. */
 const TEXTS: Partial<Record<ErrorCode, readonly [message: string, hint: string | undefined]>> = {
   COMPARE_FAILED: ['the condition of the write was not met', 'Read the key again, then retry.'],
   FENCED: [
@@ -49,7 +49,7 @@ const TEXTS: Partial<Record<ErrorCode, readonly [message: string, hint: string |
   ],
 }
 
-/** The error that says that the state machine has refused a command. `reason`: when more is known than the code. */
+/** Creates the error for a refusal of the state machine. `reason` replaces the default message. */
 export function refusalError(code: ErrorCode, reason?: string): BalsaError {
   const [message, hint] = TEXTS[code] ?? [`the state machine refused the command: ${code}`, undefined]
   return new BalsaError(code, reason ?? message, hint === undefined ? {} : { hint })

@@ -1,4 +1,4 @@
-/** What the state machine answers, and its bytes on the wire and in snapshots. */
+/** The results of commands, and their encoding on the wire and in snapshots. */
 import { type ByteReader, ByteWriter, type ErrorCode, unreachable } from '@balsa/raft'
 import { ENTRY_HEAP_BYTES, MAX_KEPT_ANSWER_BYTES } from './limits.js'
 import type { OperationOutcome } from './txn.js'
@@ -15,7 +15,7 @@ export interface KeyMetadata {
   readonly version: number
 }
 
-/** Codes of a refusal by the state machine itself: every member answers the same. */
+/** The codes with which the state machine refuses a command, identically on every member. */
 export const REFUSAL_CODES = [
   'INVALID',
   'TOO_LARGE',
@@ -49,13 +49,13 @@ export type CommandResult =
   | { readonly type: 'sessionOpened'; readonly session: number; readonly ttlMs: number }
   | { readonly type: 'sessionAlive' }
   | { readonly type: 'sessionClosed' }
-  /** `metadata` of the key as it is now, `previous` as it was before (null = it was absent), and the bytes of its value now. */
+  /** `metadata` and `valueBytes` describe the key after the write. `previous` is null if the key did not exist. */
   | { readonly type: 'written'; readonly metadata: KeyMetadata; readonly previous: KeyMetadata | null; readonly valueBytes: number }
-  /** `previous` null = there was nothing to delete, and no revision was taken. */
+  /** If `previous` is null, the key did not exist and the revision is unchanged. */
   | { readonly type: 'deleted'; readonly revision: number; readonly previous: KeyMetadata | null }
-  /** Nothing was written; `actual` is what the key is (null = absent). */
+  /** Nothing was written. `actual` is the key's current metadata, or null if it does not exist. */
   | { readonly type: 'compareFailed'; readonly revision: number; readonly actual: KeyMetadata | null }
-  /** `responses` null = the answer was too long to be kept, and this one is to a repetition: the transaction was done. */
+  /** `responses` is null on a retry if the transaction was applied but its responses were too large to keep. */
   | {
       readonly type: 'txn'
       readonly revision: number
@@ -65,7 +65,7 @@ export type CommandResult =
   | { readonly type: 'compacted'; readonly revision: number }
   | { readonly type: 'leaseGranted'; readonly lease: bigint; readonly ttlMs: number; readonly revision: number }
   | { readonly type: 'leaseRevoked'; readonly revision: number; readonly deleted: number }
-  /** `ttlMs` 0 = there is no such lease (any more). */
+  /** `ttlMs` is 0 if the lease does not exist. */
   | { readonly type: 'leaseKept'; readonly lease: bigint; readonly ttlMs: number; readonly revision: number }
   | { readonly type: 'advanced' }
   | { readonly type: 'incremented'; readonly value: number; readonly metadata: KeyMetadata }
@@ -212,7 +212,7 @@ function readTxnResult(reader: ByteReader): CommandResult {
   return { type: 'txn', revision, ...readOutcome(reader) }
 }
 
-/** What a session keeps of an answer: a long one would be held in memory for every repetition that may never come. */
+/** Returns the result as a session keeps it. Large responses are dropped, rather than held in memory for a retry that rarely comes. */
 export function keptResult(result: CommandResult): CommandResult {
   if (result.type !== 'txn' || result.responses === null) return result
   return encodedBytes(result).length > MAX_KEPT_ANSWER_BYTES ? { ...result, responses: null } : result
@@ -248,7 +248,7 @@ function hashMetadata(hash: StateHash, metadata: KeyMetadata | null): void {
   hash.number(metadata.version)
 }
 
-/** Mixes everything that the result says into the chain. */
+/** Mixes every field of the result into the state hash. */
 export function hashResult(hash: StateHash, result: CommandResult): void {
   hash.number(Kind[result.type])
   switch (result.type) {

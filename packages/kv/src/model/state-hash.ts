@@ -1,6 +1,6 @@
 /**
- * A chain of 64 bits over everything that was applied. Members whose hashes differ at the same applied index have diverged. Not
- * cryptographic: it finds bugs and memory errors, not attackers. The algorithm is part of the snapshot format.
+ * A running 64-bit hash of everything applied. Members whose hashes differ at the same applied index have diverged. It is not
+ * cryptographic: it detects bugs and memory errors, not attackers. The algorithm is part of the snapshot format.
  */
 import { type Crc32, crc32 as portableCrc32 } from '@balsa/raft'
 import { commandChecksum, hasRule } from '@balsa/raft/internal'
@@ -13,10 +13,10 @@ const PRIME_C = 0xc2b2_ae3d
 const TWO_32 = 0x1_0000_0000
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
 
-/** 8 digits, from tables: the engine's own conversion takes ten times as long. */
+/** Formats 8 digits by table lookup; `toString(16)` takes ten times as long. */
 const hexOf = (word: number): string => `${HEX[word >>> 24]}${HEX[(word >>> 16) & 0xff]}${HEX[(word >>> 8) & 0xff]}${HEX[word & 0xff]}`
 
-/** Commands lie side by side in the log's buffers, and to make a view costs as much as to hash a hundred bytes. */
+/** Caches the last DataView. Consecutive commands share a buffer, and creating a view costs as much as hashing a hundred bytes. */
 let lastMemory: ArrayBufferLike = new ArrayBuffer(0)
 let lastWords: DataView = new DataView(lastMemory)
 
@@ -74,8 +74,8 @@ export class StateHash {
   }
 
   /**
-   * As `#mix` for its length, each four bytes, and what is left; the chain is kept at hand meanwhile, because this is much of what applying
-   * a command costs.
+   * Mixes in the length, each 32-bit word and the remaining bytes. `#mix` is inlined with local variables, because this loop is a large
+   * part of the cost of applying a command.
    */
   bytes(value: Uint8Array): void {
     this.#mix(value.length)

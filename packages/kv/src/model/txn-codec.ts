@@ -1,5 +1,5 @@
 /**
- * Transactions and their answers as bytes:
+ * The encoding of transactions and their outcomes:
  *
  *     transaction  u16 compares, each | u16 operations of success, each | u16 operations of failure, each
  *     compare      bytes key | bytes rangeEnd | u8 result | u8 target | operand: signed, 8 bytes lease, or bytes value
@@ -10,7 +10,7 @@
  *       append     bytes key | bytes value
  *       delete     bytes key | bytes rangeEnd | u8 previous
  *       txn        transaction
- *     answer       u8 succeeded | u16 answers of operations, each: u8 kind | body
+ *     outcome      u8 succeeded | u16 responses, each: u8 kind | body
  *     signed       u8 negative | varint magnitude
  */
 import { BalsaError, type ByteReader, type ByteWriter } from '@balsa/raft'
@@ -57,7 +57,7 @@ function readTxnAt(reader: ByteReader, depth: number): Txn {
   return { compares, success, failure }
 }
 
-/** One more than allowed is still read, so that it can be refused by its own code. */
+/** One item over the limit still decodes, so that it is refused with TOO_MANY_OPERATIONS instead of MALFORMED. */
 const MOST_LISTED = LARGE_TXN_OPERATIONS + 1
 
 function readList<Item>(reader: ByteReader, field: string, read: () => Item): Item[] {

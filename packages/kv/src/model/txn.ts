@@ -1,4 +1,4 @@
-/** What a transaction may say, and what of it can be refused without looking at any state. */
+/** Transactions and their outcomes, and the checks that need no state. */
 import { hasRule } from '@balsa/raft/internal'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import {
@@ -31,13 +31,13 @@ export type Compare = KeyRange & { readonly result: CompareResult } & (
 export interface PutOperation {
   readonly type: 'put'
   readonly key: Uint8Array
-  /** Null = the value that is there. */
+  /** Null keeps the current value. */
   readonly value: Uint8Array | null
-  /** 0n = none, which detaches the key; null = the lease that is there. */
+  /** 0n detaches the key from its lease, and null keeps the current lease. */
   readonly lease: bigint | null
   /** The key gets a key lease with this TTL. `lease` must be 0n. */
   readonly ttlMs?: number
-  /** Answers the pair as it was before. */
+  /** Return the previous version. */
   readonly previous: boolean
 }
 
@@ -59,7 +59,7 @@ export type TxnOperation =
   | DeleteOperation
   | { readonly type: 'txn'; readonly txn: Txn }
 
-/** When all compares hold, `success` is done, else `failure`: in order, at one revision, wholly or not at all. */
+/** Runs `success` if all compares hold, and `failure` otherwise: in order, atomically, at one revision. */
 export interface Txn {
   readonly compares: readonly Compare[]
   readonly success: readonly TxnOperation[]
@@ -100,7 +100,7 @@ export function sizeRefusal(subject: string, bytes: number, clusterVersion: numb
   return bytes > max ? { code: 'TOO_LARGE', message: `the ${subject} has ${bytes} bytes, the limit is ${max}` } : null
 }
 
-/** Why the transaction is refused whatever the state is, or null. */
+/** Returns why the transaction would be refused in any state, or null. */
 export const txnRefusal = (txn: Txn, clusterVersion = 1): Refusal | null =>
   sizeRefusal('transaction', txnBytes(txn), clusterVersion) ??
   shapeRefusal(txn, 1) ??
@@ -113,15 +113,13 @@ export function keyRefusal(key: Uint8Array): Refusal | null {
   return null
 }
 
-/** The bounds of a range may have a byte more than keys: who reads in pages goes on at the last key and a zero. */
+/** A range's bounds may be one byte longer than a key, because paging resumes at the last key plus a zero byte. */
 export function rangeRefusal({ key, rangeEnd }: KeyRange): Refusal | null {
   if (rangeEnd.length > MAX_KEY_BYTES + 1) return { code: 'TOO_LARGE', message: 'the end of the range is too long' }
   return rangeEnd.length > 0 && key.length === MAX_KEY_BYTES + 1 ? null : keyRefusal(key)
 }
 
-/**
- * Why whoever takes so many in each list refuses it. A nested transaction gets what the largest list of its parent has left, as in etcd.
- */
+/** Refuses a transaction with a list longer than `allowed`. As in etcd, a nested one gets what its parent's longest list leaves over. */
 export function listRefusal({ compares, success, failure }: Txn, allowed: number): Refusal | null {
   const largest = Math.max(compares.length, success.length, failure.length)
   if (largest > allowed)
@@ -167,7 +165,7 @@ function sumRefusal(txn: Txn, clusterVersion: number): Refusal | null {
   }
 }
 
-/** Compares and operations, on all branches and with those nested in it. */
+/** Counts compares and operations over all branches and nesting levels. */
 export const operationsIn = ({ compares, success, failure }: Txn): number =>
   failure.reduce(addOperation, success.reduce(addOperation, compares.length))
 
@@ -182,10 +180,10 @@ function operationRefusal(operation: Exclude<TxnOperation, { readonly type: 'txn
   return keyRefusal(operation.key) ?? ttlRefusal(operation.ttlMs)
 }
 
-/** What each compare and operation takes beside its bytes, at most. */
+/** An upper bound on the encoded size of a compare or operation, besides its keys and value. */
 const OPERATION_BYTES = 64
 
-/** Bytes of keys, bounds and values, and what goes with them. */
+/** The size of the transaction's keys, bounds and values, plus a fixed overhead per operation. */
 export function txnBytes(txn: Txn): number {
   let bytes = OPERATION_BYTES * (txn.compares.length + txn.success.length + txn.failure.length)
   for (const { key, rangeEnd, operand } of txn.compares)
@@ -211,7 +209,7 @@ function duplicateRefusal(txn: Txn): Refusal | null {
 
 const duplicate: Refusal = { code: 'DUPLICATE_KEY', message: 'a key is written twice in one transaction' }
 
-/** What some path through these operations writes; null = one path writes a key twice. */
+/** Returns the keys that any path through the operations writes, or null if one path writes a key twice. */
 function touchedBy(operations: readonly TxnOperation[]): Touched | null {
   const puts = new Set<ByteString>()
   const deletes: Bounds[] = []

@@ -42,8 +42,8 @@ const txn = (type: 'put' | 'delete'): Command => ({
 })
 const grant: Command = { type: 'leaseGrant', stamp: null, lease: 5n, ttlMs: 1000 }
 
-describe('alarms raised by hand', () => {
-  it('are a set, with an end', () => {
+describe('alarms', () => {
+  it('keeps each alarm once, and at most 100', () => {
     expect(alarmsWith(alarmsWith([], full, true), full, true)).toEqual([full])
     expect(alarmsWith([full, corrupt], full, false)).toEqual([corrupt])
     let many: readonly RaisedAlarm[] = []
@@ -51,14 +51,14 @@ describe('alarms raised by hand', () => {
     expect(many).toHaveLength(100)
   })
 
-  it('are bytes; an unknown one is none', () => {
+  it('round-trips an alarm, and rejects an unknown kind', () => {
     const writer = new ByteWriter(16)
     writeAlarm(writer, corrupt)
     expect(readAlarm(new ByteReader(writer.take(), 'alarm'))).toEqual(corrupt)
     expect(() => readAlarm(new ByteReader(new Uint8Array([9, 0, 0, 0, 0, 0, 0, 0, 0]), 'alarm'))).toThrow(/not supported/)
   })
 
-  it('NOSPACE: what would add is refused, the rest goes on', () => {
+  it('NOSPACE refuses writes that add data, and allows deletes', () => {
     const store = new Machine()
     store.run(put)
     expect(store.run({ type: 'alarm', raise: true, alarm: full })).toBe('advanced')
@@ -73,7 +73,7 @@ describe('alarms raised by hand', () => {
     expect([store.run(put), store.alarms]).toEqual(['written', []])
   })
 
-  it('CORRUPT: nothing is written, but leases are kept alive and end', () => {
+  it('CORRUPT refuses all writes, but leases are still renewed and expire', () => {
     const store = new Machine()
     for (const command of [put, grant]) store.run(command)
     store.run({ type: 'alarm', raise: true, alarm: corrupt })
@@ -93,7 +93,7 @@ describe('alarms raised by hand', () => {
     expect(store.run(put)).toBe('written')
   })
 
-  it('are in the tables and in snapshots; a store without any has the bytes that it always had', async () => {
+  it('persists alarms in tables and snapshots, and adds no bytes when there are none', async () => {
     const store = new Machine()
     store.run(put)
     const before = store.backend.get('meta', 'counters')

@@ -9,10 +9,10 @@ import { HISTORY_KEY_BYTES, LEASE_BYTES, leaseAt, versionOf } from './table-keys
 
 const NUMBER_BYTES = 8
 const PLACE_BYTES = 4
-/** A key of one byte, its end, and a revision. */
+/** A one-byte key, its terminator and a revision. */
 const SHORTEST_PAST_KEY = 11
 
-/** Whether an entry from outside has a shape that the store can read. MALFORMED (refused) when not. `newest` is the store's revision. */
+/** Throws MALFORMED unless an entry from a snapshot is well formed. `newest` is the store's revision. */
 export function checkEntry(table: Table, key: ByteString, value: Uint8Array, newest: number): void {
   const fail = (reason: string): never => new ByteReader(value, `entry of ${table}`).fail('key', reason)
   const demandKey = (subject: ByteString): void => {

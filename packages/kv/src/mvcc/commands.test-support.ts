@@ -40,7 +40,7 @@ const writes: fc.WeightedArbitrary<TxnOperation>[] = [
   { weight: 2, arbitrary: fc.record({ type: fc.constant('delete' as const), key, rangeEnd, previous: fc.boolean() }) },
 ]
 
-/** Commands and questions about few keys, in a store whose revisions go up to about `revisions`. */
+/** Generators of commands and queries on a few keys, for a store that reaches about `revisions`. */
 export function arbitrariesOf(revisions: number) {
   const request: fc.Arbitrary<RangeRequest> = fc.record({
     key,
@@ -81,6 +81,6 @@ export function arbitrariesOf(revisions: number) {
     { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('leaseRevoke' as const, 'leaseKeepAlive' as const), stamp, lease }) },
     { weight: 1, arbitrary: fc.record({ type: fc.constant('advance' as const) }) },
   )
-  /** `question`: a transaction that writes nothing. */
+  /** `question` generates read-only transactions. */
   return { request, command, question: txnOf([]) }
 }

@@ -50,21 +50,21 @@ class Machine {
 }
 
 describe('compaction to the newest revision', () => {
-  it('gives back what that revision itself deleted or replaced', () => {
+  it('frees the versions that this revision itself deleted or replaced', () => {
     const store = new Machine()
     const large = 'x'.repeat(100_000)
     for (let at = 0; at < 50; at++) store.put(`k${at}`, large)
     store.deleteAll()
     expect(store.historyBytes).toBeGreaterThan(5_000_000)
     store.compact()
-    // The block that is still growing stays as it is.
+    // The open block is not compacted.
     expect(store.historyBytes).toBeLessThan(150_000)
     store.put('after', 'it')
     store.compact()
     expect(store.historyBytes).toBeLessThan(1000)
   })
 
-  it('keeps the rest: what was at that revision, runs of appends, and what comes through a snapshot', async () => {
+  it('keeps the state at that revision and later, including append chains, also after a restore', async () => {
     const store = new Machine()
     for (let at = 0; at < 40; at++) {
       store.put(`p${at}`, 'y'.repeat(1000))
@@ -95,7 +95,7 @@ describe('compaction to the newest revision', () => {
   })
 })
 
-describe('the history does not outgrow its compaction', () => {
+describe('the history stays near its size limit', () => {
   const value = new Uint8Array(8000)
   const puts = (prefix: string, lease = 0n): Command => {
     const put = (at: number) => ({ type: 'put', key: bytes(`${prefix}/${at}`), value, lease, previous: false }) as const
@@ -103,7 +103,7 @@ describe('the history does not outgrow its compaction', () => {
   }
   const ROUNDS = 105
 
-  it('under transactions that supersede much, in steps as at once', async () => {
+  it('under large overwriting transactions, with and without time slicing', async () => {
     const store = new Machine()
     const stepping = new KvStateMachine({ clock: new ManualClock(), longCommands: { keys: 0, stepKeys: 10, isTurnOver: () => false } })
     for (let round = 1; round <= ROUNDS; round++) {
@@ -115,7 +115,7 @@ describe('the history does not outgrow its compaction', () => {
     expect(stepping.query({ type: 'stats' })).toEqual(store.machine.query({ type: 'stats' }))
   })
 
-  it('under leases that end with many keys', () => {
+  it('when leases with many keys expire', () => {
     const store = new Machine()
     for (let lease = 1n; lease <= ROUNDS; lease++) {
       store.timeMs += 2000
@@ -127,7 +127,7 @@ describe('the history does not outgrow its compaction', () => {
 })
 
 describe('a sweep', () => {
-  /** Everything that the tables hold. */
+  /** Dumps all tables. */
   const contentOf = (backend: MemoryBackend): string[] =>
     TABLES.flatMap((table) =>
       backend
@@ -135,7 +135,7 @@ describe('a sweep', () => {
         .map(({ key, value }) => `${table} ${JSON.stringify(key)} ${Buffer.from(value).toString('hex')}`),
     )
 
-  it('changes the same tables in the same way whether it remembers the blocks or has to read them', () => {
+  it('gives identical tables with and without cached block notes', () => {
     const random = new SeededRandom(20_261_220)
     const below = (limit: number): number => Math.floor(random.next() * limit)
     const sides = [new MemoryBackend(), new MemoryBackend()].map((backend) => ({ backend, store: new MvccStore(backend, 600) }))
@@ -149,7 +149,7 @@ describe('a sweep', () => {
         : kind < 4 ? { type: 'append', stamp: null, key, value }
         : kind === 4 && below(20) === 0 ? { type: 'compact', stamp: null, revision: revision - below(40) }
         : { type: 'put', stamp: null, key, value } // biome-ignore format: a table
-      // The second one forgets all that it remembers, now and then.
+      // The second store occasionally loses its caches.
       const forgets = below(50) === 0
       for (const [at, side] of sides.entries()) {
         if (at === 1 && forgets) side.store = new MvccStore(side.backend, 600)
@@ -166,7 +166,7 @@ describe('a sweep', () => {
       expect(other).toEqual(one)
     }
     expect(compacted).toBeGreaterThan(4000)
-    // Nothing is left of what was forgotten.
+    // The index entries of compacted blocks are gone too.
     for (const { backend } of sides) expect(countOf(backend, 'past', { from: '', to: null }, 10_000)).toBeLessThan(200)
   })
 })

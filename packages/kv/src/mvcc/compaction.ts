@@ -1,11 +1,10 @@
 /**
- * Forgetting the past. Compacting to revision C has its effect at once: nothing below C can be read. The history itself is removed little
- * by little, from its beginning, a counted number of blocks with each command of the log: so every member removes the same ones at the same
- * index, and equal states stay equal byte for byte.
+ * Compaction to revision C takes effect at once: nothing below C can be read. The history is then removed gradually from its start, a fixed
+ * number of blocks per command. So every member removes the same blocks at the same log index, and their states stay byte-identical.
  *
- * Kept are the events of C itself, because a watch may begin there, and everything after them: so also, in the event that superseded it,
- * what each key was at C. What the events of C superseded themselves is forgotten: whoever deletes much and compacts wants the space, and
- * need not write something else first.
+ * The events of C and later are kept, because a watch may start at C. They also hold each key's version at C, in the event that superseded
+ * it. The versions that C itself superseded are dropped, so that a large delete followed by a compaction frees the space without another
+ * write.
  */
 import type { WriteBatch } from '../backend/backend.js'
 import { SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../model/limits.js'
@@ -14,11 +13,11 @@ import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { HISTORY_KEY_BYTES, revisionOf } from './table-keys.js'
 
-/** Goes through `most` blocks, or fewer large ones. */
+/** Removes or shortens up to `most` compacted blocks, fewer if they are large. */
 export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd, most: number): void {
   for (let at = 0, bytes = 0; at < most && bytes < SWEPT_BYTES_AT_ONCE && counters.sweepFrom !== null; at++) {
     const block = history.notes.firstFrom(batch, counters.sweepFrom)
-    // The one that is still growing has the newest revision in it.
+    // The open block holds the latest revision, and is never swept.
     if (block === undefined || block.key === history.key || revisionOf(block.key) > counters.compactedRevision) {
       counters.sweepFrom = null
       return
@@ -36,8 +35,8 @@ export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd
 export const isOverrun = ({ cluster }: Counters, historyBytes: number): boolean => historyBytes > 1.25 * cluster.maxHistoryBytes
 
 /**
- * A command may add more to the history than every command sweeps. Once that has let it overrun its limit, each takes away as much as it
- * has added to the `bytesBefore`, as far as that is compacted: writes become slower, instead of filling the disk.
+ * A command can add more history than the regular sweep removes. Once the history has overrun its limit, this sweeps compacted blocks until
+ * it is back at `bytesBefore`, so writes slow down instead of filling the disk.
  */
 export function* keepUp(batch: WriteBatch, counters: Counters, history: HistoryEnd, bytesBefore: number): Steps<void> {
   if (!isOverrun(counters, bytesBefore)) return

@@ -1,11 +1,11 @@
-/** What the store knows about itself beside its tables. Kept in the table `meta`, so that it changes with the data. */
+/** The store's revision, sizes and flags. They are kept in the `meta` table, so that they change atomically with the data. */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString, keyToString } from '../backend/byte-string.js'
 import { type RaisedAlarm, readAlarm, writeAlarm } from '../model/alarms.js'
 import { type ClusterState, INITIAL_CLUSTER, readCluster } from './cluster-state.js'
 
-/** An empty store is at revision 1 and its first write makes 2, as etcd's. */
+/** As in etcd, an empty store is at revision 1, and its first write has revision 2. */
 export const FIRST_REVISION = 1
 
 export interface Counters {
@@ -18,11 +18,10 @@ export interface Counters {
   dataBytes: number
   /** Bytes of the history: superseded versions and events. */
   historyBytes: number
-  /** Where the removal of compacted blocks of the history goes on; null = all are removed. */
+  /** The key at which the sweep of compacted history blocks resumes, or null if it is finished. */
   sweepFrom: ByteString | null
-  /** What would add is refused. */
+  /** Whether the leader's quota is exceeded, so that writes that add data are refused. */
   noSpace: boolean
-  /** By hand. */
   alarms: readonly RaisedAlarm[]
   /** Stored in its own record, because it rarely changes. */
   cluster: ClusterState
@@ -66,7 +65,7 @@ function encodeCounters(counters: Counters): Uint8Array {
   return writer.take()
 }
 
-/** MALFORMED (refused) when the bytes are none. */
+/** Throws MALFORMED for invalid bytes. */
 export function decodeCounters(bytes: Uint8Array, cluster: ClusterState): Counters {
   const reader = new ByteReader(bytes, 'counters')
   const counters: Counters = {
@@ -87,7 +86,7 @@ export function decodeCounters(bytes: Uint8Array, cluster: ClusterState): Counte
   return counters
 }
 
-/** To the end of the bytes. */
+/** Reads alarms until the end of the record. */
 function readAlarms(reader: ByteReader): readonly RaisedAlarm[] {
   const alarms: RaisedAlarm[] = []
   while (reader.remaining > 0) alarms.push(readAlarm(reader))

@@ -11,7 +11,7 @@ import { RangeScan } from './range.js'
 import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 
-/** Counts the descents into the tables, and the keys that they list. */
+/** Counts table lookups, and the keys that they list. */
 class CountingTables extends ReadThrough {
   lookups = 0
   listed = 0
@@ -71,7 +71,7 @@ describe('a range at an earlier revision', () => {
       expect(keys).toEqual([name(DELETED)])
       expect(lookups + listed).toBeLessThan(150)
     }
-    // With a long history behind the revision it has to list them, but not to look each one up.
+    // With a long history after the revision, it must list the deleted keys, but need not look each one up.
     fill('other', 0, 3 * DELETED)
     expect(read(revision, { limit: 1 }).lookups).toBeLessThan(DELETED / 10)
   })

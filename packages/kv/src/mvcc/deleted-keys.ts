@@ -5,7 +5,7 @@ import type { VersionReader } from './reader.js'
 import { pastFrom, u64At, versionOf } from './table-keys.js'
 
 const PAGE_ENTRIES = 128
-/** Per page of `past` that is listed. */
+/** The number of history events searched per listed page of `past`. */
 const SEARCHED_EVENTS = 256
 /** More keys than this take too long to sort in one step. */
 const MAX_SEARCHED_KEYS = 8192
@@ -25,7 +25,7 @@ interface Search {
 export class DeletedKeys {
   readonly #reader: VersionReader
   readonly #revision: number
-  /** The next one is last. */
+  /** In reverse order, so the next key is last. */
   #found: ByteString[] = []
   #isComplete = false
   /** Null once it has found too many keys. */
@@ -38,8 +38,8 @@ export class DeletedKeys {
   }
 
   /**
-   * Returns a key of the range that no such deletion precedes, or undefined if the range has none. To bound its work, it may return a key
-   * that was not deleted after the revision. Each call must get what is left of the previous range.
+   * Returns a key such that no earlier key of the range was deleted after the revision, or undefined if no key of the range was. To bound
+   * its work, it may return a key that was not deleted itself. Each call must pass a remainder of the previous range.
    */
   first(range: TableRange): ByteString | undefined {
     const found = this.#found

@@ -4,16 +4,16 @@ import type { Bounds } from '../model/key-range.js'
 import type { KeyRecord, KeyValueRecord, StoreEvent } from '../model/key-record.js'
 import { decodeRecord } from './record.js'
 
-/** What an event costs beside its bytes. */
+/** The memory overhead of an event, besides its keys and values. */
 const EVENT_OVERHEAD_BYTES = 200
 
-/** One change of one key, for all watchers that want it; decoded when the first of them does. */
+/** One change of one key, shared by all its watchers and decoded on first use. */
 export class SharedEvent {
   readonly revision: number
   readonly place: number
   readonly name: ByteString
   readonly isDelete: boolean
-  /** Memory that it may hold. */
+  /** An upper bound on the memory that it holds. */
   readonly heldBytes: number
   readonly #record: Lazy
   readonly #previous: Lazy
@@ -52,11 +52,11 @@ interface EventParts {
   readonly revision: number
   readonly name: ByteString
   readonly isDelete: boolean
-  /** Memory that it holds: its key and the versions. */
+  /** The size of the key and the versions that the event holds. */
   readonly heldBytes: number
   readonly record: Lazy
   readonly previous: Lazy
-  /** False = the previous version is read again for everybody who wants it: it is not reckoned in `heldBytes`. */
+  /** If false, the previous version is not counted in `heldBytes`, and is read again for each watcher. */
   readonly holdsPrevious: boolean
 }
 
@@ -71,17 +71,17 @@ export const shown = ({ createRevision, modRevision, version, lease, value }: Ke
 })
 
 /**
- * Takes down what a batch writes, so that whoever is caught up need not read it from the tables, and gets it also when the batch compacts
- * it.
+ * Records the writes of a batch, so that caught-up watchers need not read them from the tables, and get them even if the same batch
+ * compacts them.
  */
 export class EventJournal {
-  /** Changes only between batches. */
+  /** Whether writes are recorded. Changes only between batches. */
   isOpen = false
   #events: SharedEvent[] = []
   #revision = 0
   #place = 0
 
-  /** The bytes of the new version (null = deleted) and of the one before (undefined = there was none), both whole. */
+  /** `stored` is the complete new record, or null for a deletion. `previous` is the complete old one, or undefined for a new key. */
   record(revision: number, name: ByteString, stored: Uint8Array | null, previous: Uint8Array | undefined): void {
     this.#place = revision === this.#revision ? this.#place + 1 : 0
     this.#revision = revision
@@ -105,7 +105,7 @@ export class EventJournal {
   }
 }
 
-/** Between which keys a batch has changed something that is too much to be taken down. */
+/** Replaces the journal for a batch that is too large to record: it tracks only the lowest and highest changed key. */
 export class ChangedKeys {
   readonly isOpen = true
   #first: ByteString | null = null
@@ -116,7 +116,7 @@ export class ChangedKeys {
     if (name > this.#last) this.#last = name
   }
 
-  /** Whether something in there may have changed. */
+  /** Whether a key in the range may have changed. */
   isIn({ from, to }: Bounds): boolean {
     return this.#first !== null && from <= this.#last && (to === null || to > this.#first)
   }

@@ -14,7 +14,7 @@ import { toEnd } from '../scheduling/steps.js'
 const DIGITS = 8
 const keyOf = (at: number): ByteString => `k${String(at).padStart(DIGITS, '0')}`
 
-/** So many keys that nobody has to make. */
+/** Fake tables that list `count` keys without storing them. */
 const tablesOf = (count: number): TableReader => ({
   get: () => undefined,
   page: () => [],
@@ -50,7 +50,7 @@ describe('a transaction', () => {
     expect(plan(2 * all, deletion(0, all / 2), deletion(all, 1.5 * all + 1))).toBe('TOO_LARGE')
   })
 
-  it('counts all keys only so often, and looks through the past even less often', () => {
+  it('limits how often it counts all keys, and more strictly at an old revision', () => {
     const keys = 10_000_000
     const counters = { ...newCounters(), keys, revision: 9 }
     const planned = (counts: number, revision: number): Path | RefusalCode => {
@@ -65,10 +65,10 @@ describe('a transaction', () => {
     expect([planned(1, 5), planned(2, 5)]).toEqual([expect.objectContaining({ succeeded: true }), 'TOO_LARGE'])
   })
 
-  it('holds only so much memory for a sorted range, whatever its answer would take', () => {
+  it('limits the memory of a sorted range, even if its response is small', () => {
     const large = MAX_SORT_BYTES / (1024 * 1024)
     const record = { createRevision: 1, version: 1, lease: 0n, chain: 0, place: 0 }
-    // The small ones come last, and first in the answer.
+    // The small values come last in key order, and first in the response.
     const big = encodeRecord({ ...record, modRevision: 2 }, new Uint8Array(1024 * 1024))
     const small = encodeRecord({ ...record, modRevision: 1 }, new Uint8Array(1))
     const tables: TableReader = {
@@ -86,7 +86,7 @@ describe('a transaction', () => {
     expect(planOver(tables, 2 * large, [range(large)])).toBe('TOO_LARGE')
   })
 
-  it('looks at everything once, and at so much besides, whatever it answers', () => {
+  it('may read the whole store once plus MAX_SEEN_BYTES, whatever it returns', () => {
     const [keys, valueBytes] = [8, 1024 * 1024 - SEEN_KEY_BYTES]
     const head = { createRevision: 1, modRevision: 1, version: 1, lease: 0n, chain: 0, place: 0 }
     const record = encodeRecord(head, new Uint8Array(valueBytes))

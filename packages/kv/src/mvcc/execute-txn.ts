@@ -1,9 +1,9 @@
 /**
- * Transactions: which branch is taken is decided, at every level, by the state before; everything that can be refused is refused before
- * anything is written; then the operations run in order, and each sees the writes before it.
+ * Executes transactions in three phases. First the branches at every level are chosen from the state before the transaction. Then every
+ * reason for a refusal is checked, before anything is written. Finally the operations run in order, and each sees the earlier writes.
  *
- * Everything is a generator that yields whenever it has looked at, or changed, a counted number of keys or of bytes: one command may
- * concern all keys of the store. What it does depends on nothing that happens meanwhile.
+ * One command can touch every key, so each phase is a generator that yields after a bounded number of keys or bytes. The result does not
+ * depend on when it yields.
  */
 import { hasRule } from '@balsa/raft/internal'
 import type { Counters } from './counters.js'
@@ -51,7 +51,7 @@ import type { Steps } from '../scheduling/steps.js'
 export interface TxnContext {
   readonly counters: Readonly<Counters>
   readonly timeMs: number
-  /** Keys between two places where the work may be interrupted, about. */
+  /** The approximate number of keys between yields. */
   readonly stepKeys: number
   /** The command belongs to no session. */
   readonly isUnstamped?: boolean
@@ -67,19 +67,19 @@ export interface Path {
 
 type Step = { readonly type: 'txn'; readonly path: Path } | Exclude<TxnOperation, { readonly type: 'txn' }>
 
-/** A step when nobody asks for another one. */
+/** The default for `stepKeys`. */
 export const STEP_KEYS = 256
-/** To count keys costs much less than to look at them. */
+/** Counting keys is much cheaper than reading them. */
 const COUNT_STEP_KEYS = 4096
 
-/** Decides and checks. A code = refused, nothing has changed. */
+/** Chooses the branches and checks them, without writing. Returns the path to run, or a refusal. */
 export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): Steps<Path | RefusalCode> {
   const { keys, dataBytes, cluster } = context.counters
   const expiry = hasRule(cluster.version, 'hiddenExpiredKeys') ? new Expiry(reader.tables, cluster, context.timeMs) : null
   const sight: Sight = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES, expiry }
   const path = yield* choosePath(reader, txn, context.stepKeys, sight)
   if (sight.bytes < 0) return 'TOO_LARGE'
-  // Single keys are never so many, and most stores do not have so many: then nobody has to count.
+  // Deletions need counting only for range deletes in a store with more keys than the limit.
   const deletions = keys > MAX_DELETED_KEYS && isRanged(txn) ? MAX_DELETED_KEYS : Number.POSITIVE_INFINITY
   const isLarge = hasRule(cluster.version, 'largeRequests') && context.isUnstamped === true
   const budget = {
@@ -99,10 +99,10 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
 
 const mayDeleteMuch = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn)
 
-/** What may still be looked at; below 0 the transaction is refused. */
+/** The remaining read budget. The transaction is refused if it falls below 0. */
 interface Sight {
   bytes: number
-  /** For ranges of which nobody has counted what they cost at least. */
+  /** An allowance for charging ranges their worst case, which saves counting their keys. */
   spareBytes: number
   readonly expiry: Expiry | null
 }
@@ -110,7 +110,7 @@ interface Sight {
 const unlessExpired = (record: KeyRecord | undefined, expiry: Expiry | null): KeyRecord | undefined =>
   record !== undefined && expiry?.hides(record.lease) === true ? undefined : record
 
-/** Which branches the state takes; any, when that is more than it may look at. */
+/** Evaluates the compares and returns the branches to run. The result is arbitrary if the read budget runs out. */
 export function* choosePath(reader: VersionReader, txn: Txn, stepKeys: number, sight: Sight): Steps<Path> {
   let succeeded = true
   for (let at = 0; succeeded && at < txn.compares.length; at++) {
@@ -143,10 +143,10 @@ function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number,
   return found || holdsFor(compare, undefined)
 }
 
-/** The living keys, a page of them at a time. Those of one page may be deleted before the next one is asked for. */
+/** Yields the current keys of the range in pages. The caller may delete a page's keys before it takes the next. */
 function* pagesOf(reader: VersionReader, range: KeyRange, pageKeys: number): Generator<readonly ByteString[], void, void> {
   const { from, to } = boundsOf(range)
-  // To look for the first keys of a range costs much more than to read one.
+  // A point read is much cheaper than a range seek.
   if (range.rangeEnd.length === 0) return yield reader.current(from) === undefined ? [] : [from]
   for (let [next, limit] = [from, pageKeys]; ; ) {
     const keys = reader.tables.keys('current', { from: next, to }, limit)
@@ -178,14 +178,14 @@ interface Budget {
   readonly entryBytes: number
   readonly sortBytes: number
   deletions: number
-  /** Of the versions that are deleted or overwritten, which move to the history. */
+  /** The remaining allowance for deleted and overwritten versions, which move to the history. */
   deletedBytes: number
   readonly sight: Sight
-  /** By what comes before, also in the transactions around this one. */
+  /** The writes of earlier operations, including those of enclosing transactions. */
   readonly planned: PlannedWrites
 }
 
-/** Why the path is refused. Takes from the budget what the answers may have, at most. */
+/** Returns a refusal for the path, or null. Charges the budget an upper bound on the size of the responses. */
 function* checkPath(reader: VersionReader, context: TxnContext, path: Path, budget: Budget): Steps<RefusalCode | null> {
   for (const step of path.steps) {
     budget.bytes -= ENTRY_BYTES
@@ -221,7 +221,7 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   yield* chargeKeys(reader, context, request, budget.sight)
   if (budget.sight.bytes < 0) return 'TOO_LARGE'
   if (request.countOnly) return null
-  // With a revision it does not see what this transaction writes.
+  // A range with an explicit revision does not see this transaction's writes.
   const planned = request.revision === 0 ? budget.planned : new PlannedWrites()
   const revision = revisionToScan(request.revision, context.counters.revision)
   const hasFixedPages = request.sortTarget !== 'key'
@@ -246,7 +246,7 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   return null
 }
 
-/** Every range is counted to its end, and one of the past looks at all keys for that. */
+/** Charges for the keys of the whole range, because it is always counted to its end. At an old revision that means reading each key. */
 function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeRequest, sight: Sight): Steps<void> {
   if (request.rangeEnd.length === 0) return
   const keyBytes = request.revision === 0 ? COUNTED_KEY_BYTES : SEEN_KEY_BYTES
@@ -264,7 +264,7 @@ function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeR
   }
 }
 
-/** Null = readable. 0 means now. */
+/** Returns why the revision cannot be read, or null. 0 means the current revision. */
 export function revisionRefusal(
   counters: Readonly<Pick<Counters, 'revision' | 'compactedRevision'>>,
   revision: number,
@@ -313,14 +313,14 @@ function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budg
   }
 }
 
-/** Whether it puts anything. */
+/** Whether the path has a put or an append. */
 export const adds = (path: Path): boolean =>
   path.steps.some((step) => (step.type === 'txn' ? adds(step.path) : step.type === 'put' || step.type === 'append'))
 
 /** Returns the lease for a put with a TTL. */
 type LeaseForKey = (key: ByteString, ttlMs: number) => bigint
 
-/** Does what `planTxn` let pass. The caller finishes the revision. */
+/** Runs a path that `planTxn` has accepted. The caller finishes the revision. */
 export function* runPath(versions: VersionWriter, path: Path, stepKeys: number, leaseFor: LeaseForKey): Steps<TxnOutcome> {
   const responses: OperationOutcome[] = []
   for (const step of path.steps) {
@@ -347,7 +347,7 @@ function* runRange(versions: VersionWriter, request: RangeRequest, stepKeys: num
   return scan.result()
 }
 
-/** A range without a revision sees the writes before it; one with a revision, even the present one, does not. */
+/** A range without a revision sees the transaction's earlier writes. A range with one does not, even if it is the current revision. */
 const atRevision = (revision: number): number | null => (revision === 0 ? null : revision)
 
 function runPut(versions: VersionWriter, step: PutOperation, leaseFor: LeaseForKey): OperationOutcome {
@@ -367,7 +367,7 @@ const withoutValue = ({ createRevision, modRevision, version, lease }: Omit<KeyR
   lease,
 })
 
-/** In the order of the keys. Expired keys are deleted too, but not reported. */
+/** Deletes in key order. Expired keys are deleted too, but not reported. */
 function* deleteRange(
   versions: VersionWriter,
   operation: DeleteOperation,

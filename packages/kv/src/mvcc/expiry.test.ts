@@ -42,7 +42,7 @@ describe('an expired key that is not deleted yet', () => {
     ['a single key', { key: bytes('b/299'), rangeEnd: NONE }, { keys: [], more: false, count: 0 }],
   ]
 
-  it.each(shapes)('is gone for %s, also at its revision and after its deletion', async (_, parts, expected) => {
+  it.each(shapes)('is hidden from %s, also at its revision and after its deletion', async (_, parts, expected) => {
     const machine = withBacklog()
     const { revision } = machine
     expect(machine.keys).toBe(302 - 16)
@@ -51,7 +51,7 @@ describe('an expired key that is not deleted yet', () => {
     expect(await scanned(machine, { ...parts, revision })).toEqual(expected)
   })
 
-  it('is gone for get, for its lease and after a state transfer', async () => {
+  it("is hidden from get and from its lease's keys, also after a state transfer", async () => {
     const machine = withBacklog(3)
     const { entries = [] } = (await machine.scan({ type: 'scan', request: request(), maxBytes: 1, includesExpired: true })).result ?? {}
     const { lease } = machine.query({ type: 'lease', lease: entries[0]?.lease ?? 0n, withKeys: true, keysFrom: '' })
@@ -64,12 +64,12 @@ describe('an expired key that is not deleted yet', () => {
   const conditions = [isNew, isAbsent({ key: bytes('b/1'), rangeEnd: bytes('b/2') }), isAbsent({ key: bytes('b/299'), rangeEnd: NONE })]
   const count: TxnOperation = { type: 'range', request: request({ countOnly: true }) }
 
-  it('is gone for a transaction that only reads', async () => {
+  it('is hidden from a read-only transaction', async () => {
     const { outcome } = await withBacklog().query({ type: 'txn', txn: txnOf([count], conditions) }).answer
     expect(outcome).toMatchObject({ succeeded: true, responses: [{ count: 2 }] })
   })
 
-  it('is gone for a transaction that writes, from cluster version 4', () => {
+  it('is hidden from a writing transaction, from cluster version 4', () => {
     const remove: TxnOperation = { type: 'delete', ...B, previous: true }
     const machine = withBacklog()
     expect(machine.run({ type: 'txn', stamp: null, txn: txnOf([count, remove], conditions) })).toMatchObject({
@@ -81,7 +81,7 @@ describe('an expired key that is not deleted yet', () => {
     })
   })
 
-  it("is still there for the members' hash, and for a client's history check", async () => {
+  it("is still visible to the members' hash and to a client's history check", async () => {
     const machine = withBacklog()
     expect([(await scanned(machine, {}, true)).count, (await scanned(machine, { countOnly: true })).count]).toEqual([202, 2])
     const check = { key: bytes('b/299'), rangeEnd: NONE, revision: 301 }
@@ -90,7 +90,7 @@ describe('an expired key that is not deleted yet', () => {
 })
 
 describe('an earlier revision', () => {
-  it('keeps a key that got a new TTL, or was deleted before its deadline, until that has passed', async () => {
+  it('shows a renewed or deleted key until its latest deadline has passed', async () => {
     const machine = started()
     machine.run(expiring('b/renewed', 1000), expiring('b/deleted', 2000))
     const { revision } = machine
@@ -103,7 +103,7 @@ describe('an earlier revision', () => {
     expect(seen).toEqual([['b/deleted', 'b/renewed'], ['b/renewed'], []])
   })
 
-  it('is counted anew once a key has expired', async () => {
+  it('is counted again after a key has expired', async () => {
     const machine = started()
     machine.run(expiring('b/1', 1000), put('b/2'))
     const parts = { revision: machine.revision, countOnly: true }

@@ -16,7 +16,7 @@ import type { KeyEntry } from '../model/key-record.js'
 /** How many leases, and keys of each, `expiresIn` checks before it assumes that one is in the range. */
 const MAX_CHECKED = 16
 
-/** From and to, half-open; null = no upper bound. */
+/** The half-open range `from` <= key < `to`. A null `to` means no upper bound. */
 interface Bounds {
   readonly from: ByteString
   readonly to: ByteString | null

@@ -1,8 +1,10 @@
 /**
- * Some events of the history, one after the other, as the table has them:
+ * A history block is a sequence of events:
  *
- *     event    varint revision - that of the block | varint place in the revision | u8 flags | varint length, key | [varint length, record that it superseded]
- *     flags    1 deletion, 2 there was a version before (its record follows), 4 `past` names the event, 8 `chains` does, 16 there was one, and it is forgotten
+ *     event    varint revision - the block's revision | varint place in the revision | u8 flags | varint length, key |
+ *              [varint length, superseded record]
+ *     flags    1 deletion, 2 the superseded record follows, 4 indexed in `past`, 8 indexed in `chains`,
+ *              16 the superseded record was compacted
  */
 import { invariant } from '@balsa/raft'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
@@ -11,7 +13,7 @@ import { revisionOf } from './table-keys.js'
 export const EventFlag = { deletion: 1, superseding: 2, inPast: 4, inChains: 8, forgotten: 16 } as const
 export const KNOWN_FLAGS = 31
 
-/** Goes through the events of one block. What it says is of the event that `next` has come to. */
+/** A cursor over the events of one block. Its fields describe the event that `next` has reached. */
 export class HistoryBlock {
   readonly key: ByteString
   readonly #bytes: Uint8Array
@@ -36,7 +38,7 @@ export class HistoryBlock {
     return this.#bytes.length
   }
 
-  /** False = that was the last one. */
+  /** Advances to the next event. Returns false at the end. */
   next(): boolean {
     if (this.#at >= this.#bytes.length) return false
     this.revision = this.#firstRevision + this.#varint()
@@ -72,7 +74,7 @@ export class HistoryBlock {
     return true
   }
 
-  /** The record that this event wrote, when the next change of the key is in this block too. */
+  /** The record that this event wrote, if the key's next change is in the same block. */
   get writtenHere(): Uint8Array | undefined {
     const name = this.name
     const ahead = new HistoryBlock(this.key, this.#bytes)
@@ -81,19 +83,19 @@ export class HistoryBlock {
     return undefined
   }
 
-  /** The record that it superseded; undefined = the key was absent. Belongs to the store. */
+  /** The record that this event superseded, or undefined if it has none. The store owns the bytes. */
   get superseded(): Uint8Array | undefined {
     return (this.flags & EventFlag.superseding) === 0 ? undefined : this.#bytes.subarray(this.#recordAt, this.#at)
   }
 
-  /** Of that record; 0 without one. */
+  /** The length of the superseded record, or 0. */
   get supersededBytes(): number {
     return (this.flags & EventFlag.superseding) === 0 ? 0 : this.#at - this.#recordAt
   }
 
   /**
-   * Its bytes without what events up to this revision superseded, which nobody can ask for any more; the same bytes when there is nothing
-   * to leave out.
+   * Returns the block without the records superseded at or before `revision`, which are no longer readable. Returns the same array if there
+   * are none.
    */
   without(revision: number): Uint8Array {
     const bytes = this.#bytes.slice()
@@ -103,7 +105,7 @@ export class HistoryBlock {
       const isForgotten = this.revision <= revision && this.superseded !== undefined
       const to = isForgotten ? this.#keyEnd : this.#at
       bytes.copyWithin(length, from, to)
-      // Copied downwards: what is still to come is as it was.
+      // The copy moves bytes towards the start, so the events that are still to be read stay intact.
       if (isForgotten)
         bytes[length + this.#flagsAt - from] = (this.flags & ~(EventFlag.superseding | EventFlag.inChains)) | EventFlag.forgotten
       length += to - from

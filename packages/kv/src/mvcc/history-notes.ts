@@ -7,24 +7,24 @@ import { EventFlag, HistoryBlock } from './history-block.js'
 import { decodeHead } from './record.js'
 import { pastKey } from './table-keys.js'
 
-/** Names that are remembered, in bytes, of all blocks together. Those of others are looked up in their block. */
+/** The limit on the index keys cached for all blocks. Those of further blocks are read from the block. */
 const MOST_NAME_BYTES = 4 * 1024 * 1024
 /** Older blocks are read when they are compacted, so that memory does not grow with the history. */
 const MAX_NOTES = 16_384
 
-/** Other tables' keys that name events of a block, and go with it. */
+/** The keys in `past` and `chains` that index a block's events, and are deleted with it. */
 interface BlockNames {
   readonly past: ByteString[]
   readonly chains: ByteString[]
 }
 
-/** What somebody has to know of a block who forgets it. */
+/** What compaction needs to delete a history block. */
 export interface BlockNote {
   readonly key: ByteString
-  /** Of its value. */
+  /** The length of the block. */
   bytes: number
   lastRevision: number
-  /** Null = they are to be looked up. */
+  /** Null if they are not cached. */
   names: BlockNames | null
 }
 
@@ -42,7 +42,7 @@ function addNames(
   if ((flags & EventFlag.inChains) !== 0 && superseded !== undefined) chains.push(pastKey(name, decodeHead(superseded).chain))
 }
 
-/** Of the events that are left in the block, up to this revision. */
+/** Collects the index keys of the block's remaining events, up to `revision`. */
 function namesIn(block: HistoryBlock, revision: number): BlockNames {
   const names: BlockNames = { past: [], chains: [] }
   while (block.next() && block.revision <= revision) {
@@ -53,22 +53,21 @@ function namesIn(block: HistoryBlock, revision: number): BlockNames {
 }
 
 /**
- * The blocks of the history that were written since the process began, so that they are forgotten without being read: each has gone to
- * the disk long ago, and reading them was a tenth of what a busy follower did. What is older is read. Both ways change the tables in the
- * same way.
+ * Caches notes on the history blocks that this process has written, so that compaction can delete them without reading them back from disk.
+ * Those reads were a tenth of a busy follower's work. Blocks without a note are read; the tables end up the same either way.
  */
 export class HistoryNotes {
   readonly #finished = new OrderedMap<BlockNote>()
   #growing: BlockNote | null = null
   #nameBytes = 0
-  /** The newest block without a note; '' = there is none left. */
+  /** The newest block without a note, or '' if there is none. */
   #unnoted: ByteString
 
   constructor(newest: ByteString) {
     this.#unnoted = newest
   }
 
-  /** A block begins, and the one before it has ended with so many bytes. */
+  /** Starts a note for a new block. `bytesBefore` is the final length of the previous one. */
   begin(key: ByteString, bytesBefore: number): void {
     const ended = this.#growing
     if (ended !== null) {
@@ -94,7 +93,7 @@ export class HistoryNotes {
     note.names = null
   }
 
-  /** An event was added to the block that grows. */
+  /** Records an event of the open block. */
   add(revision: number, flags: number, name: ByteString, superseded: Uint8Array | undefined): void {
     const growing = this.#growing
     if (growing === null) return
@@ -102,7 +101,7 @@ export class HistoryNotes {
     if (growing.names !== null && flags !== 0) addNames(growing.names, revision, flags, name, superseded)
   }
 
-  /** The first block from this key on, unless it is the one that grows. */
+  /** Returns the first block at or after `from`. The open block may be left out. */
   firstFrom(tables: TableReader, from: ByteString): BlockNote | undefined {
     if (this.#unnoted === '' || from > this.#unnoted) return this.#finished.page(from, null, false, 1)[0]?.value
     const [key] = tables.keys('history', { from, to: null }, 1)
@@ -112,12 +111,12 @@ export class HistoryNotes {
     return { key, bytes: block.length, lastRevision: block.revision, names }
   }
 
-  /** Removes a block, with what names its events. Those before it have gone already. */
+  /** Deletes a block and its index entries. All earlier blocks must be gone already. */
   remove(batch: WriteBatch, block: BlockNote): void {
     const { key } = block
     const { past, chains } = block.names ?? namesIn(blockForNames(batch, key), Number.POSITIVE_INFINITY)
     for (const name of past) batch.delete('past', name)
-    // The others of a run of appends were older, and have gone before.
+    // The other versions of an append chain are older, so they are already deleted.
     for (const name of chains) batch.delete('chains', name)
     batch.delete('history', key)
     if (key === this.#unnoted) this.#unnoted = ''
@@ -125,7 +124,7 @@ export class HistoryNotes {
     if (note !== undefined) this.#nameBytes -= nameBytes(note)
   }
 
-  /** Removes what the events up to this revision superseded. Answers how many bytes it was. */
+  /** Removes the records superseded at or before `revision`. Returns the bytes freed. */
   shorten(batch: WriteBatch, { key }: BlockNote, revision: number): number {
     const value = valueOf(batch, key)
     const block = new HistoryBlock(key, value)
@@ -143,7 +142,7 @@ export class HistoryNotes {
   }
 }
 
-/** Leaves out the superseded values if it can: only an event that ends a run of appends needs its record to be named. */
+/** Reads a block, without its superseded values if possible: only the index key of an event that ends an append chain needs its record. */
 function blockForNames(tables: TableReader & Partial<OutlineReader>, key: ByteString): HistoryBlock {
   const outline = tables.historyOutline?.(key)
   let needsRecords = false

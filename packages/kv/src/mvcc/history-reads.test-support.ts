@@ -1,6 +1,6 @@
 import type { MemoryBackend } from '../backend/memory-backend.js'
 
-/** Counts blocks of the history that are read from now on. */
+/** Counts the history blocks that are read from now on. */
 export function countBlocksRead(backend: MemoryBackend): { readonly blocks: number } {
   const read = { blocks: 0 }
   const page = backend.page.bind(backend)

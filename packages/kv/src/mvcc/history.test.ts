@@ -9,7 +9,7 @@ interface Event {
   readonly revision: number
   readonly place: number
   readonly name: string
-  /** Lengths of what it superseded, and its last byte: enough to tell records from each other. */
+  /** The length and last byte of the superseded record, which are enough to tell records apart. */
   readonly record: readonly (number | undefined)[] | undefined
 }
 
@@ -18,7 +18,7 @@ const summary = (record: Uint8Array | undefined): Event['record'] => record && [
 const random = new SeededRandom(20_261_121)
 const below = (limit: number): number => Math.floor(random.next() * limit)
 
-/** Revisions of one to many events, records of no to many bytes; the end is dropped and found again now and then. */
+/** Writes revisions of varying event counts and record sizes, and occasionally reopens the end of the history. */
 function write(backend: MemoryBackend): Event[] {
   const events: Event[] = []
   let end = new HistoryEnd(backend)
@@ -47,7 +47,7 @@ describe('the history', () => {
   const backend = new MemoryBackend()
   const events = write(backend)
 
-  it('is walked from any event on', () => {
+  it('can be walked from any event', () => {
     for (const [at, { revision, place }] of events.entries()) {
       if (at % 97 !== 0) continue
       const found: Event[] = []
@@ -59,14 +59,14 @@ describe('the history', () => {
     }
   })
 
-  it('has each event, and no others', () => {
+  it('finds every written event, and no other', () => {
     const finder = new EventFinder(backend)
     for (const { revision, place, name } of events) expect(finder.find(revision, place)?.isOf(name)).toBe(true)
     for (const { revision, place, name } of events.toReversed()) expect(finder.find(revision, place)?.name).toBe(name)
     expect([finder.find(1, 0), finder.find(5, 5000), finder.find(300, 0)]).toEqual([undefined, undefined, undefined])
   })
 
-  it('has blocks of a page at most, but for those of one event', () => {
+  it('keeps blocks within a page, except those of a single event', () => {
     const blocks = backend.page('history', { from: '', to: null }, Number.MAX_SAFE_INTEGER)
     const longer = blocks.filter(({ value }) => value.length > 4064).map(({ key, value }) => new HistoryBlock(key, value))
     expect(longer.length).toBeGreaterThan(0)
@@ -74,7 +74,7 @@ describe('the history', () => {
     expect(blocks.filter(({ value }) => value.length > 3900 && value.length <= 4064).length).toBeGreaterThan(10)
   })
 
-  it('tells its blocks from others', () => {
+  it('accepts its own blocks, and rejects corrupt ones with MALFORMED', () => {
     const blocks = backend.page('history', { from: '', to: null }, Number.MAX_SAFE_INTEGER)
     let refused = 0
     for (const { key, value } of blocks) {

@@ -1,12 +1,10 @@
 /**
- * What happened, revision by revision: which keys a revision changed, in order, and what each of them was before. Whoever wants to know
- * what a key was at an old revision goes back from what it is now. So a write adds to the end, nothing is ever changed, and the past is
- * forgotten from the front, both by the block:
+ * The history is an undo log: for each revision, the keys that it changed, in order, with their previous versions. An old version is found
+ * by going back from the current one. Writes append to the end, and compaction removes blocks from the start:
  *
- *     history  u64be revision | u32be place of its first event     events, one after the other (history-block.ts)
+ *     history  u64be revision | u32be place of its first event     a sequence of events (history-block.ts)
  *
- * A block ends before the event that would make it too long. Where blocks begin is decided by the events alone, so it is the same on every
- * member.
+ * A block ends before the event that would make it too long. Block boundaries depend only on the events, so all members agree on them.
  */
 import { type ByteReader, varintLength } from '@balsa/raft'
 import type { TableReader, WriteBatch } from '../backend/backend.js'
@@ -20,37 +18,37 @@ import { HISTORY_KEY_BYTES, historyKey, placeOf, revisionOf } from './table-keys
 
 /** Only a block of one event is longer. Block boundaries are replicated state, so this cannot change within a cluster version. */
 const MOST_BLOCK_BYTES = 4064
-/** Fewer when the history is short: it ends with a whole block. */
+/** The most events per block. A short history uses fewer, because it is compacted in whole blocks. */
 const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
-/** Memory of a backend is asked for many blocks at once: it has to keep track of each piece. */
+/** Backend memory is requested for many blocks at once, because the backend has to track each allocation. */
 const LENT_BYTES = 64 * 1024
-/** One event on its way to a sharing batch: a key, some numbers, and at most a record without a value. */
+/** The buffer for one event passed to a sharing batch: a key, a few numbers, and at most a record without its value. */
 const eventBytes = new Uint8Array(MAX_KEY_BYTES + 256)
 
-/** The block that the events from this one on are in; undefined = there are none so old. */
+/** Returns the last block that starts at or before this event, if any. */
 function blockAt(tables: TableReader, revision: number, place: number): HistoryBlock | undefined {
   const [entry] = tables.page('history', { from: '', to: `${historyKey(revision, place)}\0`, reverse: true }, 1)
   return entry === undefined ? undefined : new HistoryBlock(entry.key, entry.value)
 }
 
-/** The blocks that an `EventFinder` remembers, at most: of large values the newest alone. */
+/** The limits of an `EventFinder`'s block cache. The newest block is kept even if it exceeds them. */
 const REMEMBERED_BLOCKS = 32
 const REMEMBERED_BYTES = 512 * 1024
 
 interface Remembered {
   readonly block: HistoryBlock
-  /** It ends before this event, which somebody has looked for in vain. */
+  /** A failed search has shown that the block ends before this event. */
   endsBefore: ByteString | null
 }
 
 /**
- * Reads single events; remembers the blocks of the last ones. Keys that lie side by side are often changed together, again and again: then
- * the way back to what they were goes through the same blocks for each.
+ * Looks up single events, with a small block cache. Neighbouring keys are often changed together, so finding their old versions visits the
+ * same blocks.
  */
 export class EventFinder {
   readonly #tables: TableReader
-  /** In the order in which they were read. */
+  /** Oldest first. */
   readonly #remembered = new Map<ByteString, Remembered>()
   #bytes = 0
 
@@ -58,13 +56,13 @@ export class EventFinder {
     this.#tables = tables
   }
 
-  /** After another state has taken the place of the one that was read. */
+  /** Clears the cache. Call it when the state has been replaced. */
   forget(): void {
     this.#remembered.clear()
     this.#bytes = 0
   }
 
-  /** Only good until the next call. */
+  /** The result is valid only until the next call. */
   find(revision: number, place: number): HistoryBlock | undefined {
     const key = historyKey(revision, place)
     const known = this.#nearest(key)
@@ -78,7 +76,7 @@ export class EventFinder {
     return seek(block, revision, place) ? block : undefined
   }
 
-  /** The last of those that begin there or before. */
+  /** Returns the last cached block that starts at or before `key`. */
   #nearest(key: ByteString): Remembered | undefined {
     let nearest: Remembered | undefined
     for (const each of this.#remembered.values())
@@ -86,7 +84,7 @@ export class EventFinder {
     return nearest
   }
 
-  /** One that has grown takes the place of what it was. */
+  /** Caches a block, replacing an earlier, shorter copy of it. */
   #remember(block: HistoryBlock): void {
     this.#drop(block.key)
     this.#remembered.set(block.key, { block, endsBefore: null })
@@ -111,7 +109,7 @@ function seek(block: HistoryBlock, revision: number, place: number): boolean {
 
 const PAGE_BLOCKS = 2
 
-/** Calls `visit` for events from this place on, in order, until it answers false or there are no more. */
+/** Calls `visit` for each event from this position on, until it returns false. */
 export function walkHistory(tables: TableReader, revision: number, place: number, visit: (event: HistoryBlock) => boolean): void {
   const first = blockAt(tables, revision, place)
   if (first !== undefined) {
@@ -133,21 +131,20 @@ export function walkHistory(tables: TableReader, revision: number, place: number
 }
 
 /**
- * The end of the history, to which events are added. Goes into the table by `flush`: whoever reads the history inside a batch has to see to
- * that.
+ * The open block at the end of the history. Events reach the table only on `flush`, so call that before reading the history inside a batch.
  */
 export class HistoryEnd {
   #key: ByteString = ''
-  /** The block begins with them. */
+  /** A buffer whose first `#length` bytes are the block. */
   #bytes: Uint8Array
   #length: number
   readonly #fullEvents: number
-  /** Of what was added here. */
+  /** Notes on the blocks that this object has written. */
   readonly notes: HistoryNotes
   #events = 0
   #isNew = false
 
-  /** `revisions` are to be kept. */
+  /** `revisions` is the number of revisions that the history keeps. */
   constructor(tables: TableReader, revisions: number = Number.POSITIVE_INFINITY) {
     this.#fullEvents = Math.max(1, Math.min(FULL_BLOCK_EVENTS, Math.floor(revisions / BLOCKS_OF_SHORT_HISTORY)))
     const [last] = tables.page('history', { from: '', to: null, reverse: true }, 1)
@@ -160,7 +157,7 @@ export class HistoryEnd {
     while (block.next()) this.#events += 1
   }
 
-  /** Key of the block that is not finished; '' = there is none. */
+  /** The key of the open block, or '' if there is none. */
   get key(): ByteString {
     return this.#key
   }
@@ -209,7 +206,7 @@ export class HistoryEnd {
   flush(batch: WriteBatch): void {
     if (!this.#isNew) return
     this.#isNew = false
-    // Bytes behind the view may still be written; those in it never change.
+    // Later events are written after this view, so its bytes never change.
     batch.put('history', this.#key, this.#bytes.subarray(0, this.#length))
   }
 
@@ -231,7 +228,7 @@ export class HistoryEnd {
   }
 }
 
-/** Checks a block from outside: MALFORMED (refused) when it is none. */
+/** Throws MALFORMED unless a block from a snapshot is well formed. */
 export function checkBlock(key: ByteString, reader: ByteReader, newest: number): void {
   let [revision, place] = [revisionOf(key), placeOf(key)]
   for (let isFirst = true; isFirst || reader.remaining > 0; isFirst = false) {

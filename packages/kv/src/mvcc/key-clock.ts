@@ -1,6 +1,6 @@
 /**
- * Expiring keys run on key time: cluster time, plus the downtime during which cluster time stood still. Each leader logs a reading of the
- * wall clock. By as much as that is ahead of key time, the cluster was down.
+ * Expiring keys run on key time: cluster time plus the downtime during which cluster time stood still. Each leader logs a reading of the
+ * wall clock, and the amount by which that is ahead of key time counts as downtime.
  *
  * Key time never goes back, and only the first reading of an epoch moves it. A later reading means that the wall clock was set while the
  * leader's monotonic clock was running, so no time is missing.

@@ -22,7 +22,7 @@ class Machine {
     return machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs, command: encodeCommand(command) }])[0]
   }
 
-  /** Keys with the lease, in transactions. */
+  /** Attaches `count` new keys to the lease. */
   attach(lease: bigint, count: number, { keyBytes = 0, valueBytes = 1 }: Sizes): void {
     const operations = valueBytes > 1 ? 1 : OPERATIONS
     for (let at = 0; at < count; at += operations) {
@@ -42,7 +42,7 @@ class Machine {
     this.attach(lease, keys, sizes)
   }
 
-  /** Those whose keys have not all gone. */
+  /** The leases that are live or still have keys. */
   get leases(): readonly bigint[] {
     return this.machine.query({ type: 'leases', from: 0n }).leases
   }
@@ -62,8 +62,8 @@ function machineWith(count: number, keyBytes = 0): Machine {
   return machine
 }
 
-describe('answers about leases', () => {
-  it('come in pages that join without a gap', () => {
+describe('lease queries', () => {
+  it("returns a lease's keys in pages without gaps", () => {
     const machine = machineWith(2 * MAX_LEASE_PAGE + 10)
     const seen: string[] = []
     let pages = 0
@@ -78,14 +78,14 @@ describe('answers about leases', () => {
     expect(seen).toEqual(Array.from({ length: 2 * MAX_LEASE_PAGE + 10 }, (_, at) => String(at).padStart(9, '0')))
   })
 
-  it('are cut by bytes, too', () => {
+  it('also limits a page by bytes', () => {
     const machine = machineWith(300, 8000)
     const page = machine.lease()
     expect(page?.more).toBe(true)
     expect(page?.keys.length).toBe(131)
   })
 
-  it('list all leases, in the order of their unsigned bits', () => {
+  it('lists all leases in unsigned order', () => {
     const machine = new Machine()
     const count = MAX_LEASE_PAGE + 5
     for (let at = 1; at < count; at++) machine.execute({ type: 'leaseGrant', stamp: null, lease: BigInt(at), ttlMs: 60_000 })
@@ -102,7 +102,7 @@ describe('a lease with very many keys', () => {
   const MOST = LEASE_KEYS_ENDED_PER_COMMAND
   const advance = { type: 'advance' } as const
 
-  it('ends at its time at once, and its keys go with the commands that follow, in their order and a counted number with each', () => {
+  it('expires on time, and loses a fixed number of keys with each following command', () => {
     const machine = machineWith(3 * MOST + 10)
     machine.timeMs += 1001
     for (const left of [2 * MOST + 10, MOST + 10, 10, 0]) {
@@ -115,7 +115,7 @@ describe('a lease with very many keys', () => {
     expect(machine.machine.query({ type: 'leases', from: 0n }).leases).toEqual([])
   })
 
-  it('is revoked in the same way; its id is free when all of it has gone', () => {
+  it('is revoked in steps too, and its id is free once all keys are gone', () => {
     const machine = machineWith(MOST + 1)
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ type: 'leaseRevoked', deleted: MOST })
     expect(machine.lease()).toBeNull()
@@ -131,7 +131,7 @@ describe('a lease with very many keys', () => {
   it.each([
     ['a lock', 1, 2],
     ['another one with many', 2 * MOST + 1, 6],
-  ])('does not hold up %s that ends after it', (_, keys, commands) => {
+  ])('does not delay %s that expires after it', (_, keys, commands) => {
     const machine = machineWith(20 * MOST)
     machine.grant(LEASE + 1n, 1001, keys)
     machine.timeMs += 1001
@@ -143,7 +143,7 @@ describe('a lease with very many keys', () => {
     expect(machine.leases).toEqual([LEASE])
   })
 
-  it('that has just so many goes in one revision', () => {
+  it('is deleted in one revision if it has exactly the per-command limit', () => {
     const machine = machineWith(MOST)
     const before = machine.machine.revision
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ deleted: MOST, revision: before + 1 })
@@ -152,11 +152,11 @@ describe('a lease with very many keys', () => {
   })
 })
 
-describe('leases that end together', () => {
+describe('leases that expire together', () => {
   it.each([
     ['many keys', LEASE_KEYS_ENDED_PER_COMMAND - 1, 1],
     ['many bytes', 3, LEASE_BYTES_ENDED_PER_COMMAND / 4],
-  ])('lose their keys in one revision each, although they have %s between them', (_, keys, valueBytes) => {
+  ])('each lose their keys in one revision, even with %s in total', (_, keys, valueBytes) => {
     const machine = new Machine()
     const LEASES = 5
     for (let id = 1; id <= LEASES; id++) machine.grant(BigInt(id), 1000, keys, { valueBytes })

@@ -16,7 +16,7 @@ const remaining = (machine: DrivenMachine, lease: bigint) =>
 it.each([
   ['revoked', revoke, 0],
   ['expired', advance, 1001],
-])('deletes all keys of a lease that is %s in one revision, in slices as at once', async (_, command, nowMs) => {
+])('deletes all keys of a lease that is %s in one revision, with and without time slicing', async (_, command, nowMs) => {
   const machine = Object.assign(machineAfter(epoch(1), grant(1n), ...keysOf(1n, 1100)), { nowMs })
   const clock = new ManualClock()
   const sliced = await machine.copy({ clock, longCommands: { isTurnOver: () => true } })

@@ -54,7 +54,7 @@ const keysIn = ({ compares, success, failure }: Txn): Uint8Array[] => [
   }),
 ]
 
-/** The key leases of the keys that the command names. A write must not revive, or count on from, a key whose time is over. */
+/** The key leases of the keys that the command names. A write must not revive or increment an expired key. */
 function keyLeasesNamedBy(tables: TableReader, command: Command): bigint[] {
   const keys = command.type === 'txn' ? keysIn(command.txn) : 'key' in command ? [command.key] : []
   return keys.map((key) => (keyRefusal(key) === null ? leaseOfKey(tables, keyToString(key)) : 0n)).filter(isKeyLease)

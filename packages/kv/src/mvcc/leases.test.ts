@@ -5,7 +5,7 @@ import { MemoryBackend } from '../backend/memory-backend.js'
 import { endLease, LeaseClock, leaseOf, overdueLeases, setLease } from './leases.js'
 import type { VersionWriter } from './writer.js'
 
-/** Leases without keys, so nothing is written beside them. */
+/** These leases have no keys, so the writer is never used. */
 const noVersions = {} as VersionWriter
 
 class Leases {
@@ -27,7 +27,7 @@ class Leases {
 }
 
 describe('LeaseClock', () => {
-  it('says what the tables say, whatever comes and goes', () => {
+  it('agrees with the tables after any sequence of grants, renewals and expiries', () => {
     const step = fc.record({
       kind: fc.constantFrom('set', 'set', 'end', 'ask'),
       id: fc.bigInt(0n, 9n),
@@ -49,7 +49,7 @@ describe('LeaseClock', () => {
     )
   })
 
-  it('does not look into the tables for every renewal', () => {
+  it('does not read the tables for every renewal', () => {
     const leases = new Leases()
     let looked = 0
     const tables: TableReader = {
@@ -65,7 +65,7 @@ describe('LeaseClock', () => {
       leases.set(BigInt(timeMs % 100), 300, timeMs)
       expect(leases.clock.hasEnded(tables, timeMs)).toBe(false)
     }
-    // Each look reads both halves of the index.
+    // Each lookup reads both halves of the index.
     expect(looked).toBeLessThan(2 * 100)
   })
 })

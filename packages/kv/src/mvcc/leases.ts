@@ -1,20 +1,19 @@
 /**
- * Leases: ids with a deadline in cluster time, and the keys that vanish with them.
+ * Leases: ids with a deadline in cluster time, whose keys are deleted when they expire.
  *
- * A deadline is the cluster time of the command that granted or renewed the lease, plus its time to live; every renewal goes through the
- * log, so all members know the same deadlines, and a new leader gives neither more nor less. Cluster time moves by the leader's monotonic
- * clock and stands still while there is no leader: it can lag behind real time, never run ahead. So a lease ends late at times, and never
- * earlier than its time to live after the request was *sent* that granted or renewed it; that is from when its owner must count. A lease
- * ends in the first command whose cluster time is greater than the deadline, whatever that command is; while nothing is written the leader
- * proposes empty ones. From then on it cannot be renewed or used.
+ * The deadline is the cluster time of the grant or latest renewal, plus the TTL. Renewals go through the log, so all members agree on
+ * deadlines, and a leader change does not move them. Cluster time follows the leader's monotonic clock and stands still without a leader,
+ * so it can lag behind real time but never run ahead. A lease may therefore expire late, but never sooner than its TTL after the grant or
+ * renewal was *sent*, which is when its owner must start counting. It expires in the first command whose cluster time is past the deadline;
+ * an idle leader proposes empty commands for that. It cannot be renewed or used afterwards.
  *
  * From cluster version 2, all keys of a lease are deleted in one revision (up to MAX_DELETED_KEYS and MAX_DELETED_BYTES), and no result
- * reports the lease as gone before that. After a restart of the whole cluster, leases get a grace period.
- * At version 1, a large lease loses a fixed number of keys with each command.
+ * reports the lease as gone before that. After a restart of the whole cluster, leases get a grace period. At version 1, a large lease loses
+ * a fixed number of keys with each command.
  *
- * From version 3, a key lease (model/lease-ids.ts) gets no grace period, and its deadline is in key time (key-clock.ts). It is stored
- * with KEY_TIME added, which gives such deadlines their own half of the index. Until an epoch's clock command, key leases get deadlines
- * in cluster time, and that command converts them: downtime from before a key was written must not count against it.
+ * From version 3, a key lease (model/lease-ids.ts) gets no grace period, and its deadline is in key time (key-clock.ts). It is stored with
+ * KEY_TIME added, which gives such deadlines their own half of the index. Until an epoch's clock command, key leases get deadlines in
+ * cluster time, and that command converts them: downtime from before a key was written must not count against it.
  */
 import { BalsaError, ByteReader, ByteWriter } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
@@ -37,7 +36,7 @@ import { FIRST_KEY_LEASE, isKeyLease } from '../model/lease-ids.js'
 export interface Lease {
   readonly id: bigint
   readonly ttlMs: number
-  /** Cluster time, or KEY_TIME plus key time; it ends when time is greater. */
+  /** In cluster time, or KEY_TIME plus key time. The lease expires when the time is greater. */
   readonly deadlineMs: number
 }
 
@@ -53,7 +52,7 @@ function encodeLease(lease: Lease): Uint8Array {
   return writer.take()
 }
 
-/** MALFORMED (refused) when the bytes are none. */
+/** Throws MALFORMED for invalid bytes. */
 export function decodeLease(id: bigint, bytes: Uint8Array): Lease {
   const reader = new ByteReader(bytes, 'lease')
   const lease = { id, ttlMs: reader.varint('ttlMs'), deadlineMs: reader.varint('deadlineMs') }
@@ -102,11 +101,11 @@ export function* leasesInClusterTime(tables: TableReader, pageSize: number): Gen
   }
 }
 
-/** Up to `limit` ids from this one on, in the order of their unsigned bits. */
+/** Returns up to `limit` lease ids from `from` on, in unsigned order. */
 export const leasesFrom = (tables: TableReader, from: bigint, limit: number): bigint[] =>
   tables.keys('leases', { from: leaseKey(from), to: null }, limit).map((key) => leaseAt(key, 0))
 
-/** The first keys attached to the lease from this one on, in their order. */
+/** Returns up to `limit` of the lease's keys from `from` on, in key order. */
 export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, limit: number, mostBytes?: number): string[] {
   const prefix = leaseKey(id)
   return tables
@@ -114,7 +113,7 @@ export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, l
     .map(({ key }) => key.slice(LEASE_BYTES))
 }
 
-/** Deadline of the lease that ends first; null = there is none. */
+/** Returns the earliest deadline of any lease, or null if there are none. */
 function earliestDeadlineMs(tables: TableReader, downtimeMs: number): number | null {
   const firstFrom = (fromMs: number): number => {
     const [first] = tables.keys('leaseDeadlines', { from: u64Key(fromMs), to: null }, 1)
@@ -125,12 +124,11 @@ function earliestDeadlineMs(tables: TableReader, downtimeMs: number): number | n
 }
 
 /**
- * Remembers when the first lease ends, so that not every command has to ask the tables. Thousands may be renewed every second, and each
- * renewal leaves its old deadline behind: so after one the time that is known counts as a lower bound, and is looked up again when it has
- * come.
+ * Caches the earliest lease deadline, so that most commands need not read the tables. Thousands of renewals per second can each move that
+ * deadline, so after one the cached value is only a lower bound, and is looked up again once it has passed.
  */
 export class LeaseClock {
-  /** No lease ends before. Null = there is none; undefined = nobody knows. */
+  /** No lease expires before this time. Null if there are no leases, and undefined if unknown. */
   #boundMs: number | null | undefined = undefined
   #isExact = false
 
@@ -150,7 +148,7 @@ export class LeaseClock {
     return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables, downtimeMs) ?? timeMs)
   }
 
-  /** A lease was granted or renewed until then. */
+  /** Records a grant or renewal with this deadline. */
   set(deadlineMs: number): void {
     this.#isExact = false
     if (this.#boundMs !== undefined) this.#boundMs = Math.min(this.#boundMs ?? deadlineMs, deadlineMs)
@@ -161,7 +159,7 @@ export class LeaseClock {
     this.#isExact = false
   }
 
-  /** After every other change. */
+  /** Invalidates the cache after any other change. */
   changed(): void {
     this.#boundMs = undefined
   }
@@ -180,7 +178,7 @@ export function leasesDue(tables: TableReader, fromMs: number, toMs: number, mos
   return [...keys, ...more].map((key) => leaseAt(key, DEADLINE_BYTES))
 }
 
-/** Grants, or renews: the deadline counts from `timeMs`. `before` is the stored lease. */
+/** Grants or renews a lease, with its TTL counted from `timeMs`. `before` is the stored lease. */
 export function setLease(
   batch: WriteBatch,
   id: bigint,
@@ -195,21 +193,21 @@ export function setLease(
   return lease
 }
 
-/** What has vanished with leases. */
+/** The keys that were deleted with leases. */
 export interface Vanished {
   keys: number
-  /** Of keys and values. */
+  /** The size of their keys and values. */
   bytes: number
 }
 
-/** Of one lease no more goes at a time; and a command that has deleted so much begins with no other. */
+/** Whether the per-command limit is reached: `endLease` then stops deleting, and the command starts on no further lease. */
 export const isEnough = ({ keys, bytes }: Vanished): boolean =>
   keys >= LEASE_KEYS_ENDED_PER_COMMAND || bytes >= LEASE_BYTES_ENDED_PER_COMMAND
 
 /**
- * Ends a lease and deletes its keys, in their order, until that {@link isEnough}; the caller finishes the revision. What other leases have
- * lost in this command does not count: the keys of a small one must vanish together. A lease that has more stays, as one whose time is
- * over, until commands that come later have deleted the rest: so no command takes long.
+ * Ends a lease at cluster version 1: deletes its keys in order until {@link isEnough}. The caller finishes the revision. The limit counts
+ * only this lease's keys, so that those of a small lease are deleted together. A larger lease stays, as overdue, until later commands have
+ * deleted the rest, which keeps every command short.
  */
 export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number): Vanished {
   const keys = keysOfLease(batch, lease.id, '', LEASE_KEYS_ENDED_PER_COMMAND + 1)
@@ -231,7 +229,7 @@ export function deleteLease(batch: WriteBatch, lease: Lease): void {
 function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: number): void {
   deleteLease(batch, lease)
   if (!hasKeysLeft) return
-  // To the end of the line of those that are over: a lock must not wait until a million keys have gone.
+  // Requeue it behind the other overdue leases, so that a lock does not wait for a million keys to be deleted.
   const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
   batch.put('leases', leaseKey(lease.id), encodeLease(over))
   batch.put('leaseDeadlines', deadlineKey(over), EMPTY)

@@ -33,12 +33,12 @@ async function snapshotOf(machine: KvStateMachine): Promise<string> {
   return parts.join()
 }
 
-/** Revisions are small numbers in runs of this length. */
+/** Runs of this length reach about revision 120. */
 const { request, command } = arbitrariesOf(120)
 const step = fc.record({ command, request, elapsedMs: fc.oneof({ weight: 9, arbitrary: fc.nat(60) }, fc.nat(2500)), event: fc.nat(80) })
 
 describe('the data model against the naive store', () => {
-  it('answers 100,000 random commands and questions alike, through restarts, compactions, expiries and transactions', async () => {
+  it('agrees on 100,000 random commands and queries, through restores, compactions, expiries and transactions', async () => {
     let done = 0
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 200, maxLength: 400, size: 'max' }), async (steps) => {
@@ -75,7 +75,7 @@ describe('the data model against the naive store', () => {
 })
 
 describe('compaction', () => {
-  it('leaves nothing behind but living keys and the block of the history with the events of the compacted revision', () => {
+  it('leaves only the current keys and the history block of the compacted revision', () => {
     const machine = new KvStateMachine()
     let index = 0
     const apply = (given: Command): void => void machine.applyAtOnce([entry(++index, given)])
@@ -91,14 +91,14 @@ describe('compaction', () => {
     expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(1000)
   })
 
-  it('goes by itself when no history is wanted', () => {
+  it('happens automatically with maxHistoryRevisions 0', () => {
     const machine = new KvStateMachine({ maxHistoryRevisions: 0 })
     for (let at = 1; at <= 1000; at++) machine.applyAtOnce([entry(at, put(`k${at % 10}`, 'v'.repeat(100)))])
     expect(machine.query({ type: 'stats' })).toMatchObject({ keys: 10, compactedRevision: 1001 })
     expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(300)
   })
 
-  it('keeps the events from the compacted revision on, deletions too: a watch may begin there', () => {
+  it('keeps all events from the compacted revision on, so that a watch can start there', () => {
     const backend = new MemoryBackend()
     const machine = new KvStateMachine({ backend })
     const all: TxnOperation = { type: 'delete', key: bytes('\0'), rangeEnd: bytes('\0'), previous: false }
@@ -135,7 +135,7 @@ describe('compaction', () => {
 })
 
 describe('leases', () => {
-  it('end in the first command after their deadline, never in one at it, with their keys in one revision', () => {
+  it('expire in the first command past their deadline, and lose their keys in one revision', () => {
     const machine = new KvStateMachine()
     const attach = (name: string): TxnOperation => ({ type: 'put', key: bytes(name), value: bytes('v'), lease: 5n, previous: false })
     machine.applyAtOnce([
@@ -169,7 +169,7 @@ describe('transactions', () => {
     ])[0]
   const write = (name: string): TxnOperation => ({ type: 'put', key: bytes(name), value: bytes('v'), lease: 0n, previous: false })
 
-  it('are refused as a whole by their shape', () => {
+  it('are refused for a duplicate key, an empty key or too many operations', () => {
     const machine = new KvStateMachine()
     const refusal = (operations: readonly TxnOperation[]) => run(machine, machine.appliedIndex + 1, operations)
     expect(refusal([write('a'), write('a')])).toEqual({ type: 'refused', code: 'DUPLICATE_KEY' })
@@ -182,7 +182,7 @@ describe('transactions', () => {
     expect(refusal([write('')])).toEqual({ type: 'refused', code: 'INVALID' })
   })
 
-  it('are refused when those nested in them have too many operations together, though every list is short', () => {
+  it('are refused if their nested operations exceed the total limit, although each list is short', () => {
     const machine = new KvStateMachine()
     const nested = (from: number): TxnOperation => {
       const success = Array.from({ length: 63 }, (_, at) => write(`${from} ${at}`))
@@ -192,11 +192,11 @@ describe('transactions', () => {
     expect(run(machine, 1, many)).toEqual({ type: 'refused', code: 'TOO_MANY_OPERATIONS' })
     expect(run(machine, 2, many.slice(1))).toMatchObject({ type: 'txn', revision: 2 })
     expect(listRefusal({ compares: [], success: many, failure: [] }, 80)).toBeNull()
-    // What the list around them has left of the limit.
+    // A nested list gets what the enclosing list leaves of the limit.
     expect(listRefusal({ compares: [], success: many, failure: [] }, 79)).toMatchObject({ code: 'TOO_MANY_OPERATIONS' })
   })
 
-  it('that might answer too much are refused before they write', () => {
+  it('are refused before they write if the response might be too large', () => {
     const machine = new KvStateMachine()
     const large = new Uint8Array(1_000_000)
     for (let at = 1; at <= 2; at++) machine.applyAtOnce([entry(at, { type: 'put', stamp: null, key: bytes(`k${at}`), value: large })])
@@ -205,7 +205,7 @@ describe('transactions', () => {
     expect(machine.revision).toBe(3)
   })
 
-  it('happen once in a session; of a long answer only the fact is kept', () => {
+  it('run once per session, and a retry gets a large result without its responses', () => {
     const machine = new KvStateMachine()
     machine.applyAtOnce([entry(1, { type: 'openSession', ttlMs: 5000, clientNonce: new Uint8Array(16) })])
     machine.applyAtOnce([entry(2, { type: 'put', stamp: null, key: bytes('k'), value: new Uint8Array(100_000) })])
