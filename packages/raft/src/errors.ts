@@ -58,7 +58,7 @@ export const ERROR_FAMILIES = {
   TOO_MANY_OPERATIONS: 'refused',
   /** A put that keeps the current value or lease names a key that does not exist. */
   KEY_NOT_FOUND: 'refused',
-  /** The quota is exceeded (delete keys and compact), or a disk is full (free space: deletes fail too). Reads still work. */
+  /** The quota is exceeded (delete keys and compact), or a disk is full (deletes work until the reserve is spent). Reads still work. */
   NO_SPACE: 'refused',
   /** The CORRUPT alarm is active. Writes are refused until an operator disarms it. */
   CORRUPT_ALARM: 'refused',

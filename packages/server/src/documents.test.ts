@@ -6,11 +6,22 @@ const read = (path: string): string => readFileSync(new URL(`../../../${path}`, 
 
 describe('docs/flags.md', () => {
   it('lists every flag of balsad as it is declared', () => {
-    const rows = describeFlags().map(({ flag, environment, help }) => `| \`${flag}\` | \`${environment}\` | ${help} |`)
+    const rows = describeFlags().map(({ flag, help }) => `| \`${flag}\` | ${help} |`)
     expect(
       read('docs/flags.md')
         .split('\n')
         .filter((line) => line.startsWith('| `--')),
     ).toEqual(rows)
+  })
+
+  it('states the rule by which every flag names its variable', () => {
+    expect(read('docs/flags.md')).toContain('`--data-dir` overrides `BALSA_DATA_DIR`')
+    for (const { flag, environment } of describeFlags())
+      expect(environment).toBe(
+        `BALSA_${flag
+          .replace(/^--| .*/g, '')
+          .replaceAll('-', '_')
+          .toUpperCase()}`,
+      )
   })
 })

@@ -1,4 +1,4 @@
-/** One test per section of docs/divergence.md that concerns the core: what the text promises there happens here. */
+/** One test per section of docs/raft-deviations.md that concerns the core: what the text promises there happens here. */
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm } from '../types.js'
 import { appendFrom, command, heartbeatFrom, LoneCore, snapshotOf } from './lone-core.test-support.js'
