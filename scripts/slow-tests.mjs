@@ -9,6 +9,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/cli/tls.test.ts',
   'packages/balsa/src/convenience-calls.test.ts',
   'packages/balsa/src/embedded/cluster.test.ts',
+  'packages/balsa/src/embedded/store-options.test.ts',
   'packages/balsa/src/embedded/corruption.test.ts',
   'packages/balsa/src/etcd-store.test.ts',
   'packages/balsa/src/expiring-keys.test.ts',
