@@ -41,10 +41,10 @@ import { isKeyLease, queueKey } from '../model/lease-ids.js'
 import { withReading } from './key-clock.js'
 import { behindPrefix } from './table-keys.js'
 
-/** What takes space, whatever it says; transactions only when they put. */
+/** The commands that a full store refuses. A transaction is refused only if it puts. */
 const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
 
-/** What a client changes. Leases are still kept alive, and end. */
+/** The commands that a CORRUPT alarm blocks. Leases can still be renewed, and still expire. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
 
 /** Time that no entry has recorded is lost at a leader change, which extends every lease. This bounds the loss in an idle cluster. */
@@ -63,12 +63,12 @@ const written = ({ record, valueBytes, previous }: Written): CommandResult => ({
 })
 
 /**
- * Keys, values, revisions and leases over the tables of a backend. Every command that changes something takes one revision; one that finds
- * nothing to change, a failed compare and a refusal take none. What depends on time depends on cluster time alone.
+ * Keys, values, revisions and leases on top of a backend's tables. A command that changes keys takes one revision; a no-op, a failed
+ * compare and a refusal take none. Only cluster time affects the state.
  */
 export class MvccStore {
   readonly backend: Backend
-  /** Reads what finished batches wrote. */
+  /** Reads the committed tables. */
   readonly reader: VersionReader
   readonly #counters: Counters
   readonly #history: HistoryEnd
@@ -76,7 +76,7 @@ export class MvccStore {
   readonly #maxHistoryRevisions: number | null
   readonly #journal: EventJournal | null
 
-  /** `maxHistoryRevisions` decides what commands do: it must be the same on all members. */
+  /** `maxHistoryRevisions` affects the results of commands, so it must be the same on all members. */
   constructor(backend: Backend, maxHistoryRevisions: number | null = null, journal: EventJournal | null = null) {
     this.backend = backend
     this.#journal = journal
@@ -91,7 +91,7 @@ export class MvccStore {
     return this.#counters.revision
   }
 
-  /** The oldest revision that can be read, unless it is 0: then nothing was compacted. */
+  /** The oldest readable revision, or 0 if nothing has been compacted. */
   get compactedRevision(): number {
     return this.#counters.compactedRevision
   }
@@ -100,7 +100,7 @@ export class MvccStore {
     return this.#counters
   }
 
-  /** When the leader should propose an `advance`, in cluster time, though nobody else writes; 0 = at once, null = never. */
+  /** The cluster time at which an idle leader should propose an `advance`: 0 for now, null for never. */
   advanceAfter(timeMs: number): number | null {
     const { sweepFrom, historyBytes, cluster, compactedRevision, revision } = this.#counters
     // A new leader may have lowered the size limit, and only a command applies it.
@@ -118,7 +118,7 @@ export class MvccStore {
     )
   }
 
-  /** Whether the lease is a key lease whose time is over. Without an id, whether there may be one. */
+  /** Whether `id` is an expired key lease. Without an id, whether there may be one. */
   isOverdue(timeMs: number, id?: bigint): boolean {
     const { cluster } = this.#counters
     if (!hasRule(cluster.version, 'keyExpiry') || !this.#leases.mayHaveEnded(timeMs)) return false
@@ -127,16 +127,16 @@ export class MvccStore {
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
-    // No such key can exist, and a huge one from a client must not become a text.
+    // No such key can exist, so do not convert a huge one to a string.
     return key.length > MAX_KEY_BYTES ? undefined : this.reader.current(keyToString(key))
   }
 
-  /** Null = readable; 0 means now. */
+  /** Returns why the revision cannot be read, or null. 0 means the current revision. */
   revisionRefusal(revision: number): RefusalCode | null {
     return revisionRefusal(this.#counters, revision)
   }
 
-  /** Runs commands as one batch of the backend; see `Backend.write` for `index` and `reached`. `finish` writes what else belongs to it. */
+  /** Runs commands in one backend batch; see `Backend.write` for `index` and `reached`. `finish` adds the caller's own writes. */
   batch<Result>(index: number, run: (writes: StoreWrites) => Result, finish: (batch: WriteBatch) => void, reached?: () => number): Result {
     const write = (batch: WriteBatch): Result => {
       const result = run(new StoreWrites(batch, this.#counters, this.#history, this.#leases, this.#maxHistoryRevisions, this.#journal))
@@ -149,8 +149,8 @@ export class MvccStore {
   }
 
   /**
-   * As `batch`. What it changes is not in the journal, because it may be very much: only between which keys it is. Nothing else is written
-   * before it is committed.
+   * Like `batch`, but spans event-loop iterations; no other write may happen until it commits. Its changes can be too many for the journal,
+   * so only their key range is recorded.
    */
   begin(index: number): OpenWrites {
     const batch = this.backend.begin(index)
@@ -166,24 +166,24 @@ export class MvccStore {
         finish(batch)
         batch.commit()
         Object.assign(this.#counters, counters)
-        // Whoever asked meanwhile was told of the state before.
+        // Readers may have cached a deadline from the state before the commit.
         this.#leases.changed()
       },
     }
   }
 }
 
-/** One command over several turns of the event loop. Until it is committed everybody else sees the store as it was. */
+/** The writes of one command that spans event-loop iterations. Readers see the previous state until it commits. */
 export interface OpenWrites {
   readonly batch: WriteBatch
   readonly writes: StoreWrites
-  /** So far. */
+  /** The key range changed so far. */
   readonly changed: ChangedKeys
-  /** `finish` writes what else belongs to it. */
+  /** `finish` adds the caller's own writes to the batch. */
   readonly commit: (finish: (batch: WriteBatch) => void) => void
 }
 
-/** Commands, inside one batch. */
+/** Executes commands inside one batch. */
 export class StoreWrites {
   readonly #batch: WriteBatch
   readonly #counters: Counters
@@ -231,18 +231,18 @@ export class StoreWrites {
     writeCluster(this.#batch, this.#counters.cluster)
   }
 
-  /** Of the newest write, also of one that nobody else sees yet. */
+  /** The revision of the latest write, including this batch's. */
   get revision(): number {
     return this.#counters.revision
   }
 
-  /** Null = it has more than anybody should have to look through. */
+  /** Returns null if the lease has too many keys to check. */
   keysOfLease(lease: bigint): readonly ByteString[] | null {
     const keys = keysOfLease(this.#batch, lease, '', MAX_GUARDED_LEASE_KEYS + 1)
     return keys.length > MAX_GUARDED_LEASE_KEYS ? null : keys
   }
 
-  /** What comes before every command: leases that have ended, and a little of the compaction under way. */
+  /** Runs before every command: expires overdue leases, and sweeps a little of the compacted history. */
   prepare(timeMs: number, command: Command | null = null): void {
     if (command?.type === 'clock' || this.#hasOverdue(timeMs)) toEnd(this.prepareInSteps(timeMs, command, STEP_KEYS))
     else sweep(this.#batch, this.#counters, this.#history, SWEPT_BLOCKS_PER_COMMAND)
@@ -273,7 +273,7 @@ export class StoreWrites {
     return !isKeyClockSet(cluster)
   }
 
-  /** Executes a command that {@link refusalOf} lets pass. `index` is its place in the log. */
+  /** Executes a command that has passed {@link refusalOf}. `index` is its log index. */
   execute(command: KeyWriteCommand | ModelCommand, index: number, timeMs: number): CommandResult {
     const { historyBytes } = this.#counters
     const result = this.#execute(command, index, timeMs)
@@ -284,7 +284,7 @@ export class StoreWrites {
     return result
   }
 
-  /** As `execute` for a transaction or a lease revocation, in steps of about so many keys. */
+  /** Like `execute` for a transaction or a lease revocation, but yields about every `stepKeys` keys. */
   *executeInSteps(command: TxnCommand | LeaseCommand, timeMs: number, stepKeys: number): Steps<CommandResult> {
     const { historyBytes } = this.#counters
     const refusal = this.#alarmed(command.type)
@@ -298,7 +298,7 @@ export class StoreWrites {
   }
 
   #keepUp(bytesBefore: number): void {
-    // Every put comes here: no generator is made in vain.
+    // This runs for every put, so check before creating the generator.
     if (isOverrun(this.#counters, bytesBefore)) toEnd(keepUp(this.#batch, this.#counters, this.#history, bytesBefore))
   }
 
@@ -415,12 +415,16 @@ export class StoreWrites {
     this.#counters.sweepFrom = ''
   }
 
-  /** Compacts a share of the history at a time, so that not every command has to. `bytesBefore`: its size before this command. */
+  /**
+   * Enforces the history limits by compacting a share at a time, so that few commands have to. `bytesBefore` is the size before this
+   * command.
+   */
   #limitHistory(bytesBefore: number): void {
     const { revision, compactedRevision, historyBytes, sweepFrom, cluster } = this.#counters
     const most =
       this.#maxHistoryRevisions ?? (hasRule(cluster.version, 'historyRetention') ? Number.POSITIVE_INFINITY : MAX_HISTORY_REVISIONS)
-    // What it has superseded must go in any case. Shares would go past it while others write, before its watchers have read its events.
+    // This command alone exceeds the limit, so its old versions must go anyway. Compacting in shares could pass its revision before
+    // watchers have read its events.
     if (historyBytes - bytesBefore > cluster.maxHistoryBytes) {
       this.#cutTo(revision)
     } else if (revision - compactedRevision > most + most / 8) {

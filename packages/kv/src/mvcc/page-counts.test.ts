@@ -48,7 +48,7 @@ class Store {
 afterEach(() => void vi.restoreAllMocks())
 
 describe('a range that is read page by page', () => {
-  it.each(['returned', 'visited'])('is counted once for all pages, whose keys are %s, though others write meanwhile', async (way) => {
+  it.each(['returned', 'visited'])('is counted once for all pages despite concurrent writes, when its keys are %s', async (way) => {
     const store = new Store()
     for (let at = 0; at < KEYS; at++) store.put(`k${String(at).padStart(4, '0')}`)
     // At an old revision keys are counted by reading them.
@@ -70,13 +70,13 @@ describe('a range that is read page by page', () => {
     const read = pages.mock.results.flatMap(({ value }): unknown => value).length
     expect(read).toBeGreaterThanOrEqual(KEYS)
     expect(read).toBeLessThan(2 * KEYS)
-    // Now there are more, and whoever asks for something else is told of that.
+    // Other revisions and ranges are counted separately.
     expect((await store.read({ limit: PAGE })).count).toBe(KEYS + KEYS / PAGE)
     expect((await store.read({ revision, countOnly: true })).count).toBe(KEYS)
     expect((await store.read({ revision, rangeEnd: bytes('k0500'), limit: 1 })).count).toBe(500)
   })
 
-  it('is not mistaken for what is left where the order or the choice is another one', async () => {
+  it("does not derive the next page's count from a descending, sorted or filtered page", async () => {
     const store = new Store()
     for (let at = 0; at < 9; at++) store.put(`k${at}`)
     await store.read({ limit: 2, descending: true })

@@ -1,7 +1,7 @@
 import type { RangeScan } from './range.js'
 import { boundsOf, type RangeRequest } from '../model/key-range.js'
 
-/** Long keys are rare in ranges, and would take much room here. */
+/** Ranges with longer bounds are rare, and too large to cache. */
 const LONGEST_KEY = 512
 const MOST_COUNTS = 1024
 
@@ -9,22 +9,21 @@ const isPlain = ({ sortTarget, descending, minModRevision, maxModRevision, minCr
   sortTarget === 'key' && !descending && minModRevision + maxModRevision + minCreateRevision + maxCreateRevision === 0
 
 /**
- * How many keys there were in ranges at a revision. Clients read a long range page by page at one revision, and etcd's interface tells with
- * each page how many keys there are from there on: to count them every time would take longer than all the rest. What was counted once is
- * known for the next page, too.
+ * Caches the number of keys in a range at a revision. etcd's API reports the remaining count with every page of a long range, and
+ * recounting would cost more than the reads themselves. The count for the next page is derived from the previous one.
  */
 export class PageCounts {
-  /** The newest last. */
+  /** Least recently stored first. */
   readonly #counts = new Map<string, number>()
 
-  /** Null = has to be counted. */
+  /** Returns the cached count, or null. */
   find(revision: number, request: RangeRequest): number | null {
     if (request.rangeEnd.length === 0) return null
     const { from, to } = boundsOf(request)
     return this.#counts.get(nameOf(revision, from, to)) ?? null
   }
 
-  /** `scan` has come to its result at `revision`. */
+  /** Caches the counts from a finished scan at `revision`. */
   note(revision: number, request: RangeRequest, scan: RangeScan): void {
     const { more, count } = scan.result()
     if (count === null || request.rangeEnd.length === 0 || scan.dependsOnTime) return

@@ -29,7 +29,7 @@ class Store {
   }
 }
 
-describe('what a transaction will have written', () => {
+describe('PlannedWrites', () => {
   const key = fc.constantFrom('a', 'a\0', 'b', 'c', 'd', 'e', 'f')
   const value = fc.uint8Array({ maxLength: 300 })
   const deletion = fc.record({
@@ -46,7 +46,7 @@ describe('what a transaction will have written', () => {
     maxModRevision: fc.constantFrom(0, 0, 4),
   })
 
-  it('tells how much a range behind it answers at most, and exactly that when all is asked for', () => {
+  it('bounds the response of a later range, exactly if it has no limit or filter', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(key, value), { maxLength: 12 }),
@@ -79,7 +79,7 @@ describe('what a transaction will have written', () => {
     )
   })
 
-  it('is part of what an answer may have: too much is refused before anything changes', () => {
+  it('refuses a transaction whose own writes make its response too large, before it changes anything', () => {
     const store = new Store()
     for (const name of ['a', 'b', 'c']) store.run([put(name, name === 'a' ? bytes('small') : LARGE)])
     const { revision } = store.store

@@ -29,13 +29,13 @@ function overlapping(sorted: readonly Bounds[], { from, to }: Bounds): [start: n
 }
 
 /**
- * What a transaction will have written before one of its ranges is read. How much that may answer has to be known before anything is
- * written: keys that the transaction has put, and of the others the first ones that it leaves alone.
+ * Tracks what a transaction will have written before each of its ranges runs, so that the size of the range's response can be bounded
+ * before anything is written. That response consists of keys that the transaction has put, and the first keys that it leaves untouched.
  */
 export class PlannedWrites {
   /** How many writes lay in the ranges that were read so far. Planning takes time in proportion to it. */
   overlaps = 0
-  /** Keys that were deleted, or have another value. Sorted and disjoint. */
+  /** The ranges that are put or deleted, sorted and disjoint. */
   readonly #touched: Bounds[] = []
   /** Sorted by key. */
   readonly #put: Write[] = []
@@ -51,7 +51,7 @@ export class PlannedWrites {
     if (to === null || from < to) this.#unsorted.push({ from, to, valueBytes: null })
   }
 
-  /** Reads the living keys of `range` as if those that are written were not there. */
+  /** Returns a reader for `range` that skips the planned writes. */
   untouched(reader: VersionReader, range: KeyRange): VersionReader {
     this.#sort()
     const gaps = this.#touched.slice(...overlapping(this.#touched, boundsOf(range)))
@@ -67,7 +67,7 @@ export class PlannedWrites {
     }
   }
 
-  /** What the answer takes at most. `others`: bytes of the first untouched keys, as many as are asked for. */
+  /** Returns an upper bound on the response's size. `others` is the size of the untouched entries, up to the request's limit. */
   answerBytes(request: RangeRequest, others: number, extraEntryBytes = 0): number {
     this.#sort()
     const put = this.#put
@@ -79,7 +79,7 @@ export class PlannedWrites {
 
 class Untouched implements TableReader {
   readonly #tables: TableReader
-  /** In order. */
+  /** The ranges to skip, sorted. */
   readonly #gaps: readonly Bounds[]
 
   constructor(tables: TableReader, gaps: readonly Bounds[]) {
@@ -111,7 +111,7 @@ class Untouched implements TableReader {
     return { keys: keys.length, rest: keys.length < most ? null : `${keys.at(-1)}\0` }
   }
 
-  /** In the order in which the range is read. */
+  /** Returns the parts of the range between the gaps, in reading order. */
   #partsOf(range: TableRange): readonly TableRange[] {
     const parts = this.#ascendingParts(range)
     return range.reverse === true ? parts.reverse() : parts

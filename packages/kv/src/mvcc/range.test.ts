@@ -12,7 +12,7 @@ const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) =>
 const EVERYTHING = { key: bytes('\0'), rangeEnd: bytes('\0') }
 const COUNT = 700
 
-/** Keys with different numbers of versions, and values of which many are equal. */
+/** A store whose keys have different numbers of versions, and many equal values. */
 function filled(): MvccStore {
   const store = new MvccStore(new MemoryBackend())
   let index = 0
@@ -30,7 +30,7 @@ function filled(): MvccStore {
   return store
 }
 
-describe('a range in steps', () => {
+describe('RangeScan', () => {
   const store = filled()
   const request: fc.Arbitrary<RangeRequest> = fc.record({
     ...Object.fromEntries(Object.entries(PLAIN_RANGE).map(([name, value]) => [name, fc.constant(value)])),
@@ -45,7 +45,7 @@ describe('a range in steps', () => {
   }) as fc.Arbitrary<RangeRequest>
   const revision = fc.constantFrom(null, COUNT)
 
-  it('finds the same whatever the steps', () => {
+  it('gives the same result for any step sizes', () => {
     fc.assert(
       fc.property(request, revision, fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1 }), (asked, at, steps) => {
         const scan = new RangeScan(store.reader, asked, at)
@@ -70,7 +70,7 @@ describe('a range in steps', () => {
     )
   })
 
-  it('is too large when it is sorted and would be longer than it may be, or takes too much memory', () => {
+  it('reports a sorted range as too large if it exceeds the response or memory limit', () => {
     const sorted: RangeRequest = { ...PLAIN_RANGE, ...EVERYTHING, sortTarget: 'value' }
     const isTooLarge = (asked: RangeRequest, maxBytes: number, maxHeldBytes: number): boolean => {
       const scan = new RangeScan(store.reader, asked, null, maxBytes, maxHeldBytes)
@@ -88,7 +88,7 @@ describe('a range in steps', () => {
     expect(isTooLarge({ ...PLAIN_RANGE, ...EVERYTHING }, 100, 100)).toBe(false)
   })
 
-  it('looks at a few keys in each, also where thousands came or went after the revision', () => {
+  it('does few reads per step, even if many keys were created or deleted after the revision', () => {
     const store = new MvccStore(new MemoryBackend())
     let reads = 0
     const counting = Object.fromEntries(
@@ -126,7 +126,7 @@ describe('a range in steps', () => {
   })
 })
 
-it('few large values are looked at in one step', () => {
+it('a step reads only a few large values', () => {
   const store = new MvccStore(new MemoryBackend())
   for (let index = 1; index <= 200; index++) {
     const command = { type: 'put', stamp: null, key: bytes(`k${index}`), value: new Uint8Array(100_000) } as const
@@ -144,7 +144,7 @@ it('few large values are looked at in one step', () => {
   }
 })
 
-it('few long keys are looked at in one step', () => {
+it('a step reads only a few long keys', () => {
   const store = new MvccStore(new MemoryBackend())
   for (let index = 1; index <= 200; index++) {
     const command = { type: 'put', stamp: null, key: bytes(String(index).padEnd(8000)), value: bytes('') } as const
@@ -161,7 +161,7 @@ it('few long keys are looked at in one step', () => {
 })
 
 describe('a range at an old revision', () => {
-  it('reads a block of the history once for keys that were changed together again and again', () => {
+  it('reads each history block once for keys that were repeatedly changed together', () => {
     const backend = new MemoryBackend()
     const store = new MvccStore(backend)
     const [keys, versions] = [100, 15]

@@ -7,14 +7,14 @@ import { SortedEntries } from './sorted-entries.js'
 import { CurrentWalk, PAGE_KEYS, PastWalk, SingleKey, UnexpiredWalk, type Walk } from './walks.js'
 import { boundsOf, ENTRY_BYTES, isFiltered, type RangeRequest, type RangeResult } from '../model/key-range.js'
 
-/** What a scan is told: null = the living keys, which are quicker to read. `present`: revision of the store. */
+/** Returns null if the request is for the current keys, which are faster to read. `present` is the store's revision. */
 export const revisionToScan = (asked: number, present: number): number | null => (asked === 0 || asked === present ? null : asked)
 
 const EMPTY = new Uint8Array(0)
 const COUNT_STEP = 4096
 
 export interface ScanOptions {
-  /** The keys at that revision have been counted already. */
+  /** The number of keys in the range, if it is already known. */
   readonly knownCount?: number | null
   /** Which keys to leave out. Default: none. */
   readonly expiry?: Expiry | null
@@ -23,40 +23,39 @@ export interface ScanOptions {
 }
 
 /**
- * One range, done in steps of bounded work: `step` looks at so many keys at most, fewer of large values, and says whether it has
- * finished. The tables must not change between steps (take a snapshot), and the revision must be readable.
+ * Reads one range in steps of bounded work. The tables must not change between steps, so use a snapshot, and the revision must be readable.
  */
 export class RangeScan {
   readonly #reader: VersionReader
   readonly #request: RangeRequest
   readonly #walk: Walk
-  /** Null = the order of keys. */
+  /** Null for a range in key order. */
   readonly #sorted: SortedEntries | null
   readonly #filtered: boolean
   readonly #maxBytes: number
   readonly #maxHeldBytes: number
   readonly #entries: KeyEntry[] = []
-  /** Also those that were taken away. */
+  /** The number of entries found, including those that `takeFound` has removed. */
   #found = 0
   #lastKey: ByteString | null = null
   #bytes = 0
-  /** Of the keys in `#entries`. */
+  /** The size of the keys in `#entries`. */
   #keyBytes = 0
   #seenBytes = 0
-  /** What all that pass would take in an answer. */
+  /** The response size of all entries that have passed the filters. */
   #gatheredBytes = 0
   #count = 0
   readonly #knownCount: number | null
   #more = false
   #counting = false
-  /** All keys have been looked at. */
+  /** Whether a sorted scan has read all keys. */
   #walked = false
   #finished = false
   #tooLarge = false
 
   /**
-   * `revision` null = now. In the order of keys the answer is cut, with `more`, behind the entry that brings it to `maxBytes`. In another
-   * order it is too large when it takes more, or when what has to be held for it takes more than `maxHeldBytes` of memory.
+   * A null `revision` reads the current keys. In key order, the result ends with `more` at the entry that reaches `maxBytes`. In any other
+   * order, the scan is too large if it exceeds `maxBytes` or needs more than `maxHeldBytes` of memory.
    */
   constructor(
     reader: VersionReader,
@@ -91,7 +90,7 @@ export class RangeScan {
     return new CurrentWalk(reader, from, to, reverse, pageKeys)
   }
 
-  /** There is no result. */
+  /** If true, the scan has no result. */
   get isTooLarge(): boolean {
     return this.#tooLarge
   }
@@ -101,7 +100,7 @@ export class RangeScan {
     return this.#walk instanceof UnexpiredWalk && this.#walk.dependsOnTime
   }
 
-  /** What the entries of the answer take. */
+  /** The response size of the entries so far. */
   get bytes(): number {
     return this.#bytes
   }
@@ -113,17 +112,19 @@ export class RangeScan {
     return Math.max(sorted, this.#entries.length * ENTRY_HEAP_BYTES + this.#keyBytes)
   }
 
-  /** How many entries the answer has, and the key of its last one; also of those that `takeFound` has taken out of the result. */
+  /** The number of entries and the last key, including those that `takeFound` has removed. */
   get extent(): { readonly keys: number; readonly lastKey: ByteString | null } {
     return { keys: this.#found, lastKey: this.#lastKey }
   }
 
-  /** Values that were looked at, and SEEN_KEY_BYTES for each of them. Does not depend on the steps, nor on what is only counted. */
+  /**
+   * The read cost so far: each value read, plus SEEN_KEY_BYTES. It does not depend on step sizes, and excludes keys that are only counted.
+   */
   get seenBytes(): number {
     return this.#seenBytes
   }
 
-  /** Looks at about `keys` keys. False = there is more to do. */
+  /** Reads about `keys` keys, fewer if their values are large. Returns whether the scan is finished. */
   step(keys: number): boolean {
     for (let left = keys; left > 0 && !this.#finished; ) {
       left -= this.#doSome(left)
@@ -132,13 +133,13 @@ export class RangeScan {
     return this.#finished
   }
 
-  /** What was found since the last call: the result will not have it. */
+  /** Removes the entries found since the last call from the result, and returns them. */
   takeFound(): readonly KeyEntry[] {
     this.#keyBytes = 0
     return this.#entries.splice(0)
   }
 
-  /** All of it, at once. */
+  /** Runs the scan to its end. */
   run(): RangeResult {
     while (!this.step(PAGE_KEYS)) continue
     return this.result()
@@ -161,7 +162,7 @@ export class RangeScan {
     const counted = this.#walk.count(Math.max(most, COUNT_STEP))
     this.#count += counted ?? 0
     if (counted === null) this.#finished = true
-    // Fewer were as much work.
+    // Counting uses up the step, even if it covered fewer keys.
     return most
   }
 
@@ -208,7 +209,7 @@ export class RangeScan {
     else this.#finished = true
   }
 
-  /** Those that are not in the order of the answer. */
+  /** Reads the next page of a sorted scan into `sorted`. */
   #gatherSome(sorted: SortedEntries): number {
     const entries = this.#walk.next()
     const { limit, keysOnly, sortTarget } = this.#request
@@ -219,13 +220,13 @@ export class RangeScan {
       sorted.add(keysOnly && sortTarget !== 'value' ? withoutValue(entry) : entry)
       this.#gatheredBytes += answerBytes(entry, keysOnly)
     }
-    // Without a limit all of them will be in the answer.
+    // Without a limit, every entry will be in the response.
     if ((limit === 0 && this.#gatheredBytes > this.#maxBytes) || sorted.heldBytes > this.#maxHeldBytes) this.#giveUp()
     this.#walked = entries === null
     return PAGE_KEYS
   }
 
-  /** When all are in their order, or as many as are wanted. */
+  /** Moves sorted entries to the result, once all keys have been read. */
   #handOutSome({ entries }: SortedEntries, most: number): number {
     if (!this.#walked) return 1
     const from = this.#found
@@ -253,8 +254,8 @@ export class RangeScan {
 }
 
 /**
- * A client without epochs checks that a member has its history by asking for one write, without the value, at that write's revision. It
- * takes an empty result for another cluster.
+ * A client without epochs checks that a member shares its history by reading one of its writes, keys only, at that write's revision. It
+ * treats an empty result as a different cluster.
  */
 function isHistoryCheck(reader: VersionReader, { key, rangeEnd, revision, keysOnly, countOnly }: RangeRequest): boolean {
   if (rangeEnd.length > 0 || revision === 0 || !keysOnly || countOnly) return false
@@ -265,7 +266,7 @@ const withoutValue = (entry: KeyEntry): KeyEntry => ({ ...entry, value: EMPTY })
 
 const answerBytes = ({ key, value }: KeyEntry, keysOnly: boolean): number => key.length + (keysOnly ? 0 : value.length) + ENTRY_BYTES
 
-/** Equal ones stay in the order of their keys, so that all members answer alike. */
+/** Ties are ordered by key, so that all members return the same result. */
 function orderOf({ sortTarget, descending }: RangeRequest): (a: KeyEntry, b: KeyEntry) => number {
   const sign = descending ? -1 : 1
   const byKey = (a: KeyEntry, b: KeyEntry): number => (a.key < b.key ? -1 : 1)

@@ -29,7 +29,7 @@ class Applied {
     return result
   }
 
-  /** The place in the log that a question would have had: ids of leases come from there. */
+  /** Skips the log index that a logged query would have used, because lease ids derive from indexes. */
   skip(): void {
     this.#index += 1
   }
@@ -37,8 +37,8 @@ class Applied {
 
 const { command, question } = arbitrariesOf(40)
 
-describe('a transaction that writes nothing', () => {
-  it('is answered as the log would have answered it', async () => {
+describe('a read-only transaction', () => {
+  it('gives the same result as it would through the log', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(command, question), { minLength: 20, maxLength: 40 }), async (steps) => {
         const read = new Applied()
@@ -56,7 +56,7 @@ describe('a transaction that writes nothing', () => {
     )
   })
 
-  it('looks at living keys alone where it asks for the present revision', async () => {
+  it('reads only the current keys when it names the current revision', async () => {
     const backend = new MemoryBackend()
     const store = new Applied(backend)
     store.run({ type: 'put', stamp: null, key: bytes('a'), value: bytes('1') })
@@ -70,7 +70,7 @@ describe('a transaction that writes nothing', () => {
     expect(past).not.toHaveBeenCalled()
   })
 
-  it('reads one state, however long it takes and whatever is written meanwhile, also more than an answer of the log may have', async () => {
+  it('reads one state despite concurrent writes, and may exceed the response limit of a write', async () => {
     const store = new Applied()
     const large = new Uint8Array(200_000)
     for (let at = 0; at < 20; at++) store.run({ type: 'put', stamp: null, key: bytes(`big/${at}`), value: large })
@@ -92,7 +92,7 @@ describe('a transaction that writes nothing', () => {
     expect(outcome?.responses.map((response) => response.type === 'range' && response.count)).toEqual([3020, 3020])
   })
 
-  it('is refused when its ranges together answer too much: a hundred of them may ask for the same keys', async () => {
+  it('is refused when its ranges together return too much, even the same keys', async () => {
     const store = new Applied()
     const value = new Uint8Array(1024 * 1024)
     for (let at = 0; at < 20; at++) store.run({ type: 'put', stamp: null, key: bytes(`big/${at}`), value })
@@ -104,7 +104,7 @@ describe('a transaction that writes nothing', () => {
     expect([await refusalOf(25), await refusalOf(26)]).toEqual([null, 'TOO_LARGE'])
   })
 
-  it('says how much it has found before it has all, and ends with whoever wants no more', async () => {
+  it('reports its size as it grows, and stops when the callback throws', async () => {
     const store = new Applied()
     for (let at = 0; at < 3000; at++) store.run({ type: 'put', stamp: null, key: bytes(`k${1000 + at}`), value: bytes('value') })
     const range: TxnOperation = { type: 'range', request: { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l') } }
@@ -122,7 +122,7 @@ describe('a transaction that writes nothing', () => {
     expect(calls).toBe(2)
   })
 
-  it('is refused for its shape as any other, and only what writes nothing counts as such', async () => {
+  it('has the usual operation limit, and is read-only only if no nested branch writes', async () => {
     const store = new Applied()
     const many = Array.from(
       { length: MAX_TXN_OPERATIONS + 1 },

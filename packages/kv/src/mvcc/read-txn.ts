@@ -1,4 +1,4 @@
-/** Transactions that write nothing: read on one state, so that nothing of them has to go through the log. */
+/** Read-only transactions, which run on one state without going through the log. */
 import { invariant } from '@balsa/raft'
 import { MAX_READING_BYTES } from '../model/limits.js'
 import type { RefusalCode } from '../model/result.js'
@@ -11,8 +11,8 @@ import { RangeScan, revisionToScan } from './range.js'
 import type { VersionReader } from './reader.js'
 
 /**
- * Answers it, or says why it cannot be answered: only what the branches taken ask for can be refused. Yields after about so many keys; the
- * tables must not change until it has finished.
+ * Returns the outcome or a refusal; only the branches that are taken can cause one. Yields about every `stepKeys` keys. The tables must not
+ * change until it has finished.
  */
 export function* readTxn(
   reader: VersionReader,
@@ -51,16 +51,16 @@ function pathRefusal(counters: Readonly<Pick<Counters, 'revision' | 'compactedRe
 
 interface Reading {
   readonly reader: VersionReader
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number
   readonly keys: number
   readonly maxHeldBytes: number
   readonly found: (bytes: number) => void
   /** Told the heap that the response takes so far; false refuses the read. */
   readonly hold: (heapBytes: number) => boolean
-  /** Of the finished ranges. */
+  /** The heap that the finished ranges hold. */
   heapBytes: number
-  /** For all ranges together: a hundred of them may ask for the same keys. */
+  /** The remaining response budget of all ranges together, because many of them can return the same keys. */
   leftBytes: number
 }
 

@@ -9,14 +9,12 @@ import { decodeRecord, type StoredRecord } from './record.js'
 import type { KeyRecord } from '../model/key-record.js'
 import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32At, versionOf } from './table-keys.js'
 
-/** Values after which work in steps lets others have their turn, however few keys they were: about a millisecond on disk. */
+/** A step ends after reading this many bytes, however few keys that was. On disk it takes about a millisecond. */
 export const STEP_BYTES: number = 512 * 1024
-/** A byte of a key counts as so many of a value: on disk, long keys are stored in pieces, which are found by hashes. */
+/** A key byte costs this many value bytes, because on disk a long key is stored in parts that are found by hash. */
 const KEY_BYTE_WEIGHT = 16
 
-/**
- * Reads versions of keys from the live tables, from a batch, or from a snapshot. Knows no limits: whoever asks has checked the revision.
- */
+/** Reads versions of keys from the live tables, a batch or a snapshot. The caller must check that the revision is readable. */
 export class VersionReader {
   readonly tables: TableReader
   /** Ends pages and steps early. The owner of the work starts it before each step. */
@@ -30,7 +28,7 @@ export class VersionReader {
     this.#events = new EventFinder(tables)
   }
 
-  /** After another state has taken the place of the one that was read. */
+  /** Clears the cache. Call it when the state has been replaced. */
   forget(): void {
     this.#events.forget()
   }
@@ -42,43 +40,40 @@ export class VersionReader {
     return decodeRecord(bytes)
   }
 
-  /** The first living keys of the range: `limit` at most, fewer of large values or on a slow disk; none = it has none. */
+  /** Returns up to `limit` current keys of the range, fewer for large values or a slow disk. Empty only if the range is. */
   page(range: TableRange, limit: number): readonly TableEntry[] {
     const page = this.tables.page('current', this.timer === UNTIMED ? range : { ...range, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
     for (const { key, value } of page) this.noteRead(value.length, key)
     return page
   }
 
-  /** Of records that somebody has read from the tables himself. */
+  /** Counts a record that the caller has read directly towards this step. */
   noteRead(bytes: number, key: ByteString): void {
     this.#stepBytes += bytes + KEY_BYTE_WEIGHT * key.length
   }
 
-  /**
-   * True once for every STEP_BYTES of records that were read, and when the timer is up. That differs between
-   * members: it may decide where work is interrupted, and nothing else.
-   */
+  /** True once per STEP_BYTES read, and when the timer is up. This differs between members, so it may decide only where work yields. */
   endsStep(): boolean {
     if (this.#stepBytes < STEP_BYTES) return this.timer.isUp()
     this.#stepBytes = 0
     return true
   }
 
-  /** The key as it was after `revision`; undefined when it was absent. */
+  /** Returns the key's version at `revision`, or undefined if it did not exist then. */
   at(key: ByteString, revision: number): KeyRecord | undefined {
     const current = this.current(key)
     return current !== undefined && current.modRevision <= revision ? current : this.pastAt(key, revision, current)
   }
 
-  /** As `at`, for a key whose present version, if it has one, is newer. */
+  /** Like `at`, for a key that is deleted or whose current version is newer than `revision`. */
   pastAt(key: ByteString, revision: number, current: StoredRecord | undefined): KeyRecord | undefined {
     const record = this.#goBack(key, revision, current)
     return record === undefined ? undefined : this.whole(key, record)
   }
 
   /**
-   * From the first event behind `revision` that can be found directly, from each to the one before it. Every deletion can be: so a key that
-   * was created behind `revision`, and not deleted in between, was absent then, and nobody has to go back to where it was created.
+   * Follows superseded versions backwards, from the first event after `revision` that `past` indexes, or else from the current version.
+   * Every deletion is indexed, so a version created after `revision` proves that the key did not exist then, and the search can stop.
    */
   #goBack(key: ByteString, revision: number, current: StoredRecord | undefined): StoredRecord | undefined {
     const [named] = this.tables.page('past', { from: pastKey(key, revision + 1), to: pastEnd(key) }, 1)
@@ -105,12 +100,12 @@ export class VersionReader {
     return undefined
   }
 
-  /** An event, ready to be read; only until the next call. Undefined when it is not retained. */
+  /** Returns a cursor at the event, valid until the next call, or undefined if the history no longer has it. */
   event(revision: number, place: number): HistoryBlock | undefined {
     return this.#events.find(revision, place)
   }
 
-  /** What the event made of its key: undefined = it deleted it. */
+  /** Returns the version that the event wrote, or undefined for a deletion. */
   writtenBy(event: HistoryBlock): KeyRecord | undefined {
     if (event.isDeletion) return undefined
     const { name, revision } = event
@@ -122,7 +117,7 @@ export class VersionReader {
     return record
   }
 
-  /** Fetches the bytes of a version that is a prefix of a later one. */
+  /** Resolves the value of a version that is stored as a prefix of a later one. */
   whole(key: ByteString, record: StoredRecord): KeyRecord {
     if (!record.isPrefix) return record
     const link = this.tables.get('chains', pastKey(key, record.chain))
@@ -139,7 +134,7 @@ export class VersionReader {
     return this.#events.find(revisionOf(link), placeOf(link))?.superseded
   }
 
-  /** The next key of from <= key < to that `past` knows, or the last such key in reverse: every key that was deleted, and others. */
+  /** Returns the first key in `from` <= key < `to` that `past` indexes, or the last in reverse. That includes every deleted key. */
   nextPast(from: ByteString, to: ByteString | null, reverse: boolean): ByteString | undefined {
     const range = { from: from === '' ? '' : pastFrom(from), to: to === null ? null : pastFrom(to), reverse }
     const [key] = this.tables.keys('past', range, 1)

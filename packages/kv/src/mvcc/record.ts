@@ -1,33 +1,34 @@
 /**
- * One version of a key, as the tables hold it:
+ * One version of a key, as stored in the tables:
  *
- *     u8 flags | varint createRevision | varint modRevision | varint version | [8 bytes lease] | [varint chain] | [varint place] | value,
- *     or varint its length flags 1 lease, 2 chain, 4 prefix, 8 place
+ *     u8 flags | varint createRevision | varint modRevision | varint version | [8 bytes lease] | [varint chain] | [varint place] |
+ *     the value, or for a prefix its varint length
+ *     flags    1 lease, 2 chain, 4 prefix, 8 place
  *
- * A run of appends would store its beginning again with every version. So a superseded version whose successor only appended keeps the
- * length of its value alone (prefix): its bytes are the first ones of the version that ended the run. `chain` names the run by its first
+ * Successive appends would store the start of the value again in every version. So a version that an append superseded stores only its
+ * length (a prefix): its bytes are the start of the last version in that chain of appends. `chain` identifies the chain by its first
  * revision.
  */
 import { BalsaError, ByteReader, varintLength } from '@balsa/raft'
 import type { WriteBatch } from '../backend/backend.js'
 import type { KeyRecord } from '../model/key-record.js'
 
-/** What is known about a version beside its value. */
+/** A version's metadata. */
 export interface RecordHead extends Omit<KeyRecord, 'value'> {
-  /** First revision of the run of appends that it belongs to; 0 = none. */
+  /** The first revision of its append chain, or 0. */
   readonly chain: number
-  /** The event of its write has this place in the revision. */
+  /** The position of its event within the revision. */
   readonly place: number
 }
 
 export interface StoredHead extends RecordHead {
-  /** Bytes of the value, also when they are held elsewhere. */
+  /** The length of the value, even for a prefix. */
   readonly valueBytes: number
-  /** True = its bytes are held by a later version. */
+  /** Whether a later version holds its bytes. */
   readonly isPrefix: boolean
 }
 
-/** When it is a prefix, `value` is empty. */
+/** `value` is empty for a prefix. */
 export interface StoredRecord extends StoredHead, KeyRecord {}
 
 const Flag = { lease: 1, chain: 2, prefix: 4, place: 8 } as const
@@ -35,7 +36,7 @@ const KNOWN_FLAGS = 15
 const LEASE_BYTES = 8
 const EMPTY = new Uint8Array(0)
 
-/** Answers where the next byte goes. */
+/** Returns the offset after the varint. */
 export function putVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value
   let next = at
@@ -60,7 +61,7 @@ function headBytes({ createRevision, modRevision, version, lease, chain, place }
   return bytes
 }
 
-/** Answers where the value begins. */
+/** Returns the offset of the value. */
 function putHead(bytes: Uint8Array, head: RecordHead, flags: number): number {
   const { createRevision, modRevision, version, lease, chain, place } = head
   bytes[0] = flags | (lease === 0n ? 0 : Flag.lease) | (chain === 0 ? 0 : Flag.chain) | (place === 0 ? 0 : Flag.place)
@@ -74,8 +75,8 @@ function putHead(bytes: Uint8Array, head: RecordHead, flags: number): number {
 }
 
 /**
- * Records of usual size are made side by side in chunks: memory of its own for each costs more than the record. Small chunks, because one
- * lives as long as any record in it.
+ * Small records share a slab, because a separate allocation costs more than the record. Slabs are small, because one lives as long as any
+ * record in it.
  */
 const CHUNK_BYTES = 4096
 const LARGE_RECORD_BYTES = 1024
@@ -94,8 +95,8 @@ function roomFor(bytes: number): Uint8Array {
 }
 
 /**
- * Copies the value, which may be a view of a log batch or a network buffer; `more` is put behind it. `onlyFor`: the record is put there at
- * once, and nobody keeps it.
+ * Encodes a record with a copy of `value` followed by `more`. Pass `onlyFor` if the record is put into that batch at once and not kept, so
+ * that it can use the batch's scratch buffer.
  */
 export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Array = EMPTY, onlyFor: WriteBatch | null = null): Uint8Array {
   const length = headBytes(head) + value.length + more.length
@@ -106,14 +107,14 @@ export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Arr
   return bytes
 }
 
-/** The same version without its bytes, which a later one holds. */
+/** Encodes a version without its value, whose bytes a later version holds. */
 export function encodePrefix(head: RecordHead, valueBytes: number): Uint8Array {
   const bytes = roomFor(headBytes(head) + varintLength(valueBytes))
   putVarint(bytes, putHead(bytes, head, Flag.prefix), valueBytes)
   return bytes
 }
 
-/** Where `readVarint` goes on. Nothing that reads a record waits in between. */
+/** The offset for `readVarint`. A module variable is safe, because decoding is synchronous. */
 let cursor = 0
 
 function readVarint(bytes: Uint8Array): number {
@@ -126,7 +127,10 @@ function readVarint(bytes: Uint8Array): number {
   }
 }
 
-/** Without the value. The bytes are the store's own, so what does not fit is damage: CORRUPT (fatal). `length`: of the record. */
+/**
+ * Decodes a record's metadata. `length` is that of the whole record. The bytes come from the store, so a truncated varint throws CORRUPT
+ * (fatal).
+ */
 export function decodeHead(bytes: Uint8Array, length: number = bytes.length): StoredHead {
   const flags = bytes[0] as number
   cursor = 1
@@ -145,14 +149,14 @@ export function decodeHead(bytes: Uint8Array, length: number = bytes.length): St
   return { createRevision, modRevision, version, lease, chain, place, valueBytes, isPrefix }
 }
 
-/** The value is a view of the bytes. Errors as `decodeHead`. */
+/** The value is a view into `bytes`. Throws like `decodeHead`. */
 export function decodeRecord(bytes: Uint8Array): StoredRecord {
   const { createRevision, modRevision, version, lease, chain, place, valueBytes, isPrefix } = decodeHead(bytes)
   const value = isPrefix ? EMPTY : bytes.subarray(cursor)
   return { createRevision, modRevision, version, lease, chain, place, value, valueBytes, isPrefix }
 }
 
-/** Checks bytes from outside. MALFORMED (refused) when they are no record of a revision up to `newest`. */
+/** Throws MALFORMED unless bytes from a snapshot are a valid record with a revision up to `newest`. */
 export function checkRecord(bytes: Uint8Array, isSuperseded: boolean, newest: number): void {
   const reader = new ByteReader(bytes, 'record')
   const flags = reader.u8('flags')

@@ -13,7 +13,7 @@ const entry = (key: string, version: number): KeyEntry => ({
 })
 const compare = (a: KeyEntry, b: KeyEntry): number => a.version - b.version || (a.key < b.key ? -1 : 1)
 
-/** As a range does it: in order whenever it is full, and in the end. */
+/** Sorts like a range scan: whenever the buffer is full, and at the end. */
 function sorted(entries: readonly KeyEntry[], limit: number, step: () => number): SortedEntries {
   const all = new SortedEntries(compare, limit)
   const order = (): void => {
@@ -32,8 +32,8 @@ function sorted(entries: readonly KeyEntry[], limit: number, step: () => number)
   return all
 }
 
-describe('entries sorted in steps', () => {
-  it('are in their order, and no more than are wanted, whatever the steps', () => {
+describe('SortedEntries', () => {
+  it('returns the first entries in order, for any step sizes', () => {
     fc.assert(
       fc.property(
         fc.array(fc.nat(1000), { maxLength: 3000, size: 'max' }),
@@ -53,7 +53,7 @@ describe('entries sorted in steps', () => {
     )
   })
 
-  it('holds about twice as many as are wanted, in the best and in the worst order', () => {
+  it('holds about twice the limit, for the best and the worst input order', () => {
     for (const direction of [1, -1]) {
       const all = new SortedEntries(compare, 1000)
       let most = 0
@@ -69,7 +69,7 @@ describe('entries sorted in steps', () => {
     }
   })
 
-  it('holds about twice as many bytes as the wanted ones take, also when they are few and large', () => {
+  it("holds about twice the result's bytes, even for a few large entries", () => {
     const value = new Uint8Array(1024 * 1024)
     const all = new SortedEntries(compare, 100)
     let most = 0

@@ -1,21 +1,21 @@
 import type { KeyEntry } from '../model/key-record.js'
 
-/** Entries that are sorted at once: some ten microseconds. */
+/** The entries in one run, which is sorted in a single call of some tens of microseconds. */
 const RUN_ENTRIES = 256
-/** Or so many bytes: to compare two large values that begin alike takes milliseconds. */
+/** The same limit in bytes, because comparing two large values with a common prefix takes milliseconds. */
 const RUN_BYTES = 256 * 1024
-/** For that reason an entry counts as one more for every so many bytes when it is moved. */
+/** For the same reason, merging an entry counts as one move per this many bytes. */
 const BYTES_OF_MOVE = 1024
-/** Beyond a limit, twice as many entries are kept, and so many more, before they are sorted. */
+/** With a limit, entries are merged and trimmed once there are twice the limit plus this many. */
 const SLACK_ENTRIES = 4096
-/** The same in bytes of memory: some thousand large values would take gigabytes. */
+/** The same slack in bytes, because a few thousand large values would take gigabytes. */
 const SLACK_BYTES = 32 * 1024 * 1024
-/** What an entry takes in memory beside key and value, about. */
+/** The approximate memory overhead of an entry, besides its key and value. */
 export const HELD_ENTRY_BYTES = 160
 
 interface Run {
   entries: KeyEntry[]
-  /** Of memory. */
+  /** The memory that the entries hold. */
   bytes: number
 }
 
@@ -30,9 +30,8 @@ interface Merge {
 const bytesOf = ({ key, value }: KeyEntry): number => key.length + value.length + HELD_ENTRY_BYTES
 
 /**
- * Entries that come in any order, put into another one in steps of bounded work: few of them are sorted as they come, and what was sorted
- * is merged, two by two. With a limit no more are kept than may be among the first ones. No two are equal, so where the steps end makes no
- * difference.
+ * An incremental merge sort: incoming entries are sorted in short runs, which `order` merges pairwise in steps of bounded work. With a
+ * limit, it drops entries that cannot be among the first. No two entries compare equal, so the result does not depend on the steps.
  */
 export class SortedEntries {
   readonly #compare: (a: KeyEntry, b: KeyEntry) => number
@@ -43,35 +42,35 @@ export class SortedEntries {
   #kept = 0
   #isFull = false
   #heldBytes = 0
-  /** With so many they are put in order, so that those that are not wanted go. */
+  /** The memory at which the buffer is full, and must be merged to drop surplus entries. */
   #fullBytes: number
-  /** As many as are wanted are before it. */
+  /** Entries that sort after this one are past the limit. */
   #bound: KeyEntry | null = null
   #cutOff = false
 
-  /** `limit`: the first so many are wanted; Infinity = all. */
+  /** `limit` is the number of entries to keep; Infinity for all. */
   constructor(compare: (a: KeyEntry, b: KeyEntry) => number, limit: number) {
     this.#compare = compare
     this.#limit = limit
     this.#fullBytes = limit === Number.POSITIVE_INFINITY ? limit : SLACK_BYTES
   }
 
-  /** Of memory, about. */
+  /** The approximate memory held. */
   get heldBytes(): number {
     return this.#heldBytes
   }
 
-  /** Nothing may be added before `order` has come to its end. */
+  /** If true, `order` must finish before more entries are added. */
   get isFull(): boolean {
     return this.#isFull
   }
 
-  /** There were more than are wanted. */
+  /** Whether the limit has dropped entries. */
   get isCut(): boolean {
     return this.#cutOff
   }
 
-  /** The wanted ones in their order, when `order` has come to its end. */
+  /** The sorted entries, once `order` has finished. */
   get entries(): KeyEntry[] {
     return this.#runs[0]?.entries ?? []
   }
@@ -90,7 +89,7 @@ export class SortedEntries {
     this.#isFull = this.#kept >= 2 * this.#limit + SLACK_ENTRIES || this.#heldBytes >= this.#fullBytes
   }
 
-  /** Moves about so many entries, fewer of large ones. Answers for how many they count: 0 = all are in order. */
+  /** Merges about `most` entries, fewer if they are large. Returns the work done, which is 0 once everything is sorted. */
   order(most: number): number {
     if (this.#newest.entries.length > 0) this.#endRun()
     let moved = 0

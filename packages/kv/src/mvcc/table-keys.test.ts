@@ -5,8 +5,8 @@ import { behindPrefix, pastEnd, pastFrom, pastKey, versionOf } from './table-key
 const key = fc.array(fc.constantFrom(0, 1, 0x61, 0xfe, 0xff), { minLength: 1, maxLength: 5 }).map((bytes) => String.fromCharCode(...bytes))
 const revision = fc.constantFrom(1, 255, 256, 0xffff_ffff, 0x1_0000_0000, Number.MAX_SAFE_INTEGER - 1)
 
-describe('keys of tables', () => {
-  it('name versions in the order of keys and revisions, whatever bytes a key has', () => {
+describe('table keys', () => {
+  it('orders versions by key and then revision, for any key bytes', () => {
     fc.assert(
       fc.property(key, revision, key, revision, (a, aRevision, b, bRevision) => {
         const [first, second] = [pastKey(a, aRevision), pastKey(b, bRevision)]
@@ -17,7 +17,7 @@ describe('keys of tables', () => {
     )
   })
 
-  it('that begin alike end before the next key', () => {
+  it('finds the first key after a prefix', () => {
     expect(behindPrefix('ab')).toBe('ac')
     expect(behindPrefix('a\u00ff\u00ff')).toBe('b')
     expect(behindPrefix('\u00ff')).toBeNull()

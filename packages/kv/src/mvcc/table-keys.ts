@@ -1,15 +1,15 @@
 /**
- * How keys, revisions and leases become keys of the tables:
+ * The layout of the tables:
  *
- *     current         key                                  record (record.ts) of every living key
- *     history         u64be revision | u32be place         what happened, and what was before (history.ts)
- *     past            escaped key | u64be revision         u32be place of the event: each deletion, and now and then a write, so that nobody has far to go
- *     chains          escaped key | u64be first revision   u64be revision | u32be place of the event that ended this run of appends, and has the bytes of all of it
+ *     current         key                                  the record (record.ts) of each current key
+ *     history         u64be revision | u32be place         events, with the versions that they superseded (history.ts)
+ *     past            escaped key | u64be revision         u32be place: indexes every deletion and some puts, to shorten searches
+ *     chains          escaped key | u64be first revision   u64be revision | u32be place of the event that holds the chain's value
  *     leases          u64be id                             lease (leases.ts)
- *     leaseKeys       u64be id | key                       nothing
- *     leaseDeadlines  u64be ms | u64be id                  nothing
+ *     leaseKeys       u64be id | key                       empty
+ *     leaseDeadlines  u64be ms | u64be id                  empty
  *
- * Escaped: every zero byte is followed by 0xff, and two zero bytes end the key; so keys keep their order whatever follows them.
+ * In an escaped key every zero byte is followed by 0xff, and two zero bytes end it, so keys keep their order whatever follows them.
  */
 import type { ByteString } from '../backend/byte-string.js'
 
@@ -18,7 +18,7 @@ const REVISION_BYTES = 8
 const PLACE_BYTES = 4
 const TERMINATOR = '\0\0'
 
-/** A safe integer >= 0 as 8 bytes, highest first. */
+/** Encodes a safe integer >= 0 as 8 big-endian bytes. */
 export function u64Key(value: number): ByteString {
   const high = Math.floor(value / TWO_32)
   return String.fromCharCode(
@@ -39,7 +39,7 @@ export function u32At(key: ByteString, at: number): number {
 
 export function u64At(key: ByteString, at: number): number {
   const high = u32At(key, at)
-  // The product would be a floating-point number to V8, which takes memory of its own in every object that holds it.
+  // V8 would treat the product as a double, which needs a heap allocation in every object that holds it.
   return high === 0 ? u32At(key, at + 4) : high * TWO_32 + u32At(key, at + 4)
 }
 
@@ -47,7 +47,7 @@ const escaped = (key: ByteString): ByteString => (key.includes('\0') ? key.repla
 
 export const pastKey = (key: ByteString, revision: number): ByteString => escaped(key) + TERMINATOR + u64Key(revision)
 
-/** Below all versions of the key. */
+/** Sorts before all versions of the key. */
 export const pastFrom = (key: ByteString): ByteString => escaped(key) + TERMINATOR
 
 export interface Version {
@@ -63,7 +63,7 @@ export function versionOf(pastTableKey: ByteString): Version {
   }
 }
 
-/** Behind all versions of the key. */
+/** Sorts after all versions of the key. */
 export const pastEnd = (key: ByteString): ByteString => `${escaped(key)}\0\u0001`
 
 export const u32Key = (value: number): ByteString =>
@@ -88,7 +88,7 @@ export const leaseAt = (key: ByteString, at: number): bigint =>
 
 export const LEASE_BYTES = 8
 
-/** The first key that is behind all that begin with `prefix`; null when there is none. */
+/** Returns the first key after all keys with this prefix, or null if there is none. */
 export function behindPrefix(prefix: ByteString): ByteString | null {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix.charCodeAt(at)

@@ -24,11 +24,11 @@ function tablesWith(bytesOf: (at: number) => number): MemoryBackend {
 }
 
 describe('the weight of a transaction', () => {
-  it('is nobody’s concern when it is about a few single keys', () => {
+  it('is not estimated for a few single keys', () => {
     expect([txnOf(PUTS.slice(0, 7)), txnOf(PUTS.slice(0, 8)), range({})].map(mayBeHeavy)).toEqual([false, true, true])
   })
 
-  it('is that of the values that it replaces, also in a nested one or in the other branch', () => {
+  it('includes the values that it replaces, also when nested or in the failure branch', () => {
     const txns: Txn[] = [txnOf(PUTS), txnOf([{ type: 'txn', txn: txnOf(PUTS) }]), { compares: [], success: [], failure: PUTS }]
     for (const txn of txns)
       expect(
@@ -42,13 +42,13 @@ describe('the weight of a transaction', () => {
       ).toEqual([false, true])
   })
 
-  it('is greater where keys are long', () => {
+  it('is greater for long keys', () => {
     const weightWith = (keyBytes: number): number => {
       const backend = new MemoryBackend()
       backend.write(1, (batch) => {
         for (let at = 0; at <= MOST_KEYS / 8; at++) batch.put('current', `\u0001${at}`.padEnd(keyBytes), NO_END)
       })
-      // As a backend on disk does it.
+      // Count in small steps, like a disk backend.
       const countSome = backend.countSome.bind(backend)
       backend.countSome = (table, part) => countSome(table, part, 32)
       return keysInRanges(backend, range({}), MOST_KEYS)
@@ -56,7 +56,7 @@ describe('the weight of a transaction', () => {
     expect([200, 4000].map(weightWith)).toEqual([MOST_KEYS / 8 + 1, MOST_KEYS + 1])
   })
 
-  it.each([2, 3, 4, 5])('is noticed when one value in %i is large, whichever', (period) => {
+  it.each([2, 3, 4, 5])('notices when one value in %i is large, at any offset', (period) => {
     for (let large = 0; large < period; large++)
       expect(
         isHeavy(
@@ -67,7 +67,7 @@ describe('the weight of a transaction', () => {
       ).toBe(true)
   })
 
-  it('is learnt from a few of them', () => {
+  it('is estimated from a sample of the values', () => {
     const tables = tablesWith(() => 1)
     let reads = 0
     const get = tables.get.bind(tables)
@@ -79,13 +79,13 @@ describe('the weight of a transaction', () => {
     expect(reads).toBeLessThan(KEYS / 7)
   })
 
-  it('has nothing of what a range only counts, or what lies behind its limit', () => {
+  it('excludes the values that a range only counts, or that lie past its limit', () => {
     const tables = tablesWith(() => 100_000)
     const ranges = [{}, { countOnly: true }, { limit: 10 }, { limit: 10, sortTarget: 'value' as const }, { limit: 10, minModRevision: 9 }]
     expect(ranges.map((parts) => isHeavy(tables, range(parts), MOST_KEYS))).toEqual([true, false, false, true, true])
   })
 
-  it('is none when it is refused', () => {
+  it('is not heavy for a transaction that will be refused', () => {
     const tables = tablesWith(() => 100_000)
     const twice = txnOf([...PUTS.slice(1), put(1)])
     const ranged = txnOf([{ type: 'delete', ...ALL, previous: false }, put(1)])

@@ -1,4 +1,4 @@
-/** How much work a transaction would be. Estimates: they decide when and in how many turns it is done, never what it does. */
+/** Estimates the work of a transaction. The estimates affect only scheduling, never results. */
 import { countOf } from '../backend/all-of.js'
 import type { TableReader } from '../backend/backend.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
@@ -8,25 +8,25 @@ import { boundsOf, isFiltered, type KeyRange, type RangeRequest } from '../model
 import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } from '../model/txn.js'
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
 
-/** So many bytes of values are as much work as a key. */
+/** This many bytes of values cost as much as one key. */
 export const BYTES_OF_KEY = 4096
-/** So many bytes of a key are as much work as another key. */
+/** This many bytes of a key cost as much as one more key. */
 const KEY_BYTES_OF_KEY = 256
-/** Of so many keys one is read to learn how large their values are: to read all would be much of what the transaction costs. */
+/** One value in this many is sampled, because reading all of them would be much of the transaction's cost. */
 const KEYS_PER_SAMPLE = 8
-/** Its multiples spread evenly behind the point, and never repeat: no pattern of small and large values stays unseen. */
+/** Its multiples have evenly spread fractional parts, so no periodic pattern of value sizes escapes the sample. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 
-/** Without a look at the state. */
+/** A first test that reads no state. */
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
 /**
- * Whether its ranges have more than `mostKeys` keys, or the values that it reads are more work than so many, or a sample of them takes
- * a whole step to read. Not when it is refused.
+ * Whether the transaction's ranges have more than `mostKeys` keys, its values cost as much, or reading a sample of them takes a whole step.
+ * False if it will be refused.
  */
 export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
-  // To check many writes for duplicates takes long: it is left to the end, unless the tables are asked about ranges that may be none.
+  // The duplicate check is slow, so it comes last. Ranges must be validated first, because the tables are queried with them.
   if (!isRanged(txn)) return readsMore(tables, txn, mostKeys, timer) && txnRefusal(txn, clusterVersion) === null
   if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, mostKeys)
@@ -50,7 +50,7 @@ function readsMore(tables: TableReader, txn: Txn, mostKeys: number, timer: StepT
 
 const nameOf = (key: ByteString | Uint8Array): ByteString => (typeof key === 'string' ? key : keyToString(key))
 
-/** Those whose values it may read, in either branch; `most` of each range. */
+/** Returns the keys whose values either branch may read, up to `most` per range. */
 function keysRead(
   tables: TableReader,
   txn: Txn,
@@ -78,14 +78,14 @@ const readAtMost = (request: RangeRequest, most: number): number =>
   request.limit > 0 && request.sortTarget === 'key' && !isFiltered(request) ? Math.min(most, request.limit) : most
 
 /**
- * How many keys it looks at, or changes, by its ranges in either branch; `most` + 1 = more than `most`, which bounds the work. An estimate
- * that is too high for what is not taken, and never much too low.
+ * Estimates the keys that the ranges of both branches read or change. Stops at `most` + 1, which bounds the work. It overestimates by the
+ * branch that is not taken, and is never much too low.
  */
 export const keysInRanges = (tables: TableReader, txn: Txn, most: number): number => most - leftOf(tables, txn, most)
 
 const weightOf = (key: ByteString): number => Math.ceil(key.length / KEY_BYTES_OF_KEY)
 
-/** What is left of so many keys. */
+/** Returns `most` minus the keys in the ranges, or -1 if they are more. */
 function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: number): number {
   let left = most
   const take = (range: KeyRange): void => {
@@ -99,7 +99,7 @@ function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: 
     if (operation.type === 'txn') left = leftOf(tables, operation.txn, left)
     else if (operation.type === 'delete') take(operation)
     else if (operation.type === 'range') {
-      // How many keys of the past there are is not known before somebody has looked.
+      // The number of keys at an old revision is unknown until they are read.
       if (operation.request.revision !== 0 && operation.request.rangeEnd.length > 0) left = -1
       take(operation.request)
     }
@@ -108,7 +108,7 @@ function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: 
   return left
 }
 
-/** Whether any compare or operation of it is about a range. */
+/** Whether any compare or operation has a key range. */
 export const isRanged = ({ compares, success, failure }: Txn): boolean =>
   compares.some(({ rangeEnd }) => rangeEnd.length > 0) || success.some(hasRange) || failure.some(hasRange)
 

@@ -1,4 +1,4 @@
-/** The ways in which a range scan goes through the tables. */
+/** The iterators with which a range scan reads the tables. */
 import type { TableEntry, TableRange } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
@@ -12,11 +12,11 @@ import type { KeyEntry, KeyRecord } from '../model/key-record.js'
 
 export const PAGE_KEYS = 64
 
-/** Goes through the living keys of a range in order, once. */
+/** Iterates once over the keys of a range, in order. */
 export interface Walk {
-  /** The living ones of the next keys, PAGE_KEYS at most; null = the end. */
+  /** Returns up to PAGE_KEYS further entries, possibly none, or null at the end. */
   next(): readonly KeyEntry[] | null
-  /** Counts on from where `next` is, about `most` keys; null = the end. */
+  /** Counts about `most` further keys. Returns null at the end. */
   count(most: number): number | null
 }
 
@@ -29,7 +29,7 @@ const entryOf = (key: ByteString, record: KeyRecord): KeyEntry => ({
   value: record.value,
 })
 
-/** What most ranges ask for. To read one key costs much less than to look for the first ones of a range. */
+/** The most common range. A point read is much cheaper than a range seek. */
 export class SingleKey implements Walk {
   readonly #reader: VersionReader
   readonly #key: ByteString
@@ -80,7 +80,7 @@ export class CurrentWalk implements Walk {
     return page.map(({ key, value }) => entryOf(key, decodeRecord(value)))
   }
 
-  /** In ascending order, also when the walk is not: nobody reads on behind it. */
+  /** Counts upwards even in a reverse walk, which is safe because `next` is never called afterwards. */
   count(most: number): number | null {
     if (this.#isCounted) return null
     const { keys, rest } = this.#reader.tables.countSome('current', this.#range(), most)
@@ -99,9 +99,9 @@ export class CurrentWalk implements Walk {
   }
 }
 
-/** At an old revision: the keys that live now and those that were deleted, merged. */
+/** Walks a range at an old revision, by merging the current keys with those deleted since. */
 export class PastWalk implements Walk {
-  /** Living keys that were read, and are not passed yet. */
+  /** Current keys that have been read but not yet visited. */
   readonly #ahead: TableEntry[] = []
   readonly #reader: VersionReader
   readonly #reverse: boolean
@@ -110,7 +110,7 @@ export class PastWalk implements Walk {
   #from: ByteString
   #to: ByteString | null
 
-  /** With `hasFixedPages`, it looks at every key that `past` has, so that its pages end where those of every release do. */
+  /** With `hasFixedPages` it visits every key in `past`, so that its pages end at the same keys in every release. */
   constructor(reader: VersionReader, { from, to, reverse = false }: TableRange, revision: number, hasFixedPages: boolean) {
     this.#deleted = hasFixedPages ? null : new DeletedKeys(reader, revision)
     this.#reader = reader
@@ -121,8 +121,8 @@ export class PastWalk implements Walk {
   }
 
   /**
-   * Very many keys in a row may have been absent then: nobody waits until one is found that was there. And values that are small or gone
-   * may have been large.
+   * May return an empty page, because very many consecutive keys may not have existed at the revision. It also stops by bytes, because an
+   * old value can be large although the current one is small or deleted.
    */
   next(): readonly KeyEntry[] | null {
     const ahead = this.#ahead
@@ -166,7 +166,7 @@ export class PastWalk implements Walk {
     return this.#deleted.first({ from: this.#from, to: this.#to, reverse: this.#reverse })
   }
 
-  /** Answers the bytes of its value. */
+  /** Adds the key's old version to `found`, if it had one, and returns the size of its value. */
   #take(found: KeyEntry[], key: ByteString, current?: StoredRecord): number {
     const record = this.#reader.pastAt(key, this.#revision, current)
     if (record !== undefined) found.push(entryOf(key, record))

@@ -11,7 +11,7 @@ import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
 import { type ChangedKeys, EventJournal } from './event-journal.js'
 
 const EMPTY = new Uint8Array(0)
-/** Every so many versions of a key `past` names the event: who looks for an old version goes back no further than that. */
+/** `past` indexes one in this many versions of a key, which bounds the search for an old version. */
 const NAMED_VERSIONS = 16
 /** Zeros follow the shared bytes, so that a longer head decodes without an error and is recognized by its length. */
 const sharedHead = new Uint8Array(64)
@@ -20,22 +20,22 @@ export interface Written {
   readonly record: RecordHead
   readonly valueBytes: number
   readonly previous: StoredHead | undefined
-  /** The record of `previous`, when it was asked for. */
+  /** The encoded record of `previous`, if it was requested. */
   readonly stored: Uint8Array | undefined
 }
 
-/** What was removed. */
+/** A version that is deleted or superseded. */
 export interface Removed {
   readonly previous: StoredHead
   /** The record, if it was asked for; otherwise at least its head, until the next change. */
   readonly stored: Uint8Array
-  /** Of the whole record. */
+  /** The length of the whole record. */
   readonly length: number
 }
 
 /**
- * Changes keys inside one batch. Everything between two calls of `finish` is one revision: it is taken when something has changed, and no
- * key changes twice in it.
+ * Writes keys inside one batch. The changes between two calls of `finish` form one revision, in which no key may change twice. Without
+ * changes, no revision is taken.
  */
 export class VersionWriter {
   readonly reader: VersionReader
@@ -45,7 +45,7 @@ export class VersionWriter {
   readonly #journal: EventJournal | ChangedKeys | null
   #place = 0
 
-  /** Writes down what it changes in `journal`, when somebody wants that. */
+  /** Records its changes in `journal`, if that is open. */
   constructor(batch: WriteBatch, counters: Counters, history: HistoryEnd, journal: EventJournal | ChangedKeys | null = null) {
     this.#batch = batch
     this.#counters = counters
@@ -54,19 +54,19 @@ export class VersionWriter {
     this.reader = new VersionReader(batch)
   }
 
-  /** Ends the revision; answers the store's revision now. */
+  /** Ends the revision, and returns the store's revision. */
   finish(): number {
     if (this.#place > 0) this.#counters.revision += 1
     this.#place = 0
     return this.#counters.revision
   }
 
-  /** Before somebody reads at an old revision inside the batch. */
+  /** Call this before reading at an old revision inside the batch. */
   flushHistory(): void {
     this.#history.flush(this.#batch)
   }
 
-  /** `imported` overrides what would follow from the previous version. */
+  /** `imported` overrides the metadata that would follow from the previous version. */
   put(
     key: ByteString,
     value: Uint8Array,
@@ -79,7 +79,7 @@ export class VersionWriter {
     const stored = old?.stored
     const next = this.#head(previous, lease, 0)
     const head = imported === undefined ? next : { ...next, createRevision: imported.createRevision, version: imported.version }
-    // First: what was peeked at does not outlast the deletion of the key from its lease.
+    // This must come first: peeked bytes do not survive the delete in `leaseKeys`.
     this.#supersede(key, head, old)
     const bytes = this.#encode(head, value, EMPTY)
     this.#write(key, bytes, value.length, lease, previous)
@@ -87,7 +87,7 @@ export class VersionWriter {
     return { record: head, valueBytes: value.length, previous, stored: withStored ? stored : undefined }
   }
 
-  /** Adds to the end of the value; the key keeps its lease. A key that is absent is put without one. */
+  /** Appends to the value, and keeps the key's lease. A missing key is created without one. */
   append(key: ByteString, more: Uint8Array): Written {
     const stored = this.#batch.get('current', key)
     if (stored === undefined) return this.put(key, more, 0n)
@@ -103,7 +103,7 @@ export class VersionWriter {
     return { record: head, valueBytes, previous, stored: undefined }
   }
 
-  /** Returns what was deleted; undefined when there was nothing. */
+  /** Returns the deleted version, or undefined if the key did not exist. */
   remove(key: ByteString, withStored = false): Removed | undefined {
     const old = this.#lookUp(key, withStored)
     if (old === undefined) return undefined
@@ -128,7 +128,7 @@ export class VersionWriter {
   /** Reads the version that is about to be superseded; its value only if the caller, a watch or the backend needs it. */
   #lookUp(key: ByteString, withStored: boolean): Removed | undefined {
     const batch = this.#batch
-    // The journal keeps what it is given.
+    // The journal keeps the bytes, so they must not be a temporary view.
     const isKept = withStored || this.#journal instanceof EventJournal
     if (!isKept && isSharing(batch)) {
       const length = batch.readHead(key, sharedHead)
@@ -140,7 +140,7 @@ export class VersionWriter {
     return stored === undefined ? undefined : { previous: decodeHead(stored), stored, length: stored.length }
   }
 
-  /** All keys of the range were removed. */
+  /** Tells the backend that all keys of the range were deleted. */
   emptied(from: ByteString, to: ByteString): void {
     this.#batch.emptied?.('current', { from, to })
   }
@@ -154,7 +154,7 @@ export class VersionWriter {
   }
 
   #encode(head: RecordHead, value: Uint8Array, more: Uint8Array): Uint8Array {
-    // The journal keeps what it is given.
+    // The journal keeps the bytes, so they cannot be in the scratch buffer.
     return encodeRecord(head, value, more, this.#journal === null ? this.#batch : null)
   }
 
@@ -169,7 +169,7 @@ export class VersionWriter {
     this.#counters.dataBytes += valueBytes - (previous === undefined ? -key.length : previous.valueBytes)
   }
 
-  /** A living version goes to the past, as it is; it ends its run of appends. */
+  /** Moves the current version to the history unchanged, which ends its append chain. */
   #supersede(key: ByteString, head: RecordHead, old: Removed | undefined): void {
     const flags = this.#flagsOf(head) | (old === undefined ? 0 : this.#endRun(key, head.modRevision, old.previous))
     this.#event(key, head.modRevision, flags, old?.stored, old?.length)

@@ -15,7 +15,7 @@ const change: fc.Arbitrary<MembershipChange> = fc.oneof(
   fc.record({ type: fc.constant('update' as const), member }),
 )
 
-/** Everything that an operator can ask. */
+/** Any admin request. */
 export const adminRequest: fc.Arbitrary<AdminRequest> = fc.oneof(
   fc.constant({ type: 'members' as const }),
   fc.record({ type: fc.constant('change' as const), changes: fc.array(change, { maxLength: 4 }), force: fc.boolean() }),
@@ -62,7 +62,7 @@ const view = fc.record({
   members: fc.array(row, { maxLength: 4 }),
 })
 
-/** Every answer to an operator. */
+/** Any admin response. */
 export const adminAnswer: fc.Arbitrary<AdminAnswer> = fc.oneof(
   fc.record({ type: fc.constant('members' as const), view }),
   fc.record({ type: fc.constant('changed' as const), index: natural, ids: fc.array(natural, { maxLength: 4 }) }),

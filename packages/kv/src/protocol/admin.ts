@@ -1,9 +1,9 @@
 /**
- * What operators ask of a cluster, and the answers. Inside the frames `admin` (requests.ts, responses.ts):
+ * The bodies of `admin` frames (requests.ts, responses.ts):
  *
  *     request   u8 1 members   |
  *               u8 2 change    | u8 force | varint count, changes
- *               u8 3 transfer  | varint target (0 = the member that is furthest)
+ *               u8 3 transfer  | varint target (0 = the most up-to-date voter)
  *               u8 4 stateHashes
  *               u8 5 alarms    | u8 disarm
  *     change    u8 1 add       | member | u8 promote | u8 witness
@@ -12,12 +12,12 @@
  *               u8 6 update    | member
  *     member    varint id (0 = the cluster chooses) | string name | string address | string clientAddress
  *     answer    u8 1 members   | varint clusterId | varint leaderId | varint term | varint commitIndex | varint count, rows
- *               u8 2 changed   | varint index | varint count, ids (of the members that were added or replace others, in the order of the changes)
+ *               u8 2 changed   | varint index | varint count, ids of the new members, in the order of the changes
  *               u8 3 transferred | varint leaderId
  *               u8 4 stateHashes | varint memberId | varint count, marks: varint index, string hash
- *               u8 5 alarms    | varint count, alarms (those that are raised now) | varint count, alarms (those that were cleared)
- *     alarm     as in the state (model/alarms.ts) | u8 by hand
- *     row       member | u8 role | u8 stage | varint replaces (0 = nobody) | varint rounds | varint lag | u8 healthy | varint heardMsAgo
+ *               u8 5 alarms    | varint count, active alarms | varint count, cleared alarms
+ *     alarm     as in the state (model/alarms.ts) | u8 raised by an operator
+ *     row       member | u8 role | u8 stage | varint replaces (0 = none) | varint rounds | varint lag | u8 healthy | varint heardMsAgo
  *               | u8 sending
  *
  * A row that is not healthy, has heardMsAgo 0 and is not probed means a stalled disk. Older clients show such a member as silent.
@@ -30,14 +30,14 @@ export type AdminRequest =
   | { readonly type: 'members' }
   /** A member with id 0 gets an id from the cluster. */
   | { readonly type: 'change'; readonly changes: readonly MembershipChange[]; readonly force: boolean }
-  /** Null: the voter that is furthest. */
+  /** A null target selects the most up-to-date voter. */
   | { readonly type: 'transfer'; readonly target: number | null }
-  /** Of the asked member itself, whoever leads. */
+  /** Served by the receiving member itself, leader or not. */
   | { readonly type: 'stateHashes' }
-  /** `disarm`: clears what was raised by hand. */
+  /** `disarm` clears the alarms that operators raised. */
   | { readonly type: 'alarms'; readonly disarm: boolean }
 
-/** What concerns the cluster: any member that leads may be asked, and another one when that one falls silent. */
+/** The requests that any current leader can serve, so they may be retried on another member. */
 export type LeaderRequest = Exclude<AdminRequest, { readonly type: 'stateHashes' }>
 
 /** A `voter` votes and holds the data. A `learner` holds the data and does not vote. A `witness` votes and holds no data. */
@@ -117,7 +117,7 @@ export type AdminAnswer =
 const REQUESTS = { members: 1, change: 2, transfer: 3, stateHashes: 4, alarms: 5 } as const
 const CHANGES = { add: 1, promote: 2, demote: 3, remove: 4, replace: 5, update: 6 } as const
 const ANSWERS = { members: 1, changed: 2, transferred: 3, stateHashes: 4, alarms: 5 } as const
-/** Position = number on the wire: only ever append. */
+/** The wire number is the position, so only append to these lists. */
 const ROLES: readonly MembershipRole[] = ['voter', 'learner', 'witness']
 const STAGES: readonly MembershipStage[] = ['settled', 'joining', 'leaving']
 const SENDING: readonly MemberDetail['sending'][] = ['self', 'probe', 'replicate', 'snapshot']
@@ -263,7 +263,7 @@ function writeAlarms(writer: ByteWriter, alarms: readonly AlarmDetail[]): void {
   }
 }
 
-/** Members are told without their sign. */
+/** Member ids are reported as unsigned numbers. */
 function readAlarms(reader: ByteReader): AlarmDetail[] {
   const alarms: AlarmDetail[] = []
   for (let left = reader.count('alarms', SMALLEST_ALARM_BYTES); left > 0; left--) {

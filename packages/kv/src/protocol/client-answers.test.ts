@@ -24,8 +24,8 @@ const reading = (valueBytes: number): TxnReading => ({
   },
 })
 
-describe('answers to clients', () => {
-  it('asks for ranges in slices', () => {
+describe('client queries', () => {
+  it('turns a range into a sliced scan', () => {
     const range = { type: 'range', request: { ...PLAIN_RANGE, key: new Uint8Array(1), rangeEnd: new Uint8Array(0) }, maxBytes: 10 } as const
     expect(inSlices(range)).toEqual({ ...range, type: 'scan' })
     expect(inSlices({ type: 'leases', from: 0n })).toEqual({ type: 'leases', from: 0n })
@@ -39,7 +39,7 @@ describe('answers to clients', () => {
     expect(await clientAnswer({ type: 'txn', answer: Promise.resolve(refused) })).toEqual({ type: 'txn', ...refused })
   })
 
-  it('refuses transactions that read too much, to the byte', async () => {
+  it('refuses a transaction whose response is one byte over the limit', async () => {
     const { outcome } = reading(0)
     const most = MAX_TXN_ANSWER_BYTES - (outcome === null ? 0 : outcomeBytes(outcome))
     const answered = async (bytes: number) => await clientAnswer({ type: 'txn', answer: Promise.resolve(reading(bytes)) })
@@ -47,7 +47,7 @@ describe('answers to clients', () => {
     expect(await answered(most + 1)).toEqual({ type: 'txn', revision: 7, refusal: 'TOO_LARGE', outcome: null })
   })
 
-  it('has no answer for what clients do not ask', async () => {
+  it('rejects a response type that clients do not query', async () => {
     await expect(clientAnswer({ type: 'get', revision: 1, record: null })).rejects.toMatchObject({ code: 'INVALID' })
   })
 })

@@ -1,4 +1,4 @@
-/** What clients may ask of the state machine, and what it answers them: the same over a network and in this process. */
+/** Adapts client queries to the state machine and its responses back, for both network and embedded clients. */
 import { BalsaError, invariant } from '@balsa/raft'
 import type { KvAnswer, KvQuery, TxnReading } from '../model/kv-queries.js'
 import { MAX_TXN_ANSWER_BYTES } from '../model/limits.js'
@@ -6,10 +6,10 @@ import type { TxnOutcome } from '../model/txn.js'
 import { ENTRY_BYTES } from '../model/key-range.js'
 import type { ClientQuery, ClientQueryAnswer } from './queries.js'
 
-/** The query as the state machine answers it without making others wait: ranges in slices. */
+/** Turns a range into a scan, which runs in time slices and does not block other work. */
 export const inSlices = (query: ClientQuery): KvQuery => (query.type === 'range' ? { ...query, type: 'scan' } : query)
 
-/** Waits for what is answered in slices. Throws INVALID (refused) for an answer to another kind of question. */
+/** Awaits the response of a sliced query. Throws INVALID for a response type that clients do not query. */
 export async function clientAnswer(answer: KvAnswer): Promise<ClientQueryAnswer> {
   switch (answer.type) {
     case 'range':
@@ -25,13 +25,13 @@ export async function clientAnswer(answer: KvAnswer): Promise<ClientQueryAnswer>
   }
 }
 
-/** A transaction that reads may answer as much as one that writes. */
+/** Gives a read-only transaction the same response limit as a writing one. */
 const bounded = (reading: TxnReading): TxnReading =>
   reading.outcome !== null && outcomeBytes(reading.outcome) > MAX_TXN_ANSWER_BYTES
     ? { revision: reading.revision, refusal: 'TOO_LARGE', outcome: null }
     : reading
 
-/** Of a transaction that has only read, about what it takes in a frame. */
+/** The approximate size of a read-only transaction's outcome in a frame. */
 export function outcomeBytes({ responses }: TxnOutcome): number {
   let bytes = 0
   for (const response of responses) {

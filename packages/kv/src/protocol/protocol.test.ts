@@ -12,7 +12,7 @@ import type { ReadMode } from './read-mode.js'
 import { type ClientRequest, decodeRequest, MAX_CLIENT_FRAME_BYTES, requestIdOf, writeRequest } from './requests.js'
 import { decodeResponse, errorFromWire, type ServerResponse, wireError, writeResponse } from './responses.js'
 
-/** Any function of the bytes does here; the real one is the host's. */
+/** A stand-in checksum. The host provides the real one. */
 const crc32 = (data: Uint8Array, previous = 0): number => data.reduce((sum, byte) => (Math.imul(sum, 31) + byte) >>> 0, previous)
 
 function bodyOf(write: (writer: ByteWriter) => void): Uint8Array {
@@ -211,9 +211,7 @@ const response: fc.Arbitrary<ServerResponse> = fc.oneof(
   fc.record({ type: fc.constant('answer' as const), id, ageMs: fc.option(fc.nat()), answer: queryAnswer }),
 )
 
-/**
- * Decodes damaged bytes: either MALFORMED (or VERSION_MISMATCH, from a command), or something that decodes. Nothing else is ever thrown.
- */
+/** Asserts that decoding corrupted bytes either succeeds or throws MALFORMED or VERSION_MISMATCH. Truncated bytes must throw. */
 function survives(body: Uint8Array, position: number, flip: number, cut: boolean, decode: (bytes: Uint8Array) => unknown): void {
   const at = position % body.length
   const damaged = cut ? body.slice(0, at) : body.map((byte, index) => (index === at ? byte ^ flip : byte))
@@ -228,7 +226,7 @@ function survives(body: Uint8Array, position: number, flip: number, cut: boolean
 }
 
 describe('client protocol', () => {
-  it('carries every request', () => {
+  it('round-trips every request', () => {
     fc.assert(
       fc.property(request, (given) => {
         const decoded = decodeRequest(requestBody(given))
@@ -240,14 +238,14 @@ describe('client protocol', () => {
     )
   })
 
-  it('has no query that writes', () => {
+  it('rejects a query that writes', () => {
     const key = new Uint8Array(1)
     const writing: ClientQuery = { type: 'txn', txn: { compares: [], success: [], failure: [{ type: 'append', key, value: key }] } }
     const body = requestBody({ type: 'query', id: 1, query: writing, consistency: 'linearizable' })
     expect(() => decodeRequest(body)).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
 
-  it('carries every response', () => {
+  it('round-trips every response', () => {
     const event = { type: 'delete', key: new Uint8Array(0), record: null, previous: null, revision: 0 } as const
     const smallestEvents: ServerResponse = { type: 'events', id: 1, watched: { revision: 0, position: 0, more: false, events: [event] } }
     fc.assert(
@@ -258,7 +256,7 @@ describe('client protocol', () => {
     )
   })
 
-  it('detects every cut, and survives every flipped byte', () => {
+  it('detects every truncation, and handles every flipped byte', () => {
     fc.assert(
       fc.property(request, response, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (asked, answered, position, flip, cut) => {
         survives(requestBody(asked), position, flip, cut, decodeRequest)
@@ -268,7 +266,7 @@ describe('client protocol', () => {
     )
   })
 
-  it('survives garbage', () => {
+  it('handles random bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), (garbage) => {
         survives(garbage, 0, 0, false, decodeRequest)
@@ -278,7 +276,7 @@ describe('client protocol', () => {
     )
   })
 
-  it('keeps the family of a code that it does not know', () => {
+  it('keeps the family of an unknown error code', () => {
     const unknown = { message: 'm', hint: '', leaderAddress: '', leaderId: 0, code: 'BRAND_NEW' }
     expect(errorFromWire({ ...unknown, family: 'refused' }).family).toBe('refused')
     expect(errorFromWire({ ...unknown, family: 'unknown' }).family).toBe('unknown')
@@ -286,7 +284,7 @@ describe('client protocol', () => {
     expect(errorFromWire({ ...unknown, code: '__proto__', family: 'refused' }).code).toBe('UNAVAILABLE')
   })
 
-  it('gives an error back as it was, and hides the text of foreign ones', () => {
+  it('round-trips a BalsaError, and hides the message of any other error', () => {
     const given = new BalsaError('NOT_LEADER', 'not here', { hint: 'there', leaderAddress: 'host:1', leaderId: 3 })
     expect(errorFromWire(wireError(given))).toMatchObject({
       code: 'NOT_LEADER',
@@ -298,7 +296,7 @@ describe('client protocol', () => {
     expect(JSON.stringify(wireError(new Error('password 123')))).not.toContain('123')
   })
 
-  it('sends an error text with half a surrogate pair, cut to a bearable length', () => {
+  it('truncates a long error message, and replaces a split surrogate pair', () => {
     const given = wireError(new BalsaError('INVALID', `${'x'.repeat(999)}😀 and \ud800`))
     const decoded = decodeResponse(responseBody({ type: 'error', id: 1, error: given }))
     expect(decoded.type === 'error' && decoded.error.message).toBe(`${'x'.repeat(999)}\ufffd`)

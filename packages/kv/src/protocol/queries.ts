@@ -1,14 +1,14 @@
 /**
- * What the frames `query` and `answer` carry (requests.ts, responses.ts):
+ * The bodies of `query` and `answer` frames (requests.ts, responses.ts):
  *
  *     query    u8 1 range  | range request (txn-codec.ts) | varint maxBytes
  *              u8 2 lease  | 8 bytes lease | u8 with keys | bytes keys from
  *              u8 3 leases | 8 bytes from
- *              u8 4 txn    | transaction (txn-codec.ts), which writes nothing
+ *              u8 4 txn    | read-only transaction (txn-codec.ts)
  *     answer   u8 1 range  | varint revision | u8 refusal (0 none, else its number + 1) | when none: range result (txn-codec.ts)
  *              u8 2 lease  | varint revision | u8 present | when present: varint ttlMs | varint remainingMs | varint count, keys as bytes | u8 more
  *              u8 3 leases | varint revision | varint count, 8 bytes each | u8 more
- *              u8 4 txn    | varint revision | u8 refusal | when none: answer of a transaction (txn-codec.ts)
+ *              u8 4 txn    | varint revision | u8 refusal | when none: outcome (txn-codec.ts)
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
@@ -37,9 +37,9 @@ import {
 import { canWrite, type Txn } from '../model/txn.js'
 import { REFUSAL_CODES, type RefusalCode } from '../model/result.js'
 
-/** Queries that clients may ask. */
+/** The queries that clients may send. */
 export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery
-/** What was read; values belong to the store. */
+/** The result of a read-only transaction. The store owns the values. */
 export type TxnQueryAnswer = { readonly type: 'txn' } & TxnReading
 export type ClientQueryAnswer = RangeAnswer | LeaseAnswer | LeasesAnswer | TxnQueryAnswer
 

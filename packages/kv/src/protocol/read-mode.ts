@@ -1,26 +1,23 @@
 /**
- * What a read demands, and its bytes: u8 consistency (0 linearizable, 1 stale, 2 lease), and for a stale one: varint, 0 = of any age, else
- * the greatest age in ms, plus 1.
+ * The consistency of a read. It is encoded as u8 consistency (0 linearizable, 1 stale, 2 lease), followed for a stale read by a varint: 0
+ * for any age, or else the maximum age in ms plus 1.
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 
 /**
  * - `linearizable`: sees every write that was acknowledged before the read began.
- * - `lease`: the same, served from the leader's lease; refused (LEASES_OFF) where leases are off.
- * - `stale`: whatever the asked member has applied, of any age or at most `maxStaleMs` old.
+ * - `lease`: the same, served from the leader's lease. Refused with LEASES_OFF if leader leases are disabled.
+ * - `stale`: sees what the receiving member has applied, of any age or at most `maxStaleMs` old.
  */
 export type Consistency = 'linearizable' | 'lease' | 'stale'
 
 export interface ReadMode {
   readonly consistency: Consistency
-  /**
-   * For `stale` only: greatest age of the answer in whole ms; refused (TOO_STALE) by a member that does not know its state to be that
-   * young.
-   */
+  /** For `stale` only: the maximum age in whole ms. A member that cannot prove that its state is this recent refuses with TOO_STALE. */
   readonly maxStaleMs?: number
 }
 
-/** Position = number on the wire: only ever append. */
+/** The wire number is the position, so only append to this list. */
 export const CONSISTENCIES: readonly Consistency[] = ['linearizable', 'stale', 'lease']
 
 export function writeReadMode(writer: ByteWriter, { consistency, maxStaleMs }: ReadMode): void {
@@ -36,7 +33,7 @@ export function readReadMode(reader: ByteReader): ReadMode {
   return bound === 0 ? { consistency } : { consistency, maxStaleMs: bound - 1 }
 }
 
-/** The age of an answer: 0 = unknown, else ms plus 1, rounded up so that it stays a bound. */
+/** Encodes the age of a response: 0 if unknown, or else ms plus 1, rounded up so that it remains an upper bound. */
 export function writeAge(writer: ByteWriter, ageMs: number | null): void {
   writer.varint(ageMs === null || !Number.isFinite(ageMs) ? 0 : Math.ceil(ageMs) + 1)
 }

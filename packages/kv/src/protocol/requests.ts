@@ -1,20 +1,20 @@
 /**
- * The client protocol, client to server. Both sides begin with CLIENT_MAGIC and then send frames; the first frame is the client's hello,
- * answered by a welcome or by an error with id 0, after which the connection ends. A client may send requests right behind its hello.
+ * The client protocol, client to server. Both sides send CLIENT_MAGIC and then frames. The first frame is the client's hello. The server
+ * responds with a welcome, or with an error with id 0 and closes the connection. A client may send requests right after its hello.
  *
  *     hello   u8 1 | u16 lowest version | u16 highest version
  *     get     u8 2 | u32 id | read mode (read-mode.ts) | bytes key
  *     write   u8 3 | u32 id | the rest: a command exactly as it goes into the log (command.ts)
  *     status  u8 4 | u32 id
  *     query   u8 5 | u32 id | read mode | query (queries.ts)
- *     watch   u8 6 | u32 id | u32 credit | watch (watching.ts); answered by `events` frames until an error ends it
- *     credit  u8 7 | u32 id of the watch | u32 bytes; from 0.4.0, 0 bytes ask for an `events` frame with the position
+ *     watch   u8 6 | u32 id | u32 credit | watch (watching.ts); `events` frames follow until an error ends it
+ *     credit  u8 7 | u32 id of the watch | u32 bytes; from 0.4.0, 0 bytes request an `events` frame with the position
  *     cancel  u8 8 | u32 id of a watch, or of a query after a `working`; ends it with ABORTED, unless it has ended
- *     login   u8 9 | u32 id | string user | string password | string token: one of the last two; whatever is asked after its answer is asked by that user
+ *     login   u8 9 | u32 id | string user | string password | string token: one of the last two; requests after its response run as that user
  *     history u8 10 | u32 id | checkpoint (history.ts); version 2
  *     admin   u8 32 | u32 id | admin request (admin.ts)
  *
- * Ids are chosen by the client, unique among its unanswered requests and never 0. Answers come in any order.
+ * The client chooses ids that are never 0 and unique among its pending requests. Responses may arrive in any order.
  */
 import { beginFrame, ByteReader, type ByteWriter, type Crc32, endFrame, type VersionRange } from '@balsa/raft'
 import { type Command, decodeCommand } from '../model/command.js'
@@ -28,7 +28,7 @@ import { readWatchRequest, writeWatchRequest } from './watching.js'
 
 export const CLIENT_PROTOCOL: VersionRange = { min: 1, max: 2 }
 
-/** Largest frame that a client sends. A little above the limit of a request, so that a request over it is told which limit. */
+/** The largest frame that a client sends. It is slightly above the request limit, so that an oversized request gets a precise error. */
 export const MAX_CLIENT_FRAME_BYTES: number = MAX_REQUEST_BYTES + 64 * 1024
 
 /** Holds a watch event with two values of LARGE_REQUEST_BYTES. Under the default limits, frames stay below the 4 MiB that 0.1.0 reads. */
@@ -49,12 +49,12 @@ export const RequestType = {
 } as const
 const REQUEST_TYPES: ReadonlySet<number> = new Set(Object.values(RequestType))
 
-/** Who somebody is, and what proves it. */
+/** A user name with a password or a token. */
 export interface Credentials {
   readonly user: string
   /** Empty when there is a token. */
   readonly password: string
-  /** As the answer to an earlier login gave it; empty when there is none. */
+  /** The token from an earlier login, or empty. */
   readonly token: string
 }
 
@@ -71,13 +71,13 @@ export type ClientRequest =
   | { readonly type: 'history'; readonly id: number; readonly checkpoint: HistoryCheckpoint }
   | { readonly type: 'admin'; readonly id: number; readonly admin: AdminRequest }
 
-/** As the server sees it: `parsed` is what `command` says. */
+/** A request as the server sees it: a write also has its decoded command. */
 export type DecodedRequest = Exclude<ClientRequest, { readonly type: 'write' }> | WriteRequest
 
 export interface WriteRequest {
   readonly type: 'write'
   readonly id: number
-  /** To be proposed as it is. A view of the frame. */
+  /** The bytes to propose, as a view into the frame. */
   readonly command: Uint8Array
   readonly parsed: Command
 }
@@ -113,8 +113,8 @@ export function writeRequest(writer: ByteWriter, request: ClientRequest, crc32: 
 }
 
 /**
- * Reads the body of a frame. Throws MALFORMED (refused) naming the field, or VERSION_MISMATCH (refused) for a command that this version
- * does not know. After MALFORMED the connection should be closed; {@link requestIdOf} tells whom to answer before.
+ * Decodes a frame's body. Throws MALFORMED for a bad field, or VERSION_MISMATCH for a command that this release does not know. After
+ * MALFORMED, respond to the id from {@link requestIdOf} and close the connection.
  */
 export function decodeRequest(body: Uint8Array): DecodedRequest {
   const reader = new ByteReader(body, 'client request')
@@ -164,7 +164,7 @@ function readRest(reader: ByteReader, type: number, id: number): DecodedRequest 
 function readVersions(reader: ByteReader): VersionRange {
   const protocol = { min: reader.u16('protocol.min'), max: reader.u16('protocol.max') }
   if (protocol.min > protocol.max) reader.fail('protocol', `${protocol.min} to ${protocol.max} is no range`)
-  // A newer version may say more behind this.
+  // The hello of a newer version may have more fields.
   if (protocol.max <= CLIENT_PROTOCOL.max) reader.end()
   return protocol
 }

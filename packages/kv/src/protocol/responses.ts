@@ -1,5 +1,5 @@
 /**
- * The client protocol, server to client (see requests.ts for the way there).
+ * The client protocol, server to client. requests.ts has the other direction.
  *
  *     welcome  u8 65 | u16 version | varint clusterId | varint memberId | string leaderAddress | u32 maxFrameBytes | u32 maxInFlight | string challenge
  *                    | in version 2: cluster (history.ts)
@@ -9,8 +9,8 @@
  *     status   u8 69 | u32 id | member status
  *     answer   u8 70 | u32 id | age | answer (queries.ts)
  *     events   u8 71 | u32 id of the watch | events (watching.ts)
- *     login    u8 72 | u32 id | string token: proves the same again, on other connections and to other members; empty while there are no users
- *     working  u8 73 | u32 id of a query that is being answered in slices: now and then, before its answer
+ *     login    u8 72 | u32 id | string token: valid on other connections and members; empty without authentication
+ *     working  u8 73 | u32 id: sent periodically while a sliced query runs
  *     cluster  u8 74 | u32 0 | cluster (history.ts); version 2
  *     history  u8 75 | u32 id | u8 whether the member's history contains the checkpoint; version 2
  *     admin    u8 96 | u32 id | admin answer (admin.ts)
@@ -52,17 +52,17 @@ export const ResponseType = {
 } as const
 
 export interface Welcome {
-  /** The version to speak from now on. */
+  /** The negotiated protocol version. */
   readonly protocol: number
   readonly clusterId: number
   readonly memberId: number
   /** Client address of the leader as this member knows it; empty when it knows none. */
   readonly leaderAddress: string
-  /** Largest frame that the server takes. */
+  /** The largest frame that the server accepts. */
   readonly maxFrameBytes: number
-  /** Most unanswered requests on this connection; more are refused with OVERLOADED. */
+  /** The most pending requests on this connection. Further ones are refused with OVERLOADED. */
   readonly maxInFlight: number
-  /** Made for this connection alone: with it another member proves that it is one. */
+  /** Unique to this connection. Another member uses it to prove its membership. */
   readonly challenge: string
   /** Present if the member answers `history` requests (version 2). */
   readonly cluster?: ClusterInfo
@@ -85,9 +85,7 @@ export type ServerResponse =
       readonly type: 'value'
       readonly id: number
       readonly revision: number
-      /**
-       * The state that was read holds everything that was committed so many ms before it was read, or later; null when that is not known.
-       */
+      /** The state that was read includes everything committed more than this many ms before the read; null if unknown. */
       readonly ageMs: number | null
       readonly record: KeyRecord | null
     }
@@ -103,9 +101,7 @@ export type ServerResponse =
 const FAMILIES: readonly ErrorFamily[] = ['refused', 'unknown', 'fatal']
 const MAX_TEXT = 1000
 
-/**
- * What the error frame for this error says. An error that is not Balsa's own becomes OUTCOME_UNKNOWN without its text: it may hold secrets.
- */
+/** Converts an error for an error frame. Anything but a BalsaError becomes OUTCOME_UNKNOWN without its message, which may hold secrets. */
 export function wireError(error: unknown): WireError {
   if (!(error instanceof BalsaError))
     return { family: 'unknown', code: 'OUTCOME_UNKNOWN', message: 'internal error', hint: '', leaderAddress: '', leaderId: 0 }
@@ -119,7 +115,7 @@ export function wireError(error: unknown): WireError {
   }
 }
 
-/** The error again. A code that this version does not know keeps its family: UNAVAILABLE when refused, else OUTCOME_UNKNOWN. */
+/** Rebuilds the error. An unknown code keeps its family: it becomes UNAVAILABLE if refused, and OUTCOME_UNKNOWN otherwise. */
 export function errorFromWire(error: WireError): BalsaError {
   const details = {
     ...(error.hint === '' ? {} : { hint: error.hint }),
@@ -178,10 +174,10 @@ function writeError(writer: ByteWriter, error: WireError): void {
   writer.varint(error.leaderId)
 }
 
-/** Cut to a bearable length; half a surrogate pair has no UTF-8 and must not make the answer fail. */
+/** Truncates the text, and replaces lone surrogates, which UTF-8 cannot encode. */
 const sendable = (text: string): string => text.slice(0, MAX_TEXT).replace(/\p{Surrogate}/gu, '\ufffd')
 
-/** Reads the body of a frame; bytes in it are views. Throws MALFORMED (refused) naming the field. */
+/** Decodes a frame's body; byte fields are views into it. Throws MALFORMED for a bad field. */
 export function decodeResponse(body: Uint8Array): ServerResponse {
   const reader = new ByteReader(body, 'server response')
   const type = reader.u8('frame type')

@@ -1,4 +1,4 @@
-/** What a member says about itself to clients and operators, and its bytes. */
+/** A member's status, and its encoding. */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { type MembershipRole, readMembershipRole, writeMembershipRole } from './admin.js'
 
@@ -69,7 +69,7 @@ export interface MemberStatus {
   readonly members: readonly MemberSummary[]
 }
 
-/** Position = number on the wire: only ever append. */
+/** The wire number is the position, so only append to this list. */
 const ROLES: readonly MemberRole[] = ['follower', 'preCandidate', 'candidate', 'leader']
 
 const NUMBERS = [
@@ -91,7 +91,7 @@ const NUMBERS = [
 
 const TEXTS = ['name', 'version', 'leaderAddress', 'stateHash'] as const satisfies readonly (keyof MemberStatus)[]
 
-/** A member is at least an id, three empty texts and a flag. */
+/** An id, three empty strings and a role. */
 const SMALLEST_MEMBER_BYTES = 5
 
 export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
@@ -128,7 +128,7 @@ export function readStatus(reader: ByteReader): MemberStatus {
   return { ...numbers, ...texts, role, leaderId: leaderId === 0 ? null : leaderId, members }
 }
 
-/** Only ever with the fixed field names above: no name comes from the wire. */
+/** `fields` is always one of the constant lists above, so no property name comes from the wire. */
 function readFields<Field extends string, Value>(fields: readonly Field[], read: (field: Field) => Value): Record<Field, Value> {
   return Object.fromEntries(fields.map((field) => [field, read(field)])) as Record<Field, Value>
 }

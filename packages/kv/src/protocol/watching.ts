@@ -1,22 +1,22 @@
 /**
- * What the frames `watch` and `events` carry (requests.ts, responses.ts):
+ * The bodies of `watch` and `events` frames (requests.ts, responses.ts):
  *
- *     watch    bytes key | bytes rangeEnd | varint startRevision | u8 flags (1 previous, 2 no puts, 4 no deletes) | u32 credit
+ *     watch    bytes key | bytes rangeEnd | varint startRevision | u8 flags (1 previous, 2 no puts, 4 no deletes)
  *     events   varint revision | varint position | u8 more | varint count, each:
  *                u8 flags (1 delete, 2 previous) | varint revision | bytes key | [record | bytes value] | [record | bytes value]
  *
- * `credit` is how many bytes of events, as {@link deliveredBytes} counts them, may be on their way without the client having asked for
- * more; an event that is larger than what is left still comes. Events without any event tell the position alone: the watch lives, and
- * nothing was missed.
+ * A watch's `credit` is the number of event bytes, as {@link deliveredBytes} counts them, that the server may send before the client grants
+ * more. An event larger than the remaining credit is still sent. A frame without events reports only the position: the watch is alive and
+ * has missed nothing.
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import type { KeyRecord, StoreEvent } from '../model/key-record.js'
 import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
 import type { WatchRequest } from '../watch/types.js'
 
-/** A part of what is watched. */
+/** One delivery of a watch. */
 export interface WatchedEvents {
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number
   /** Every event up to this revision has been delivered. */
   readonly position: number
@@ -27,7 +27,7 @@ export interface WatchedEvents {
 
 const WatchFlag = { previous: 1, noPut: 2, noDelete: 4 } as const
 const EventFlag = { delete: 1, previous: 2 } as const
-/** An event is at least its flags, a revision, and a key that is announced. */
+/** Its flags, a revision and a key length. */
 const SMALLEST_EVENT_BYTES = 3
 
 export function writeWatchRequest(writer: ByteWriter, request: WatchRequest): void {

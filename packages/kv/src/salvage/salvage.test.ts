@@ -83,7 +83,7 @@ it.each([...blocks.map((_, at) => ['history', at] as const), ['past', 0] as cons
   },
 )
 
-it('does not drop a revision that a write in the log reads, nor anything of intact tables', async () => {
+it('keeps a revision that a logged write reads, and reports no loss for intact tables', async () => {
   const reading = (revision: number) =>
     log(
       machine.entry(

@@ -1,5 +1,5 @@
 /**
- * Makes a consistent state from what is left of damaged tables.
+ * Builds a consistent state from the readable parts of corrupted tables.
  *
  *     lost                        consequence
  *     history                     the history is compacted past the loss
@@ -7,7 +7,7 @@
  *     current                     those keys are absent, and the whole history is compacted
  *     leases                      a lost lease that has keys is granted again for an hour
  *     leaseKeys, leaseDeadlines   none: they are rebuilt
- *     sessions, answers           those sessions and results are forgotten
+ *     sessions, answers           those sessions and results are dropped
  *     meta                        the counters are computed again; users and roles may be gone
  */
 import { type AppliedCommand, BalsaError } from '@balsa/raft'

@@ -3,18 +3,18 @@ import { Scheduler } from './scheduler.js'
 import { StepTimer, UNTIMED } from './step-timer.js'
 
 /**
- * Work before other work gets its turn: a share of the time that the others took since the last time, so that it comes to an end also when
- * they never rest; within these bounds.
+ * A time slice is this share of the time that other work took since the previous slice, within the bounds below. Long work therefore
+ * finishes even on a busy member.
  */
 const SLICE_SHARE = 0.3
 const SHORTEST_SLICE_MS = 2
 const LONGEST_SLICE_MS = 4
 
-/** Works that take several turns of the event loop: one slice in each turn, however many are under way. */
+/** Paces work that spans event-loop iterations: one slice per iteration, however many jobs are running. */
 export class Pacing {
   readonly #clock: Clock | null
   readonly #scheduler: Scheduler | null
-  /** What first steps have taken in this turn of the event loop. */
+  /** The time that first steps have taken in this event-loop iteration. */
   #begunMs = 0
 
   /** Without a clock everything is done at once. */
@@ -27,7 +27,7 @@ export class Pacing {
     return this.#clock === null ? UNTIMED : new StepTimer(this.#clock)
   }
 
-  /** The first step of a piece of work, which does not wait for its turn. */
+  /** Runs the first step of a job at once, and records its time. */
   begin<Result>(step: () => Result): Result {
     const clock = this.#clock
     if (clock === null) return step()
@@ -39,12 +39,12 @@ export class Pacing {
     return result
   }
 
-  /** Hundreds may begin in one turn. Null = there is time for another first step; else a turn to wait for. */
+  /** Hundreds of jobs may start in one iteration. Returns null if another first step fits, or else a promise to await first. */
   turnToBegin(): Promise<void> | null {
     return this.#scheduler === null || this.#begunMs < LONGEST_SLICE_MS ? null : this.#scheduler.next('machine')
   }
 
-  /** For one piece of work: answers a promise to wait for whenever a slice is over. */
+  /** Returns a function for one job to call between steps. It returns a promise to await when the slice is used up, and null otherwise. */
   pacer(shortestMs: number = SHORTEST_SLICE_MS): () => Promise<void> | null {
     const clock = this.#clock
     const scheduler = this.#scheduler
@@ -62,7 +62,7 @@ export class Pacing {
   }
 }
 
-/** Yields the chunks, and waits whenever `pause` says so. */
+/** Yields the chunks, and awaits `pause` after each. */
 export async function* paced(chunks: Iterable<Uint8Array>, pause: () => Promise<void> | null): AsyncGenerator<Uint8Array, void, undefined> {
   for (const chunk of chunks) {
     yield chunk

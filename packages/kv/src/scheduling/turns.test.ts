@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { Turns } from './turns.js'
 
-it('gives one turn to each who waits, in order, and never waits for more than one itself', async () => {
+it('wakes one waiter per iteration, in order, with one deferred callback at a time', async () => {
   const deferred: (() => void)[] = []
   const turns = new Turns({ defer: (callback) => void deferred.push(callback) })
   const had: number[] = []

@@ -14,7 +14,7 @@ let clock: ManualClock
 let turns: Turns
 let machine: KvStateMachine
 
-/** One client; it takes whatever comes while it reads. */
+/** A client that accepts every frame while `reads` is true. */
 class Client {
   reads = true
   readonly revisions: number[] = []
@@ -42,7 +42,7 @@ const put = (valueBytes: number): void => apply({ type: 'put', stamp: null, key:
 
 const microtasks = () => new Promise((resolve) => setImmediate(resolve))
 
-/** The most events that all clients together got in one turn, until there was nothing more to do. */
+/** Runs until idle, and returns the most events that all clients together received in one iteration. */
 async function mostInATurn(clients: readonly Client[]): Promise<number> {
   const count = (): number => clients.reduce((sum, { revisions }) => sum + revisions.length, 0)
   let most = 0
@@ -60,7 +60,7 @@ beforeEach(() => {
   machine = new KvStateMachine()
 })
 
-it('hundreds of clients that read again, or begin far behind, are sent a little in each turn, and get everything in order', async () => {
+it('hundreds of lagging clients get a few events per iteration, and all of them in order', async () => {
   const clients = Array.from({ length: 100 }, () => new Client())
   for (const { streams } of clients) streams.open(1, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
@@ -79,7 +79,7 @@ it('hundreds of clients that read again, or begin far behind, are sent a little 
   for (const { revisions } of [...clients, late]) expect(revisions).toEqual(all)
 })
 
-it('thousands of watches of one client that reads again share its turns', async () => {
+it('thousands of watches on one connection share its time slices', async () => {
   const client = new Client()
   for (let id = 1; id <= 5000; id++) client.streams.open(id, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
@@ -91,7 +91,7 @@ it('thousands of watches of one client that reads again share its turns', async 
   expect(client.revisions.length).toBe(5000)
 })
 
-it('a client that is gone, or stops reading, is sent nothing when its turn comes', async () => {
+it('sends nothing to a client that closed or stopped reading before its time slice', async () => {
   const [gone, slow] = [new Client(), new Client()]
   for (const { streams } of [gone, slow]) streams.open(1, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
@@ -110,12 +110,12 @@ it('a client that is gone, or stops reading, is sent nothing when its turn comes
   expect([gone.revisions, slow.revisions, machine.watches.size]).toEqual([[], [2], 1])
 })
 
-it('a watch that waits for its turn may be cancelled, or find that its history is gone', async () => {
+it('a watch that waits for its time slice can be cancelled or compacted', async () => {
   const client = new Client()
   for (const id of [1, 2]) client.streams.open(id, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
   client.reads = false
-  // More than a watch keeps in mind, and more than is kept in memory.
+  // More than a watcher can have pending, and more than the event cache holds.
   for (let at = 0; at < 3000; at++) put(4 * KIB)
   client.reads = true
   client.streams.resume()
@@ -125,7 +125,7 @@ it('a watch that waits for its turn may be cancelled, or find that its history i
   expect([client.errors, client.revisions, machine.watches.size]).toEqual([['ABORTED', 'COMPACTED'], [], 0])
 })
 
-it('a history that cannot be read ends the watch with an error, and nothing else', async () => {
+it('an unreadable history ends the watch with an error', async () => {
   const pull = (): never => {
     throw new BalsaError('IO_ERROR', 'the disk is gone')
   }
@@ -135,7 +135,7 @@ it('a history that cannot be read ends the watch with an error, and nothing else
   expect(client.errors).toEqual(['IO_ERROR'])
 })
 
-it('a watch that is cancelled before it has begun leaves nothing behind, also when its id is used again', async () => {
+it('a watch that is cancelled before it starts leaks nothing, even if its id is reused', async () => {
   const { streams } = new Client()
   for (let at = 0; at < 3; at++) {
     streams.cancel(1)
@@ -147,7 +147,7 @@ it('a watch that is cancelled before it has begun leaves nothing behind, also wh
   expect(machine.watches.size).toBe(0)
 })
 
-it('a watch that is refused ends at once, also one without credit', async () => {
+it('a refused watch ends at once, even without credit', async () => {
   const refused = { refusal: 'UNAUTHENTICATED', position: 0, pull: () => null, close: () => undefined } as const
   const client = new Client({ revision: 1, areCaughtUp: true, open: () => refused })
   client.streams.open(1, { ...EVERYTHING, startRevision: 1 }, 0)

@@ -5,10 +5,10 @@ import { type ServerResponse, wireError } from '../protocol/responses.js'
 import type { GuardedWatcher, WatchDelivery, Watches, WatchRequest } from '../watch/types.js'
 import { PULL_BYTES, TURN_BYTES, type Turns } from '../scheduling/turns.js'
 
-/** What the watches of one connection need of it. */
+/** What {@link WatchStreams} needs from its connection. */
 export interface WatchConnection {
   send(response: ServerResponse): void
-  /** False while what was sent waits to be read: nothing more is sent until `resume`. */
+  /** False under backpressure. Nothing more is then sent until `resume`. */
   writable(): boolean
   now(): number
   /** The member's scheduler. */
@@ -18,8 +18,8 @@ export interface WatchConnection {
 export interface WatchService {
   readonly watches: Watches
   /**
-   * Resolves when this member can be watched; it rejects on one that holds no data. With `fresh`, not before the applied state holds
-   * everything that was answered before: a watch of what comes next begins there.
+   * Resolves when this member can be watched, and rejects on one that holds no data. With `fresh` it also waits until all acknowledged
+   * writes are applied, because a watch without a start revision begins there.
    */
   barrier(fresh: boolean): Promise<void>
 }
@@ -31,21 +31,21 @@ interface Stream {
   sentAtMs: number
 }
 
-/** One delivery is cut behind the event that brings it to so many bytes. */
+/** The size limit of one delivery. */
 const DELIVERY_BYTES = 256 * 1024
-/** A watch without events tells its position this often: so it can be resumed from there, and the client knows that it lives. */
+/** An idle watch reports its position this often, so that the client can resume from there and knows that it is alive. */
 const PROGRESS_INTERVAL_MS = 10_000
 
 /**
- * The watches of one connection. Each sends what its client has given credit for, and all together only as much as the connection takes:
- * whoever does not read costs a position in the history.
+ * The watches of one connection. Each sends as much as its credit allows, and all stop under backpressure. A client that does not read
+ * costs only a position in the history.
  */
 export class WatchStreams {
   readonly #service: WatchService
   readonly #connection: WatchConnection
   readonly #maxWatches: number
   readonly #streams = new Map<number, Stream>()
-  /** Those that had to stop: the connection takes no more, or it is the turn of others. */
+  /** The streams that are paused by backpressure or the end of a time slice. */
   readonly #stopped = new Set<Stream>()
   #isInLine = false
 
@@ -85,13 +85,13 @@ export class WatchStreams {
     if (bytes === 0 && stream.watcher !== null && this.#connection.writable()) this.#sendPosition(stream, stream.watcher)
   }
 
-  /** Ends it, and says so. */
+  /** Ends the watch with ABORTED. */
   cancel(id: number): void {
     const stream = this.#streams.get(id)
     if (stream !== undefined) this.#fail(stream, new BalsaError('ABORTED', 'the watch was cancelled'))
   }
 
-  /** The connection takes more again. */
+  /** Call when the connection is writable again. */
   resume(): void {
     if (this.#isInLine || this.#stopped.size === 0 || !this.#connection.writable()) return
     this.#isInLine = true
@@ -107,7 +107,7 @@ export class WatchStreams {
     })
   }
 
-  /** Now and then: tells the positions of those that had nothing to send for long. */
+  /** Call periodically. Sends the position of each watch that has been idle for long. */
   progress(): void {
     const nowMs = this.#connection.now()
     for (const stream of this.#streams.values()) {
@@ -117,12 +117,12 @@ export class WatchStreams {
     }
   }
 
-  /** Ends all of them with this error. */
+  /** Ends all watches with this error. */
   end(error: BalsaError): void {
     for (const stream of [...this.#streams.values()]) this.#fail(stream, error)
   }
 
-  /** The connection is gone. */
+  /** Drops all watches without sending anything, because the connection is gone. */
   close(): void {
     for (const stream of [...this.#streams.values()]) this.#drop(stream)
   }
@@ -139,14 +139,14 @@ export class WatchStreams {
   }
 
   #wake(stream: Stream): void {
-    // Whatever its credit: who gives none must not keep a watch that he has no right to.
+    // Checked regardless of credit, so that a client cannot keep an unauthorized watch by granting none.
     if (stream.watcher?.refusal) return this.#fail(stream, refusalError(stream.watcher.refusal))
     if (this.#stopped.has(stream)) return
     this.#pump(stream, TURN_BYTES)
     this.resume()
   }
 
-  /** Sends about so much; answers what is left of it. */
+  /** Sends about `most` bytes, and returns how many of them are left. */
   #pump(stream: Stream, most: number): number {
     let room = most
     while (stream.credit > 0 && stream.watcher !== null) {
@@ -166,7 +166,7 @@ export class WatchStreams {
     return room
   }
 
-  /** Null: nothing now, or never again. */
+  /** Returns null if there is nothing to send now, or the watch has ended. */
   #pull(stream: Stream, watcher: GuardedWatcher): (WatchDelivery & { readonly type: 'events' }) | null {
     let delivery: ReturnType<GuardedWatcher['pull']>
     try {

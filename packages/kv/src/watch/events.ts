@@ -4,32 +4,32 @@ import { walkHistory } from '../mvcc/history.js'
 import type { HistoryBlock } from '../mvcc/history-block.js'
 import { SharedEvent, shown } from '../mvcc/event-journal.js'
 
-/** What a delivery reckons for an event, and for a previous version, beside key and value. */
+/** The overhead that a delivery counts for each event and each previous version. */
 const DELIVERY_OVERHEAD_BYTES = 64
 const PAGE_EVENTS = 256
-/** Places of a revision that are kept in memory; larger revisions are rare, and read anew for each watcher. */
+/** Only this many events per revision are cached. Larger revisions are rare, and are read again for each watcher. */
 const MOST_KEPT_PLACES = 1024
 
-/** Bytes that a delivery reckons for the event. */
+/** The size of an event for flow control. */
 export function deliveredBytes({ key, record, previous }: StoreEvent): number {
   const own = key.length + (record?.value.length ?? 0) + DELIVERY_OVERHEAD_BYTES
   return previous === null ? own : own + key.length + previous.value.length + DELIVERY_OVERHEAD_BYTES
 }
 
 interface KeptRevision {
-  /** By place; those that nobody has read are missing. */
+  /** Indexed by place. Events that have not been read are missing. */
   readonly events: (SharedEvent | undefined)[]
   bytes: number
 }
 
-/** Events by revision and place: the latest that somebody wanted from memory, the others from the tables. */
+/** Reads events by revision and place, from a cache of recent ones or else from the tables. */
 export class EventReader {
   readonly #reader: VersionReader
   readonly #compactedRevision: () => number
   readonly #maxBytes: number
   readonly #kept = new Map<number, KeptRevision>()
   #bytes = 0
-  /** Of the values that were read with the events that have superseded them, wanted or not, and of like work; only grows. */
+  /** A running total of read work that is not delivered, such as the superseded values that are read with events. */
   passedBytes = 0
 
   constructor(reader: VersionReader, compactedRevision: () => number, maxBytes: number) {
@@ -44,13 +44,13 @@ export class EventReader {
     this.#bytes = 0
   }
 
-  /** Events from the journal, a whole revision. */
+  /** Caches one whole revision from the journal. */
   keep(events: readonly SharedEvent[]): void {
     for (const event of events) this.#keep(event)
     this.#forgetOldest()
   }
 
-  /** From place to place, a page of them at least; null = they are compacted. The revision has events at both places. */
+  /** Returns the events from place `from` to `last`, or a first page of them; null if they are compacted. Both places must have events. */
   page(revision: number, from: number, last: number): readonly SharedEvent[] | null {
     const kept = this.#fromMemory(revision, from, last)
     if (kept !== null) return kept
@@ -69,7 +69,7 @@ export class EventReader {
     return found
   }
 
-  /** Of what is in memory of a revision; undefined: nothing is. */
+  /** The cached size of a revision, or undefined if it is not cached. */
   keptBytes(revision: number): number | undefined {
     return this.#kept.get(revision)?.bytes
   }
@@ -91,10 +91,10 @@ export class EventReader {
     this.passedBytes += found.supersededBytes
     const isDelete = found.isDeletion
     const written = this.#reader.writtenBy(found)
-    // A copy: a small value must not hold a whole block.
+    // Copy the value, so that a small one does not keep a whole block in memory.
     const record = written === undefined ? undefined : { ...written, value: written.value.slice() }
     const before = (): KeyValueRecord | null => {
-      // What went before the compacted revision may or may not be there still: it counts as gone on every member.
+      // Versions before the compacted revision may not be swept yet. Treat them as gone, so that all members agree.
       const previous = revision <= this.#compactedRevision() ? undefined : this.#reader.at(name, revision - 1)
       return previous === undefined ? null : shown(previous)
     }

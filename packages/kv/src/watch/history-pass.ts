@@ -5,14 +5,14 @@ import { RangeIndex } from './range-index.js'
 import type { WatcherState } from './watcher-state.js'
 
 const PAGE_EVENTS = 128
-/** The value that an event has superseded is read with it: so many bytes of it count as another event. */
+/** A superseded value is read with its event. This many bytes of it count as one more event. */
 const BYTES_OF_EVENT = 1024
 
-/** Where the history can be read. */
+/** The readable part of the history. */
 export interface HistoryBounds {
   readonly tables: TableReader
   readonly compactedRevision: number
-  /** Through this revision. */
+  /** The last revision to read. */
   readonly revision: number
 }
 
@@ -24,15 +24,14 @@ export interface SliceOutcome {
 }
 
 /**
- * One pass through the history for all watchers that lag, from the oldest of their positions to the present: each event is read once, and
- * looked up in an index of them. Who comes later and wants what has gone by already waits for the next pass. Works in slices of so many
- * events.
+ * One pass through the history for all lagging watchers, from the oldest of their positions to the present. Each event is read once and
+ * matched against an index of the watchers. A watcher whose position the pass has already left waits for the next one. It runs in slices.
  */
 export class HistoryPass {
   readonly #index = new RangeIndex<WatcherState>()
   readonly #members = new Set<WatcherState>()
   readonly #waiting = new Set<WatcherState>()
-  /** Told about their events when the revision is complete. */
+  /** Watchers to notify once the current revision is complete. */
   readonly #touched = new Set<WatcherState>()
   #revision = 0
   #place = 0
@@ -64,23 +63,23 @@ export class HistoryPass {
     this.#index.clear()
   }
 
-  /** Everything of a revision below it has been matched. */
+  /** Returns the revision below which all events have been matched for this watcher. */
   completeBelow(state: WatcherState): number {
     return state.standing === 'behind' ? this.#revision : Number.POSITIVE_INFINITY
   }
 
-  /** Everything up to this revision has been matched, or is none of the watcher's business. */
+  /** Returns the revision up to which every event has been matched, or precedes the watcher's start. */
   positionOf(state: WatcherState): number {
     return (state.standing === 'behind' ? Math.max(state.nextRevision, this.#revision) : state.nextRevision) - 1
   }
 
-  /** Looks at so many events, or fewer if time is up. */
+  /** Matches up to `most` events, or fewer if time is up. */
   slice(history: HistoryBounds, most: number, timer: StepTimer): SliceOutcome {
     if (this.#members.size === 0) this.#begin()
     const ready: WatcherState[] = []
     if (this.#revision < history.compactedRevision) this.#skipCompacted(history.compactedRevision, ready)
     let finished = false
-    // Nobody may be left before the end: when all have as much pending as they may.
+    // The pass can run out of watchers early, if all of them stall.
     for (let left = most; left > 0 && !finished && this.#members.size > 0; ) {
       const looked = this.#page(history, Math.min(left, PAGE_EVENTS), timer)
       finished = looked === null
@@ -94,7 +93,7 @@ export class HistoryPass {
     return { ready, caughtUp }
   }
 
-  /** Answers how many events it counts for, `most` at least; null = that was all. */
+  /** Returns the work done in events, which is at least `most`, or null at the end of the history. */
   #page(history: HistoryBounds, most: number, timer: StepTimer): number | null {
     let left = most
     walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, isDeletion, supersededBytes }) => {
@@ -124,7 +123,7 @@ export class HistoryPass {
     state.standing = 'behind'
     this.#members.add(state)
     this.#index.add(state.bounds, state)
-    // What it brings along is held back until the pass has gone by, and may not be met again.
+    // Its pending revisions are held back until the pass is past them, and it may match no further event that would wake it.
     if (state.pending.length > 0) this.#touched.add(state)
   }
 
@@ -132,7 +131,7 @@ export class HistoryPass {
     for (const state of [...this.#members]) {
       if (state.nextRevision >= compactedRevision) continue
       this.remove(state)
-      // Only a part of this one has been matched, which would look like all of it.
+      // This revision is only partly matched, and must not be delivered as if it were complete.
       if (state.nextRevision <= this.#revision) state.forgetRevision(this.#revision)
       state.standing = 'compacted'
       ready.push(state)
@@ -157,7 +156,7 @@ export class HistoryPass {
       const isComplete = (revision: number | undefined): boolean =>
         state.standing !== 'behind' || revision === undefined || revision < this.#revision
       if (isComplete(state.pending[0]?.revision)) ready.push(state)
-      // The rest of an incomplete revision may hold nothing for it: it has to be told all the same.
+      // Keep it until its last revision is complete, even if the rest of that revision has no event for it.
       if (isComplete(state.pending.at(-1)?.revision)) this.#touched.delete(state)
     }
   }

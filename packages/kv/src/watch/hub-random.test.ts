@@ -70,7 +70,7 @@ const step = fc.oneof(
   },
 )
 
-/** Deferred work is done one piece at a time, when the test says so. */
+/** A clock whose deferred callbacks the test runs one at a time. */
 class Turns {
   readonly #due: (() => void)[] = []
   readonly clock: Clock = {
@@ -97,17 +97,17 @@ const shown = (record: NaiveRecord | null | undefined) =>
       }
     : null
 
-/** One watcher, and what it must have seen. */
+/** A watcher, checked against the reference model's events. */
 class Watched {
   readonly watcher: Watcher
   readonly request: WatchRequest
-  /** Pulls all there is whenever it is told. */
+  /** Whether it pulls everything whenever it is notified. */
   readonly prompt: boolean
-  /** It was told that there is nothing, and not yet that there is something. */
+  /** Its last pull returned null, and it has not been notified since. */
   idle = false
   #pulled = false
   closed = false
-  /** As long as nothing but applied batches happens. */
+  /** True while it is prompt and no restore has happened. */
   keepsUp: boolean
   #start: number
   #seen = 0
@@ -134,7 +134,7 @@ class Watched {
     if (delivery.type === 'compacted') {
       expect(delivery.compactedRevision).toBe(naive.compacted)
       expect(Math.max(this.#position + 1, this.#start)).toBeLessThan(naive.compacted)
-      // Whoever keeps up is given what is compacted in the same batch, too.
+      // A watcher that keeps up also gets the events that the same batch compacts.
       if (this.keepsUp) expect(this.#position).toBe(-1)
       this.closed = true
       return false
@@ -161,7 +161,7 @@ class Watched {
     expect(this.#wanted(naive).filter(({ revision }) => revision <= position).length).toBeLessThanOrEqual(this.#seen)
   }
 
-  /** When nothing is left to do and it has pulled all there is. */
+  /** Call when no work is left and the watcher has pulled everything. */
   checkEnd(naive: NaiveStore): void {
     if (this.closed) return
     expect(this.#seen).toBe(this.#wanted(naive).length)
@@ -253,7 +253,7 @@ class World {
       if (!this.turns.run()) break
     }
     for (const each of this.watched) {
-      // Whoever was told nothing has nothing to pull.
+      // A watcher that was not notified has nothing to pull.
       if (!each.closed) expect(each.idle).toBe(true)
       each.checkEnd(this.naive)
     }
@@ -277,7 +277,7 @@ class World {
 }
 
 describe('watchers against a list of all events', () => {
-  it('see each event they want once, in order, or are told that it is gone', async () => {
+  it('receive each matching event once and in order, or learn that it is compacted', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 100, maxLength: 250, size: 'max' }),

@@ -31,7 +31,7 @@ class Fixture {
     this.machine = machine
   }
 
-  /** One batch. */
+  /** Applies the commands as one batch. */
   apply(...commands: Command[]): void {
     this.machine.applyAtOnce(
       commands.map((command) => ({ index: asIndex(++this.#index), term: asTerm(1), timeMs: 0, command: encodeCommand(command) })),
@@ -45,7 +45,7 @@ class Fixture {
   }
 }
 
-/** Everything there is, as short texts: revision, key, value or - when deleted, (previous). */
+/** Pulls all events as text: `revision key=value`, `key-` for a deletion, and the previous value in parentheses. */
 function drain(watcher: Watcher, maxBytes = Number.POSITIVE_INFINITY): string[] {
   const seen: string[] = []
   for (let delivery = watcher.pull(maxBytes); delivery !== null; delivery = watcher.pull(maxBytes)) {
@@ -63,7 +63,7 @@ function drain(watcher: Watcher, maxBytes = Number.POSITIVE_INFINITY): string[] 
 }
 
 describe('a watcher', () => {
-  it('is told once when there is something, and gets it in order', () => {
+  it('is notified once when events are ready, and gets them in order', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher, calls } = watch({})
     expect(watcher.pull(1000)).toBeNull()
@@ -103,7 +103,7 @@ describe('a watcher', () => {
 })
 
 describe('a transaction', () => {
-  it('is one delivery, whatever part of it is watched', () => {
+  it('arrives in one delivery, even if only part of it is watched', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch(prefix('b'))
     const write = (key: string): TxnOperation => ({ type: 'put', key: bytes(key), value: bytes('v'), lease: 0n, previous: false })
@@ -114,8 +114,8 @@ describe('a transaction', () => {
   })
 })
 
-describe('a start', () => {
-  it('in the past reads the history, at the compacted revision too, before it says so', () => {
+describe('a start revision', () => {
+  it('in the past reads the history back to the compacted revision, and reports compaction before that', () => {
     const { apply, watch } = bound(new Fixture())
     for (let at = 2; at <= 9; at++) apply(put('k', String(at)))
     apply({ type: 'compact', stamp: null, revision: 5 })
@@ -126,7 +126,7 @@ describe('a start', () => {
     expect(watcher.pull(1000)).toBeNull()
   })
 
-  it('in the future waits for it', () => {
+  it('in the future waits for that revision', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch({ startRevision: 4 })
     expect([drain(watcher), watcher.position]).toEqual([[], 3])
@@ -134,14 +134,14 @@ describe('a start', () => {
     expect([drain(watcher), watcher.position]).toEqual([['4 c='], 4])
   })
 
-  it('must be a revision', () => {
+  it('must be an integer >= 0', () => {
     const { watch } = bound(new Fixture())
     for (const startRevision of [-1, 1.5, Number.NaN]) expect(() => watch({ startRevision })).toThrow(/cannot start/)
   })
 })
 
 describe('a slow watcher', () => {
-  it('is given what it missed when it pulls again, and keeps its place in a revision that comes in parts', () => {
+  it('gets the missed events when it pulls again, and resumes inside a split revision', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher, calls } = watch({})
     expect(watcher.pull(1000)).toBeNull()
@@ -154,7 +154,7 @@ describe('a slow watcher', () => {
     expect(watcher.position).toBe(1001)
   })
 
-  it('is told so when the history has been compacted meanwhile', () => {
+  it('learns that the history was compacted while it lagged', () => {
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ watch: { maxRecentBytes: 0 } })))
     const { watcher } = watch({})
     for (let at = 2; at <= 200; at++) apply(put('k', String(at)))
@@ -165,8 +165,8 @@ describe('a slow watcher', () => {
   })
 })
 
-describe('whoever keeps up', () => {
-  it('is given what the same batch compacts', () => {
+describe('a caught-up watcher', () => {
+  it('gets events that the same batch compacts', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch({ previous: true })
     apply(put('k', '1'), put('k', '2'), remove('k'), put('k', '3'), { type: 'compact', stamp: null, revision: 5 }, { type: 'advance' })
@@ -174,8 +174,8 @@ describe('whoever keeps up', () => {
   })
 })
 
-describe('whoever lags', () => {
-  it('is given a little at a time: it waits in memory for a client that reads slowly', () => {
+describe('a lagging watcher', () => {
+  it('gets small deliveries, because each waits in memory for a slow client', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch({})
     for (let at = 0; at < 100; at++) apply(put('k', 'v'.repeat(10_000)))
@@ -186,7 +186,7 @@ describe('whoever lags', () => {
 })
 
 describe('very many watchers of one key', () => {
-  it('are told in several turns, once each, and get all that came meanwhile', () => {
+  it('are notified once each over several iterations, and miss no event', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ clock })))
@@ -207,7 +207,7 @@ describe('very many watchers of one key', () => {
     expect(told()).toBe(400)
   })
 
-  it('are fewer in each turn when the value is large: each is sent all of it', () => {
+  it('are notified one per iteration if the value is large', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ clock })))
@@ -223,7 +223,7 @@ describe('very many watchers of one key', () => {
     expect(told()).toBe(20)
   })
 
-  it('are caught up only when all have been told: others say so to their clients, who would miss what comes after', () => {
+  it('count as caught up only when all have been notified', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const { apply, watch, machine } = bound(new Fixture(new KvStateMachine({ clock })))
@@ -240,7 +240,7 @@ describe('very many watchers of one key', () => {
 })
 
 describe('the history', () => {
-  it('is read once for all who lag, in slices, and not when nobody asks', () => {
+  it('is read once for all lagging watchers, in slices, and no further until they pull', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const backend = new MemoryBackend()
@@ -250,8 +250,7 @@ describe('the history', () => {
     const read = countBlocksRead(backend)
     const open = Array.from({ length: 50 }, (_, at) => watch({ ...prefix(`k${at % 10}`), startRevision: 2 + at }))
     for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) turn()
-    // Each revision once, and a block again in the slice that begins in it; then everybody has as many pending as may be, and nobody has
-    // pulled.
+    // Each block is read once, and again by a slice that starts in it. The pass then stops, because no watcher has pulled.
     expect(read.blocks).toBeLessThan(blocks + 12)
     expect(open.map(({ calls }) => calls())).toEqual(open.map(() => 1))
     expect(turns).toEqual([])
@@ -262,7 +261,7 @@ function bound(fixture: Fixture) {
   return { apply: fixture.apply.bind(fixture), watch: fixture.watch.bind(fixture), machine: fixture.machine }
 }
 
-it('takes only so many watchers at a time', () => {
+it('limits the number of open watchers', () => {
   const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 2 } }))
   const open = () => machine.watches.open({ ...PLAIN, ...EVERYTHING }, () => undefined)
   const [first] = [open(), open()]
@@ -271,7 +270,7 @@ it('takes only so many watchers at a time', () => {
   expect(open).not.toThrow()
 })
 
-it('counts a watcher with long bounds as several, and gives that back once', () => {
+it('counts a watcher with long bounds as several, and releases that weight once', () => {
   const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 20 } }))
   const open = () => machine.watches.open({ ...PLAIN, ...EVERYTHING, key: new Uint8Array(8000) }, () => undefined)
   const first = open()
@@ -282,7 +281,7 @@ it('counts a watcher with long bounds as several, and gives that back once', () 
   expect(open).toThrow(expect.objectContaining({ code: 'OVERLOADED' }))
 })
 
-it('has room again for a watcher that has ended because its start is compacted', () => {
+it('frees the slot of a watcher whose start is compacted', () => {
   const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 1 } }))
   const put: Command = { type: 'put', stamp: null, key: bytes('k'), value: bytes('v') }
   const commands: readonly Command[] = [put, put, put, { type: 'compact', stamp: null, revision: 4 }]
@@ -317,7 +316,7 @@ describe('a revision that is searched in several slices', () => {
     }
   }
 
-  it('is not given in part when it is compacted meanwhile, although somebody else has it in memory', () => {
+  it('is not delivered in part if it is compacted meanwhile, even if it is cached', () => {
     const { clock, watch, apply } = sliced()
     watch({})
     apply(all(writes('a', 10)))
@@ -329,7 +328,7 @@ describe('a revision that is searched in several slices', () => {
     expect(drain(watcher)).toEqual(['compacted 3'])
   })
 
-  it('is told to whoever had it already, and has joined the search for a later one', async () => {
+  it('notifies a watcher that had it pending when it joined the pass', async () => {
     const { clock, watch, apply, applyLong } = sliced()
     const { watcher, calls } = watch(prefix('b'))
     apply(all([write('b'), ...writes('a', 10), write('c')]))
@@ -341,7 +340,7 @@ describe('a revision that is searched in several slices', () => {
     expect([calls(), drain(watcher)]).toEqual([2, ['2 b=v']])
   })
 
-  it('is gone through in several turns when much lies between the events that are wanted', async () => {
+  it('is read over several iterations if many other events lie between the watched ones', async () => {
     const { clock, watch, apply, applyLong } = sliced()
     for (let at = 0; at < 10; at++) apply(all(writes(`a${at}/`, 1000)))
     const { watcher, calls } = watch(prefix('b'))

@@ -19,23 +19,23 @@ export interface WatchSource {
 }
 
 export interface WatchLimits {
-  /** Memory for recent events, so that those who are nearly caught up need not read them from the tables. Default 8 MiB. */
+  /** The cache for recent events, so that watchers that are nearly caught up need not read the tables. Default 8 MiB. */
   readonly maxRecentBytes?: number
-  /** Events of the history that are looked at before other work gets its turn. Default 1000, about a millisecond. */
+  /** The history events matched per time slice. Default 1000, about a millisecond. */
   readonly sliceEvents?: number
   /**
-   * Revisions that wait to be pulled, of all watchers together; about 40 bytes each. When there are so many, a watcher may have 64, and
-   * reads the others from the history later. Default 262,144.
+   * The most pending revisions of all watchers together, at about 40 bytes each. Beyond it a watcher may have 64, and finds the rest in the
+   * history later. Default 262,144.
    */
   readonly maxPendingRevisions?: number
-  /** Watchers that are open; each takes up to 3 KiB with what stands before it; long bounds count as several. Default 500,000. */
+  /** The most open watchers. Each takes up to 3 KiB, including its stream, and one with long bounds counts as several. Default 500,000. */
   readonly maxWatchers?: number
 }
 
 export interface WatchHubOptions extends WatchLimits {
-  /** Where the store writes down what it changes, for as long as somebody is caught up. */
+  /** The store records its changes here while any watcher is caught up. */
   readonly journal: EventJournal
-  /** Calls back after other work had its turn; null = lagging watchers search the history at once, however long that takes. */
+  /** Runs a callback in a later event-loop iteration. If null, lagging watchers search the history synchronously, however long it takes. */
   readonly defer: ((callback: () => void) => void) | null
   /** Bounds a slice of the history, and a delivery, by time. Default: only by events and bytes. */
   readonly timer?: StepTimer
@@ -46,28 +46,29 @@ const DEFAULT_SLICE_EVENTS = 1000
 const DEFAULT_PENDING_REVISIONS = 262_144
 const DEFAULT_WATCHERS = 500_000
 
-/** For how many watchers one counts: its bounds are kept several times. */
+/** A watcher with long bounds counts as several, because its bounds are stored more than once. */
 const weightOf = ({ key, rangeEnd }: WatchRequest): number => 1 + Math.floor((key.length + rangeEnd.length) / 512)
-/** Watchers that are told in one go, and what they are told of in bytes: each may write a whole value to its client then. */
+/** The most watchers, and bytes of their events, notified per iteration. Each may write a whole value to its client. */
 const TOLD_AT_ONCE = 16
 const TOLD_BYTES = 256 * 1024
-/** A delivery of several revisions ends when it has this much: as much waits for each client that reads slowly. */
+/** A delivery of several revisions ends at this size, because this much is buffered for each slow client. */
 const ENOUGH_BYTES = 64 * 1024
-/** To pass an event that is for others is as much work as to read so many bytes. */
+/** The cost, in bytes read, of skipping an event that a watcher does not want. */
 const PASSED_EVENT_BYTES = 256
 
 interface Taken {
   readonly events: StoreEvent[]
   readonly bytes: number
-  /** Null = the whole revision; else where it goes on. */
+  /** The place at which to resume, or null if the revision is complete. */
   readonly nextPlace: number | null
 }
 
 /**
- * Tells watchers what changes in the applied state of one member: in the one order of the log, without gaps, without duplicates, the events
- * of one revision together. There is no queue for each watcher: an event is matched with an index of those who are caught up, and each
- * notes the revision alone. Those who lag go through the history in a pass that they share, in slices. So an owner who does not pull costs
- * a position, and goes on from there when it pulls again, unless the history has been compacted meanwhile.
+ * Delivers the changes of one member's applied state to watchers: in log order, without gaps or duplicates, grouped by revision.
+ *
+ * Watchers have no event queues. Each event is matched against an index of the caught-up watchers, which record only its revision. Lagging
+ * watchers share a sliced pass through the history. A watcher that is not pulled therefore costs only its position, and resumes from there
+ * unless the history has been compacted.
  */
 export class WatchHub {
   readonly #journal: EventJournal
@@ -77,10 +78,10 @@ export class WatchHub {
   readonly #timer: StepTimer
   readonly #sliceEvents: number
   readonly #maxWatchers: number
-  /** Of all that are open. */
+  /** The total weight of the open watchers. */
   #weight = 0
   readonly #budget: PendingBudget
-  /** With their weights. */
+  /** The open watchers and their weights. */
   readonly #watchers = new Map<WatcherState, number>()
   readonly #live = new RangeIndex<WatcherState>()
   readonly #history = new HistoryPass()
@@ -90,7 +91,7 @@ export class WatchHub {
   #failure: Error | null = null
   #ready: WatcherState[] = []
   #telling = false
-  /** The others that are ready are told in a later turn. */
+  /** A deferred callback will notify the remaining ready watchers. */
   #tellingDue = false
 
   constructor(source: WatchSource, options: WatchHubOptions) {
@@ -121,14 +122,14 @@ export class WatchHub {
     return this.#live.size
   }
 
-  /** Also of what was found for them, all have been told. Not while the state is replaced: then a pull finds nothing, whatever waits. */
+  /** Whether all watchers are caught up and have been notified. False during a restore, when every pull returns null. */
   get areCaughtUp(): boolean {
     return !this.#paused && this.#live.size === this.#watchers.size && this.#ready.length === 0
   }
 
   /**
-   * A range without keys is watched in vain, no error. A start that has been compacted is told by the first pull.
-   * INVALID (refused) when the start revision is no safe integer >= 0; OVERLOADED (refused) when there are too many.
+   * Opens a watcher. An empty range is not an error, and a compacted start is reported by the first pull. Throws INVALID unless the start
+   * revision is a safe integer >= 0, and OVERLOADED if there are too many watchers.
    */
   open(request: WatchRequest, onReady: () => void): Watcher {
     const { startRevision, previous, noPut, noDelete } = request
@@ -151,12 +152,12 @@ export class WatchHub {
     )
   }
 
-  /** Somebody has seen everything so far, and waits for what comes next. */
+  /** Whether any watcher is caught up and waiting for new events. */
   get isAwaited(): boolean {
     return this.#live.size > 0
   }
 
-  /** After each applied batch. Costs nothing when nobody watches. */
+  /** Call after each applied batch. Costs nothing without watchers. */
   applied(): void {
     const revision = this.#source.revision()
     if (revision === this.#revision) return
@@ -170,9 +171,8 @@ export class WatchHub {
   }
 
   /**
-   * After a batch whose changes nobody wrote down, because they may be very many: who was caught up, and may be concerned, looks for them
-   * in the history, in slices. All others stay where they are: to give tens of thousands of watchers a new place takes longer than the
-   * batch itself.
+   * Call after a batch that was too large for the journal. Caught-up watchers whose range it may have changed search the history, in
+   * slices. The others stay in the index, because moving tens of thousands of watchers would take longer than the batch.
    */
   appliedUnwritten(changed: ChangedKeys): void {
     const revision = this.#source.revision()
@@ -193,12 +193,12 @@ export class WatchHub {
     this.#tellReady()
   }
 
-  /** Before the state is replaced: until `restored`, nobody is given anything. */
+  /** Call before the state is replaced. Nothing is delivered until `restored`. */
   replacing(): void {
     this.#paused = true
   }
 
-  /** The state was replaced, or it was tried: everybody goes on from its position, as far as the history is there. */
+  /** Call after a restore, even a failed one. Each watcher resumes from its position, if the history still has it. */
   restored(): void {
     this.#paused = false
     for (const state of this.#watchers.keys()) {
@@ -248,7 +248,7 @@ export class WatchHub {
     this.#journal.isOpen = this.#live.size > 0
   }
 
-  /** Finds the place for a watcher that is in none. */
+  /** Makes an unassigned watcher live, compacted or part of the history pass, according to its position. */
   #enlist(state: WatcherState): void {
     if (state.nextRevision > this.#revision) {
       state.standing = 'live'
@@ -262,7 +262,7 @@ export class WatchHub {
     }
   }
 
-  /** Matches the events from `at` on that belong to one revision; answers where the next one begins. */
+  /** Matches the revision that starts at `events[at]`, and returns the index of the next one. */
   #matchRevision(events: readonly SharedEvent[], at: number): number {
     const revision = events[at]?.revision
     let wanted = false
@@ -294,7 +294,7 @@ export class WatchHub {
       try {
         this.#slice()
       } catch (error) {
-        // The backend is closed or broken: whoever pulls is told.
+        // The backend is closed or broken. Later pulls throw this error.
         this.#failure =
           error instanceof Error ? error : new BalsaError('STATE_MACHINE_FAILED', 'the history cannot be read', { cause: error })
         return
@@ -332,7 +332,7 @@ export class WatchHub {
     })
   }
 
-  /** One key may have ten thousand watchers: some are told in each turn, so that the next write has not to wait for all of them. */
+  /** Notifies a few watchers per iteration. One key can have ten thousand, and the next write must not wait for all of them. */
   #tellReady(): void {
     if (this.#telling || this.#tellingDue) return
     this.#tellSome()
@@ -365,7 +365,7 @@ export class WatchHub {
     }
   }
 
-  /** About what its next delivery has. */
+  /** Estimates the size of the watcher's next delivery. */
   #bytesFor({ pending }: WatcherState): number {
     let bytes = 0
     for (let at = 0; at < pending.length && bytes < ENOUGH_BYTES; at++)
@@ -387,7 +387,7 @@ export class WatchHub {
     invariant(maxBytes > 0, 'a delivery may have some bytes')
     const delivery = this.#find(state, maxBytes)
     state.armed = delivery === null
-    // Whatever was found for it meanwhile, it has seen.
+    // This pull makes a queued notification unnecessary.
     state.queued = false
     this.#tellReady()
     return delivery
@@ -414,7 +414,7 @@ export class WatchHub {
     return null
   }
 
-  /** Later: there is more of a revision, but very much that is for others lies before it. */
+  /** Returns 'later' if the revision has more events for the watcher, but the step was used up skipping other ones. */
   #take(state: WatcherState, maxBytes: number): WatchDelivery | 'later' | null {
     if (state.pending.length === 0) return null
     this.#timer.start()
@@ -450,12 +450,15 @@ export class WatchHub {
     return { type: 'events', revision: this.#revision, events, bytes, passedBytes, more }
   }
 
-  /** What the watcher wants of a revision, up to `room` bytes but at least one event; or until `isEnough`. Null = it has been compacted. */
+  /**
+   * Collects the watcher's events of one revision: up to `room` bytes but at least one, or until `isEnough`. Returns null if it is
+   * compacted.
+   */
   #collect(state: WatcherState, { revision, first, last }: PendingRevision, room: number, isEnough: () => boolean): Taken | null {
     const events: StoreEvent[] = []
     let bytes = 0
     for (let place = first; place <= last; ) {
-      // More does follow: the event at the last place is one that it wants.
+      // Stopping here is safe: the event at the last place is always a wanted one, so more will follow.
       if (place > first && isEnough()) return { events, bytes, nextPlace: place }
       const page = this.#events.page(revision, place, last)
       if (page === null) return null

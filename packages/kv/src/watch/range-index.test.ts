@@ -14,8 +14,8 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.record({ type: fc.constant('find' as const), key }) },
 )
 
-describe('an index of ranges', () => {
-  it('finds what a list of all of them would', () => {
+describe('RangeIndex', () => {
+  it('finds the same items as a linear search', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
         const index = new RangeIndex<number>()
@@ -39,7 +39,7 @@ describe('an index of ranges', () => {
     )
   })
 
-  it('removes nothing that is not there', () => {
+  it('ignores the removal of a missing item', () => {
     const index = new RangeIndex<string>()
     index.add({ from: 'a', to: 'c' }, 'x')
     index.remove({ from: 'a', to: 'c' }, 'y')

@@ -1,7 +1,7 @@
 import type { ByteString } from '../backend/byte-string.js'
 import type { Bounds } from '../model/key-range.js'
 
-/** Behind every key: no byte is that large. */
+/** Sorts after every key, because no byte is this large. */
 const INFINITE = '\uffff'
 
 interface Node<Item> {
@@ -16,9 +16,8 @@ interface Node<Item> {
 }
 
 /**
- * Items by the keys that they cover. Single keys are in a map; ranges in a tree ordered by their beginnings, in which each node knows how
- * far its subtree reaches (Cormen, section 14.3), balanced as a treap. To find the items of a key costs about log(ranges) + items, however
- * many others there are.
+ * Finds the items whose range contains a key. Single keys are in a map, and ranges in an interval tree (Cormen, section 14.3) that is
+ * balanced as a treap. A lookup costs about log(ranges) plus the number of results.
  */
 export class RangeIndex<Item> {
   readonly #keys = new Map<ByteString, Set<Item>>()
@@ -31,7 +30,7 @@ export class RangeIndex<Item> {
     return this.#size
   }
 
-  /** An item is added once, and removed with equal bounds. */
+  /** Add each item once, and remove it with the same bounds. */
   add(bounds: Bounds, item: Item): void {
     this.#size += 1
     if (isSingle(bounds)) {
@@ -75,7 +74,7 @@ export class RangeIndex<Item> {
     this.#size = 0
   }
 
-  /** The items that cover the key, as a list of its own. */
+  /** Returns a new array of the items that cover the key. */
   find(key: ByteString): Item[] {
     const found: Item[] = []
     const items = this.#keys.get(key)
@@ -85,7 +84,7 @@ export class RangeIndex<Item> {
   }
 
   #node(bounds: Bounds, item: Item): Node<Item> {
-    // The order of insertion alone decides the shape: no chance is needed, only numbers that do not follow the keys.
+    // Priorities need only be independent of the keys, so a fixed pseudo-random sequence suffices.
     this.#seed = (Math.imul(this.#seed, 1664525) + 1013904223) >>> 0
     const to = bounds.to ?? INFINITE
     return { from: bounds.from, to, items: new Set([item]), priority: this.#seed, furthest: to, left: null, right: null }
@@ -123,7 +122,7 @@ function insert<Item>(node: Node<Item> | null, fresh: Node<Item>): Node<Item> {
   return measured(node)
 }
 
-/** Hangs what is before and behind `at` below it. */
+/** Splits the subtree around `at`, and makes the two halves its children. */
 function split<Item>(node: Node<Item> | null, at: Node<Item>): void {
   if (node === null) {
     at.left = null

@@ -1,13 +1,13 @@
 import type { StoreEvent } from '../model/key-record.js'
 import type { RefusalCode } from '../model/result.js'
 
-/** What is watched. Keys as {@link KeyRange} names them: `rangeEnd` empty = the single key, one zero byte = every key from `key` on. */
+/** The keys and events to watch. `key` and `rangeEnd` form a {@link KeyRange}. */
 export interface WatchRequest {
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
-  /** First revision of interest, also one that is still to come; 0 = the next one. */
+  /** The first revision to report, in the past or the future; 0 for the next one. */
   readonly startRevision: number
-  /** Events carry the key as it was before. */
+  /** Include each key's previous version. */
   readonly previous: boolean
   readonly noPut: boolean
   readonly noDelete: boolean
@@ -16,50 +16,50 @@ export interface WatchRequest {
 export type WatchDelivery =
   | {
       readonly type: 'events'
-      /** Revision of the store; at least that of every event here. */
+      /** The store's revision, which is at least that of every event here. */
       readonly revision: number
-      /** At least one; ascending by revision, and in the order in which the writes of a revision were done. */
+      /** At least one event, ordered by revision and then by the order of the writes. */
       readonly events: readonly StoreEvent[]
-      /** What they were reckoned with. */
+      /** Their size for flow control. */
       readonly bytes: number
-      /** Of old values, and for events of others, that had to be read to find them: work, though nothing of it is delivered. */
+      /** The work spent on old values and skipped events, in bytes. None of it is delivered. */
       readonly passedBytes: number
       /** The last revision here continues in the next delivery. */
       readonly more: boolean
     }
-  /** The last delivery: what comes next cannot be read any more. The watcher is closed. Watch again from `compactedRevision` or later. */
+  /** The final delivery: the next events are compacted, and the watcher is closed. Watch again from `compactedRevision` or later. */
   | { readonly type: 'compacted'; readonly compactedRevision: number }
 
 /**
- * One watch. Its owner pulls: right after opening, and again whenever `onReady` was called, until null. Nothing is kept for an owner who
- * does not pull but its position; the events are read from the history when it pulls again.
+ * One watch. Its owner pulls until it gets null: after opening, and after each `onReady`. If the owner stops pulling, only its position is
+ * kept, and the events are read from the history when it resumes.
  */
 export interface Watcher {
   /**
-   * The next events: whole revisions, as many as fit in `maxBytes` (keys, values and 64 bytes for each event and each previous version). A
-   * revision that alone exceeds it comes in parts of at least one event, and so may one that has superseded large values. Null = nothing
-   * now; `onReady` will be called once when there is.
+   * Returns the next events, as many whole revisions as fit in `maxBytes` (counting keys, values, and 64 bytes per event and previous
+   * version). A revision that exceeds it alone comes in parts of at least one event, as may one that superseded large values. After null,
+   * `onReady` is called once when there is more.
    */
   pull(maxBytes: number): WatchDelivery | null
-  /** Every event up to this revision has been pulled: a new watch from the next one on would miss nothing. Never goes down. */
+  /** Every event up to this revision has been pulled, so a new watch from the next one would miss nothing. It never decreases. */
   readonly position: number
-  /** May be called again. `onReady` is not called afterwards. */
+  /** Idempotent. `onReady` is not called afterwards. */
   close(): void
 }
 
-/** As {@link Watcher}, for somebody who may not watch everything, or for as long as he likes. */
+/** A {@link Watcher} whose permission can be refused or revoked. */
 export interface GuardedWatcher extends Omit<Watcher, 'pull'> {
-  /** Why nothing can be pulled; null or absent: nothing is refused so far. From then on it is closed, and its position is 0. */
+  /** Why the watch is refused, if it is. The watcher is then closed, and its position is 0. */
   readonly refusal?: RefusalCode | null
-  /** Refused: the last delivery, the watcher is closed. */
+  /** `refused` is the final delivery, after which the watcher is closed. */
   pull(maxBytes: number): WatchDelivery | { readonly type: 'refused'; readonly code: RefusalCode } | null
 }
 
-/** Where watches are opened. */
+/** Opens watches on one member's state. */
 export interface Watches {
-  /** Of the state that is watched. */
+  /** The revision of the watched state. */
   readonly revision: number
-  /** Nobody who watches looks for anything in the history: what has not been pulled has been told. */
+  /** Whether no watcher is searching the history, and each one with events to pull has been notified. */
   readonly areCaughtUp: boolean
   /** Throws INVALID or OVERLOADED (refused). `onReady` is never called before this returns. */
   open(request: WatchRequest, onReady: () => void): GuardedWatcher

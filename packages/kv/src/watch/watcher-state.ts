@@ -1,6 +1,6 @@
 import type { Bounds } from '../model/key-range.js'
 
-/** Events of one revision that a watcher has still to be given: some of those at the places from `first` to `last`. */
+/** A revision with undelivered events for a watcher, at some of the places from `first` to `last`. */
 export interface PendingRevision {
   readonly revision: number
   first: number
@@ -8,21 +8,22 @@ export interface PendingRevision {
 }
 
 /**
- * Where a watcher stands:
+ * The states of a watcher:
  *
  * - `live`: caught up; new events are matched as they are applied.
- * - `behind`: takes part in the pass through the history, `waiting`: in the next one.
- * - `stalled`: as many revisions are pending as may be, so nothing is looked for until some are pulled.
- * - `compacted`: what it wants next is gone. `closed`: over.
+ * - `behind`: part of the current pass through the history. `waiting`: waits for the next pass.
+ * - `stalled`: at its limit of pending revisions; matching resumes after it has pulled them.
+ * - `compacted`: its next events are gone.
+ * - `closed`: ended.
  */
 export type Standing = 'live' | 'behind' | 'waiting' | 'stalled' | 'compacted' | 'closed'
 
-/** Revisions that a watcher may have pending in any case: memory for each is three numbers. */
+/** Every watcher may have this many pending revisions. Each takes three numbers. */
 const FEW_PENDING_REVISIONS = 64
-/** And as long as all together leave room. */
+/** It may have up to this many while the shared budget lasts. */
 const MANY_PENDING_REVISIONS = 2048
 
-/** Pending revisions of all watchers together. */
+/** The pending revisions that all watchers together may still add. */
 export interface PendingBudget {
   left: number
 }
@@ -35,13 +36,13 @@ export class WatcherState {
   readonly onReady: () => void
   readonly #budget: PendingBudget
   standing: Standing = 'waiting'
-  /** Events before this place of history are pending, delivered, or none of its business. */
+  /** Events before this position are pending, delivered or unwanted. */
   nextRevision: number
   nextPlace = 0
   readonly pending: PendingRevision[] = []
-  /** The owner was told that there is nothing. */
+  /** Whether the owner waits for `onReady`, because its last pull returned null. */
   armed = true
-  /** It is in a list of those to be told. */
+  /** Whether it is queued for notification. */
   queued = false
 
   constructor(
@@ -67,7 +68,7 @@ export class WatcherState {
     return name >= this.bounds.from && (this.bounds.to === null || name < this.bounds.to)
   }
 
-  /** Takes down an event; false = no more revisions may be pending. */
+  /** Records a matching event. Returns false if the watcher cannot have another pending revision. */
   note(revision: number, place: number): boolean {
     if (revision < this.nextRevision || (revision === this.nextRevision && place < this.nextPlace)) return true
     const last = this.pending.at(-1)
@@ -88,12 +89,12 @@ export class WatcherState {
     return length >= MANY_PENDING_REVISIONS || (length >= FEW_PENDING_REVISIONS && this.#budget.left <= 0)
   }
 
-  /** The first pending revision is delivered. */
+  /** Removes the first pending revision, after its delivery. */
   shift(): void {
     if (this.pending.shift() !== undefined) this.#budget.left += 1
   }
 
-  /** If it is the last pending one. */
+  /** Drops the revision, if it is the last pending one. */
   forgetRevision(revision: number): void {
     if (this.pending.at(-1)?.revision !== revision) return
     this.pending.pop()
@@ -105,7 +106,7 @@ export class WatcherState {
     this.pending.length = 0
   }
 
-  /** Forgets what is pending: it will be looked for again. */
+  /** Drops the pending revisions, and rewinds so that they are matched again. */
   forgetPending(): void {
     const [first] = this.pending
     if (first === undefined) return
