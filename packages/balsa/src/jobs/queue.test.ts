@@ -298,6 +298,36 @@ it('runs a job once if its token moved while a claim was losing the race for the
   expect(seen).toEqual(['job'])
 })
 
+it('takes the next job after another worker has won the race for one, if the limit allows both', async () => {
+  const queue = store.queue('q', { limit: 2 })
+  const seen: unknown[] = []
+  queue.work((job) => seen.push(job.data))
+  await store.advance()
+  const { id } = await queue.add('taken', { delayMs: 1000 })
+  await queue.add('next', { delayMs: 2000 })
+  const [token] = (await store.range({ prefix: '_jobs/1/q/todo/' })).entries
+  const transaction = store.transaction.bind(store)
+  store.transaction = async (claim) => {
+    store.transaction = transaction
+    const stolen = { type: 'put', key: `_jobs/1/q/working/${id}`, value: '{}' } as const
+    await transaction({ success: [{ type: 'delete', key: token?.key ?? '' }, stolen] })
+    return transaction(claim)
+  }
+  await store.advance(2000)
+  expect(seen).toEqual(['next'])
+})
+
+it('runs a job that is added through an empty namespace while its group ends', async () => {
+  const done: unknown[] = []
+  const handler = ({ data }: Job<unknown>): void => {
+    if (done.push(data) === 1) void store.namespace('').queue('q').add(2, { group: 'g' })
+  }
+  store.queue('q').work(handler)
+  await store.queue('q').add(1, { group: 'g' })
+  await store.advance()
+  expect(done).toEqual([1, 2])
+})
+
 it('reports the age of the oldest job that could start', async () => {
   const queue = store.queue('q')
   await queue.add(1, { delayMs: 1000 })
@@ -349,6 +379,7 @@ it('refuses bad arguments and writes nothing', async () => {
   ]
   for (const [at, call] of calls.entries())
     await expect(Promise.resolve().then(call), `call ${at}`).rejects.toMatchObject({ code: 'INVALID' })
+  expect(() => store.cron('*/5 * * * *', bad(run), bad(undefined))).toThrow('a name and then a pattern')
   await expect(queue.add('é'.repeat(600_000))).rejects.toMatchObject({ code: 'TOO_LARGE' })
   await store.advance(60_000)
   expect((await store.range({ prefix: '' })).count).toBe(0)

@@ -1,4 +1,5 @@
 import { BalsaError } from '@balsa/raft'
+import { invalid } from '../calls/selection.js'
 import { settledWithin } from '../coordination/waiting.js'
 import type { ConvenienceEnvironment } from '../convenience/budget.js'
 import { absolute, type KeyPrefix } from '../convenience/key-prefix.js'
@@ -33,6 +34,7 @@ export class JobService {
     return {
       queue: (name, options = {}) => this.#queue(new Layout(checkName('queue', name), namespace), options),
       cron: (name: string, pattern: string, options: CronOptions | ((tick: Tick) => unknown), handler?: (tick: Tick) => unknown) => {
+        if (typeof pattern !== 'string') throw invalid("cron: give a name and then a pattern, as in cron('report', '30 2 * * *', handler)")
         const layout = new Layout(CRON_PREFIX + checkName('cron', name), namespace)
         return typeof options === 'function' && handler === undefined
           ? this.#cron(layout, pattern, {}, options)

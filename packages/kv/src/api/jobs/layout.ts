@@ -96,7 +96,7 @@ export class Layout {
     this.#root = `${ROOT}${name}/`
     const bytes = toBytes(this.key(''), 'name')
     this.#rootBytes = bytes.length
-    this.id = namespace === null ? this.#root : bytes.join()
+    this.id = namespace === null || namespace.join('').length === 0 ? this.#root : bytes.join()
   }
 
   key(path: string): BytesLike {

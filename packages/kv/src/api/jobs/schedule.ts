@@ -38,7 +38,6 @@ const ALONE_MS = 5000
 
 /** Throws INVALID unless the pattern and time zone are usable. */
 export function checkRule(calendar: Calendar, { pattern, timeZone, missed }: Rule): void {
-  if (typeof pattern !== 'string') throw invalid(`cron: the pattern must be a string such as '30 2 * * *', not ${typeof pattern}`)
   if (!['latest', 'all', 'skip'].includes(missed)) throw invalid(`cron: missed must be latest, all or skip, not ${missed}`)
   try {
     if (calendar.parse(pattern, timeZone)(0) === Infinity) throw new Error('it matches no date')

@@ -340,8 +340,11 @@ export class QueueWorker implements Worker {
     ]
     const sent = store.transaction({ compare: [isRegistered], success }).then(({ succeeded: hasLease, results: [counted], revision }) => {
       if (!hasLease) throw lostLease()
-      if (succeeded(counted)) return claims.forEach(({ settle }, at) => settle(succeeded(resultsIn(counted)[at]), revision))
-      this.#putBack(candidates)
+      if (!succeeded(counted)) return this.#putBack(candidates)
+      const won = resultsIn(counted).map(succeeded)
+      // Nothing was written, so no event may come that takes the view past this count.
+      if (!won.includes(true)) this.#countedRevision = 0
+      claims.forEach(({ settle }, at) => settle(won[at] === true, revision))
     })
     this.#track(sent, (error) => this.#claimFailed(candidates, candidates.length, error))
   }
