@@ -1,6 +1,6 @@
 import type { Job, JobInfo, Store } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestStore, testStore } from '../test-store/test-store.js'
 
 const START_MS = Date.parse('2027-01-01T00:00:00Z')
@@ -46,6 +46,21 @@ describe('advance', () => {
     expect(done).toEqual(['now', 'delayed'])
     await store.advance(2 * DAY_MS)
     expect(done).toEqual(['now', 'delayed', 'at'])
+  })
+
+  it('reaches a job although each turn of the event loop takes longer than the rest of its delay', async () => {
+    const queue = store.queue('q')
+    const done: unknown[] = []
+    queue.work(({ data }) => done.push(data))
+    await queue.add(1, { delayMs: 5000 })
+    const block = (): void => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2)
+      blocking = setImmediate(block)
+    }
+    let blocking = setImmediate(block)
+    onTestFinished(() => clearImmediate(blocking))
+    await store.advance(5000)
+    expect(done).toEqual([1])
   })
 
   it('runs every tick of a month', async () => {

@@ -77,7 +77,8 @@ async function passTime(member: MemoryMember, caller: SkippingClock, handlers: R
   let leftMs = ms
   await settle()
   do {
-    const stepMs = Math.min(leftMs, Math.max(0, Math.ceil(caller.untilNextTimerMs)))
+    // At least 1 ms: timers also follow real time, so on a busy event loop a job's timer is overdue whenever it is set again.
+    const stepMs = Math.min(leftMs, Math.max(1, Math.ceil(caller.untilNextTimerMs)))
     leftMs -= stepMs
     member.clock.skip(stepMs)
     caller.skip(stepMs)
