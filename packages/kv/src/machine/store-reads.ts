@@ -99,7 +99,7 @@ export class StoreReads {
     return { type: 'get', revision: this.#store.revision, record: isAbsent ? null : record }
   }
 
-  range({ request, maxBytes, time }: RangeQuery, timeMs: number): RangeAnswer {
+  range({ request, maxBytes, time, includesExpired = false }: RangeQuery, timeMs: number): RangeAnswer {
     const { revision, reader } = this.#store
     const refusal = this.#store.revisionRefusal(request.revision)
     if (refusal !== null) return { type: 'range', revision, refusal, result: null }
@@ -108,7 +108,7 @@ export class StoreReads {
       this.#store.counters.cluster,
       this.#timeFor(() => [request], timeMs, time),
     )
-    const scan = this.#scanOf(reader, request, maxBytes, { expiry })
+    const scan = this.#scanOf(reader, request, maxBytes, { expiry: includesExpired ? null : expiry })
     while (!scan.step(SCAN_STEP_KEYS)) continue
     return rangeAnswer(revision, scan)
   }

@@ -41,6 +41,8 @@ export interface RangeQuery extends TimedQuery {
   readonly request: RangeRequest
   /** A result in key order ends, with `more`, at the entry that reaches this size. In any other order a larger result is refused. */
   readonly maxBytes: number
+  /** Keeps a count from reading every key of its range while expired keys wait for their deletion. */
+  readonly includesExpired?: boolean
   readonly caller?: QueryCaller | undefined
 }
 

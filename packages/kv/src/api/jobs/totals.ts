@@ -11,7 +11,8 @@ const MAX_QUEUES = 500
 
 /** Sums up the queues outside namespaces from a member's own state, for its metrics. */
 export function jobTotals(query: (query: RangeQuery) => RangeAnswer, wallMs: number): JobTotals {
-  const range = (keys: Selection, options: RangeSelection): RangePage => pageOf(query(rangeQuery(keys, options, false)), 0)
+  const range = (keys: Selection, options: RangeSelection): RangePage =>
+    pageOf(query({ ...rangeQuery(keys, options, false), includesExpired: true }), 0)
   const first = (keys: Selection): Uint8Array | undefined => range(keys, { limit: 1, keysOnly: true }).entries[0]?.key
   const totals = { waiting: 0, running: 0, dead: 0, oldestMs: 0 }
   for (let [from, left]: [string | null, number] = [ROOT, MAX_QUEUES]; from !== null && left > 0; left--) {
