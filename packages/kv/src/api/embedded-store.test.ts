@@ -101,8 +101,8 @@ describe('EmbeddedStore', () => {
       replica.propose = stopped
       return Promise.reject(new BalsaError('OUTCOME_UNKNOWN', 'it stopped meanwhile', { cause }))
     }
-    const underWay = settle(store.put('k', 'c'))
-    await expect(underWay).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message: 'DISK_FULL: no space left' })
+    const inFlight = settle(store.put('k', 'c'))
+    await expect(inFlight).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message: 'DISK_FULL: no space left' })
   })
 
   it('returns copies, so modifying a value does not change the store', async () => {

@@ -161,7 +161,7 @@ export class DirectChannel implements LocalChannel {
     const mode = { consistency, ...(maxStaleMs === undefined ? {} : { maxStaleMs }) }
     if (request.type === 'query') return this.#query(request.query, mode, caller)
     const { answer, ageMs } = await this.#replica.readWithAge({ type: 'get', key: request.key }, mode)
-    invariant(answer.type === 'get', 'the state machine answers the query that it was asked')
+    invariant(answer.type === 'get', 'the response has the type of the query')
     const { revision, record } = answer
     // A copy: the value belongs to the store.
     const own = record === null ? null : { ...metadataOf(record), value: record.value.slice() }
@@ -172,7 +172,7 @@ export class DirectChannel implements LocalChannel {
     const asked = { ...query, caller }
     const { answer, ageMs } = await this.#replica.readWithAge(inSlices(asked), mode)
     const found = await clientAnswer(answer)
-    invariant(found.type === query.type, 'the state machine answers the query that it was asked')
+    invariant(found.type === query.type, 'the response has the type of the query')
     return { type: 'answer', ageMs: knownAge(ageMs), answer: found }
   }
 }

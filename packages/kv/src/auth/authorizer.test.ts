@@ -75,7 +75,7 @@ const QUERIES: readonly (readonly [string, KvQuery, boolean])[] = [
   ['a/1', { type: 'get', key: bytes('a/1') }, true],
   ['b, which may only be written', { type: 'get', key: bytes('b') }, false],
   ['all of a/', { type: 'range', request: range('a/', bytes('a0')), maxBytes: 1 }, true],
-  ['a/ and what is behind', { type: 'range', request: range('a/', bytes('a1')), maxBytes: 1 }, false],
+  ['a/ and the keys after it', { type: 'range', request: range('a/', bytes('a1')), maxBytes: 1 }, false],
   ['from a/ on', { type: 'scan', request: range('a/', EVERYTHING), maxBytes: 1 }, false],
   ['d in a transaction', { type: 'txn', txn: txn({ type: 'range', request: range('d', NONE) }) }, false],
   ['the leases', { type: 'leases', from: 0n }, true],

@@ -77,10 +77,10 @@ export interface TableReader {
   get(table: Table, key: ByteString): Uint8Array | undefined
   /**
    * Returns the first entries of the range. The page ends after `limit` entries, or with the entry that brings its keys and values to
-   * `mostBytes`; both must be at least 1. A page that reaches neither limit is the last. To continue, set `from` to the last key + '\0', or
+   * `maxBytes`; both must be at least 1. A page that reaches neither limit is the last. To continue, set `from` to the last key + '\0', or
    * in reverse set `to` to the last key.
    */
-  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[]
+  page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[]
   /** As `page`, without reading values. */
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[]
   /**

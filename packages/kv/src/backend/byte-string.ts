@@ -5,7 +5,7 @@
 export type ByteString = string
 
 /** Bounds the arguments of `fromCharCode`, which go on the stack. Keys are converted before their length is validated. */
-const MOST_ARGUMENTS = 16 * 1024
+const MAX_ARGUMENTS = 16 * 1024
 const LONGEST_SPREAD = 64
 /** A reusable array for each short length. V8 spreads a plain array twice as fast as a Uint8Array. */
 const codes: number[][] = Array.from({ length: LONGEST_SPREAD + 1 }, (_, length) => Array.from({ length }, () => 0))
@@ -19,9 +19,9 @@ export function keyToString(key: Uint8Array): ByteString {
 }
 
 function longKeyToString(key: Uint8Array): ByteString {
-  if (key.length <= MOST_ARGUMENTS) return String.fromCharCode.apply(null, key as unknown as number[])
+  if (key.length <= MAX_ARGUMENTS) return String.fromCharCode.apply(null, key as unknown as number[])
   let text = ''
-  for (let at = 0; at < key.length; at += MOST_ARGUMENTS) text += longKeyToString(key.subarray(at, at + MOST_ARGUMENTS))
+  for (let at = 0; at < key.length; at += MAX_ARGUMENTS) text += longKeyToString(key.subarray(at, at + MAX_ARGUMENTS))
   return text
 }
 

@@ -39,8 +39,8 @@ class MapsReader implements TableReader {
     return this.maps[table].get(key)
   }
 
-  page(table: Table, { from, to, reverse = false }: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
-    return new Page(limit, mostBytes).addAll(this.maps[table].page(from, to, reverse, limit)).entries
+  page(table: Table, { from, to, reverse = false }: TableRange, limit: number, maxBytes?: number): readonly TableEntry[] {
+    return new Page(limit, maxBytes).addAll(this.maps[table].page(from, to, reverse, limit)).entries
   }
 
   keys(table: Table, { from, to, reverse = false }: TableRange, limit: number): readonly ByteString[] {
@@ -120,7 +120,7 @@ export class MemoryBackend extends ReadThrough implements Backend {
 
   write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result {
     const content = this.#usable()
-    this.#demandNext(appliedIndex)
+    this.#requireNext(appliedIndex)
     this.#writing = true
     try {
       const result = run(content)
@@ -136,7 +136,7 @@ export class MemoryBackend extends ReadThrough implements Backend {
 
   begin(appliedIndex: number): OpenBatch {
     const content = this.#usable()
-    this.#demandNext(appliedIndex)
+    this.#requireNext(appliedIndex)
     this.#open = new MemoryOpenBatch(content, (written) => {
       this.#usable()
       invariant(this.#open === written, 'an open batch is committed once')
@@ -186,14 +186,14 @@ export class MemoryBackend extends ReadThrough implements Backend {
     this.#appliedIndex = appliedIndex
   }
 
-  #demandNext(appliedIndex: number): void {
+  #requireNext(appliedIndex: number): void {
     invariant(!this.#writing && this.#open === null, 'one batch at a time')
     invariant(appliedIndex >= this.#appliedIndex, 'the applied index never goes down', { appliedIndex, from: this.#appliedIndex })
   }
 
   #usable(): Content {
     if (this.#closed) throw new BalsaError('STOPPED', 'the backend is closed')
-    if (this.#broken !== null) throw new BalsaError('STATE_MACHINE_FAILED', 'a batch has failed half-way', { cause: this.#broken })
+    if (this.#broken !== null) throw new BalsaError('STATE_MACHINE_FAILED', 'an earlier write batch failed', { cause: this.#broken })
     return this.#content
   }
 }
@@ -208,14 +208,14 @@ class MemoryReplacement implements BackendReplacement {
   }
 
   put(table: Table, key: ByteString, value: Uint8Array): void {
-    invariant(this.#content !== null, 'a finished replacement takes nothing')
+    invariant(this.#content !== null, 'a replacement is not used after commit or abort')
     invariant((this.#last.get(table) ?? '') < key, 'a replacement is written in ascending order')
     this.#last.set(table, key)
     this.#content.put(table, key, value)
   }
 
   async ready(): Promise<void> {
-    invariant(this.#content !== null, 'a finished replacement takes nothing')
+    invariant(this.#content !== null, 'a replacement is not used after commit or abort')
   }
 
   async commit(appliedIndex: number): Promise<void> {

@@ -13,9 +13,9 @@ export class Page {
   #bytesLeft: number
 
   /** Both limits must be at least 1. */
-  constructor(limit: number, mostBytes: number = Number.POSITIVE_INFINITY) {
+  constructor(limit: number, maxBytes: number = Number.POSITIVE_INFINITY) {
     this.#limit = limit
-    this.#bytesLeft = mostBytes
+    this.#bytesLeft = maxBytes
   }
 
   /** A page for a `countSome` that has to list the keys. */

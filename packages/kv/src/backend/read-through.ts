@@ -20,8 +20,8 @@ export abstract class ReadThrough implements TableReader {
     return this.reader().get(table, key)
   }
 
-  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
-    return this.reader().page(table, range, limit, mostBytes)
+  page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[] {
+    return this.reader().page(table, range, limit, maxBytes)
   }
 
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[] {
@@ -34,7 +34,7 @@ export abstract class ReadThrough implements TableReader {
 }
 
 /** A reader that can switch to another source with the same content, such as a snapshot, between reads. */
-export class ReadElsewhere extends ReadThrough {
+export class SwitchableReader extends ReadThrough {
   #tables: TableReader
 
   constructor(tables: TableReader) {
@@ -42,7 +42,7 @@ export class ReadElsewhere extends ReadThrough {
     this.#tables = tables
   }
 
-  goOnIn(tables: TableReader): void {
+  switchTo(tables: TableReader): void {
     this.#tables = tables
   }
 
@@ -81,5 +81,5 @@ export class ReaderSnapshot extends ReadThrough implements BackendSnapshot {
 export function demandEntry(key: ByteString, value: Uint8Array): void {
   // The early return avoids allocating the details object for every entry.
   if (key.length > 0 && key.length <= MAX_TABLE_KEY_BYTES && value.length <= MAX_TABLE_VALUE_BYTES) return
-  invariant(false, 'an entry of a table has a bearable length', { key: key.length, value: value.length })
+  invariant(false, 'a table entry is within the length limits', { key: key.length, value: value.length })
 }

@@ -95,7 +95,7 @@ function demandOrder(backend: Backend, sorted: readonly string[]): void {
 }
 
 const reading: Readonly<Record<string, Check>> = {
-  'begins empty, at index 0': async ({ backend }) => {
+  'starts empty, at index 0': async ({ backend }) => {
     demand(backend.appliedIndex === 0 && backend.durableIndex === 0, 'both indexes are 0')
     for (const table of TABLES) {
       demand(backend.get(table, 'k') === undefined, `${table} has no key`)
@@ -103,13 +103,13 @@ const reading: Readonly<Record<string, Check>> = {
       demand(countOf(backend, table, { from: '', to: null }, 10) === 0, `${table} counts nothing`)
     }
   },
-  'gives back what a batch wrote, in every table apart': async ({ backend }) => {
+  'returns what a batch wrote, and keeps tables separate': async ({ backend }) => {
     backend.write(3, (batch) => TABLES.forEach((table, at) => batch.put(table, 'k', value(`${table}${at}`))))
     TABLES.forEach((table, at) => demand(textOf(backend.get(table, 'k')) === `${table}${at}`, `${table} has its own value`))
     demand(backend.appliedIndex === 3, 'the applied index is that of the batch')
     demand(backend.write(3, () => 'answer') === 'answer', 'a batch answers what its function answers')
   },
-  'orders keys by their bytes, whatever is in them and however long they are': async ({ backend }) => {
+  'orders keys of any content and length by their bytes': async ({ backend }) => {
     const keys = trickyKeys()
     const sorted = [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1))
     backend.write(1, (batch) => keys.forEach((key) => batch.put('past', key, value(`v${key.length}`))))
@@ -134,7 +134,7 @@ const reading: Readonly<Record<string, Check>> = {
     demand(backend.get('current', 'empty')?.length === 0, 'an empty value is a value')
     demand(bytesEqual(backend.get('current', 'longest') ?? new Uint8Array(0), longest), 'the longest value comes back')
   },
-  'has copied what was put from its scratch memory, if it gives any': async ({ backend }) => {
+  'copies values that are put from its scratch buffer': async ({ backend }) => {
     const lengths = [0, 1, 300, 300, 1024, 1024, 1025, 1025, 70_000, 70_000]
     const expected = lengths.map((length, at) => new Uint8Array(length).fill(at))
     backend.write(1, (batch) => {
@@ -146,7 +146,7 @@ const reading: Readonly<Record<string, Check>> = {
         `a value of ${bytes.length} bytes stays what it was`,
       )
   },
-  'shows to a peek what a read finds, until more is done than to put': async ({ backend }) => {
+  'peek returns the same as get, and its bytes survive a put': async ({ backend }) => {
     backend.write(1, (batch) => ['old', 'gone'].forEach((key) => batch.put('current', key, value(key))))
     await backend.flush()
     backend.write(2, (batch) => {
@@ -190,7 +190,7 @@ const reading: Readonly<Record<string, Check>> = {
 }
 
 const writing: Readonly<Record<string, Check>> = {
-  'a batch that ends early has the index that it has reached': async ({ backend, reopen }) => {
+  'a batch that ends early stores the index that it reached': async ({ backend, reopen }) => {
     const reached = (): number => 4
     backend.limitDurability(4)
     backend.write(9, (batch) => batch.put('current', 'k', value('four')), reached)
@@ -232,7 +232,7 @@ const writing: Readonly<Record<string, Check>> = {
     demandCode(() => backend.write(3, () => undefined), 'STATE_MACHINE_FAILED', 'a batch afterwards')
     demandCode(() => backend.get('current', 'k'), 'STATE_MACHINE_FAILED', 'a read afterwards')
   },
-  'lets writers wait until the disk has caught up, and no longer': async ({ backend }) => {
+  'applies backpressure only until the disk has caught up': async ({ backend }) => {
     for (let index = 1; index <= 200; index++) {
       const ready = backend.ready()
       if (ready !== null) await ready
@@ -339,7 +339,7 @@ const openBatches: Readonly<Record<string, Check>> = {
     backend.write(9, (batch) => batch.delete('current', 'later'))
     demandMuch(backend, true, 'at the end')
   },
-  'an open batch follows what was written before, and is followed, on the way to the disk': async ({ backend }) => {
+  'an open batch becomes durable in order with the batches around it': async ({ backend }) => {
     fillMuch(backend, 1)
     backend.limitDurability(1)
     await backend.flush()
@@ -360,7 +360,7 @@ const openBatches: Readonly<Record<string, Check>> = {
 }
 
 const snapshots: Readonly<Record<string, Check>> = {
-  'a snapshot stays what it was while batches go on': async ({ backend }) => {
+  'a snapshot does not change while batches continue': async ({ backend }) => {
     const expected: [string, string][] = []
     backend.write(1, (batch) => {
       for (let at = 0; at < 1000; at++) {
@@ -407,7 +407,7 @@ const snapshots: Readonly<Record<string, Check>> = {
     backend.write(5, (batch) => batch.put('current', 'later', value('later')))
     demand(textOf(backend.get('current', 'later')) === 'later' && textOf(backend.get('current', 'n0499')) === '499', 'and can be written')
   },
-  'a replacement that was given up leaves no trace': async ({ backend }) => {
+  'an aborted replacement leaves no trace': async ({ backend }) => {
     backend.write(1, (batch) => batch.put('current', 'k', value('v')))
     const given = backend.replace()
     given.put('current', 'other', value('w'))
@@ -419,7 +419,7 @@ const snapshots: Readonly<Record<string, Check>> = {
     demandEntries(backend, 'current', [], 'an empty replacement')
     demand(backend.appliedIndex === 0, 'its index')
   },
-  'flush makes everything durable, close ends everything': async ({ backend }) => {
+  'flush makes all batches durable, and calls after close throw STOPPED': async ({ backend }) => {
     backend.write(6, (batch) => batch.put('current', 'k', value('v')))
     await backend.flush()
     demand(backend.durableIndex === (backend.persistent ? 6 : 0), 'durable up to the newest batch')
@@ -431,7 +431,7 @@ const snapshots: Readonly<Record<string, Check>> = {
 }
 
 const reopening: Readonly<Record<string, Check>> = {
-  'everything is there again after closing and opening': async ({ backend, reopen }) => {
+  'keeps all data across close and reopen': async ({ backend, reopen }) => {
     demand(reopen !== undefined && backend.persistent, 'the fixture can reopen')
     const keys = trickyKeys()
     backend.write(9, (batch) => keys.forEach((key) => batch.put('past', key, value(String(key.length)))))
@@ -466,7 +466,7 @@ const losingPower: Readonly<Record<string, Check>> = {
     demand(third.appliedIndex === 2, `flushed, and there is index ${third.appliedIndex}`)
     demandMuch(third, true, 'committed')
   },
-  'what was above the limit is not there after closing and opening, and nothing behind it': async ({ backend, reopen, losePower }) => {
+  'batches above the durability limit are lost on reopen': async ({ backend, reopen, losePower }) => {
     demand(reopen !== undefined && losePower !== undefined, 'the fixture can reopen')
     backend.limitDurability(3)
     for (let index = 1; index <= 5; index++) backend.write(index, (batch) => batch.put('current', `k${index}`, value('v')))
@@ -474,7 +474,7 @@ const losingPower: Readonly<Record<string, Check>> = {
     demand(again.appliedIndex === 3, `closing leaves ${again.appliedIndex}`)
     demand(again.keys('current', { from: '', to: null }, 10).join() === 'k1,k2,k3', 'the batches below the limit')
   },
-  'after a loss of power there is a whole batch, not older than what was durable': async ({ backend, losePower }) => {
+  'a power loss leaves a whole batch, no older than durableIndex': async ({ backend, losePower }) => {
     demand(losePower !== undefined, 'the fixture can lose power')
     for (let index = 1; index <= 20; index++) {
       backend.write(index, (batch) => {
@@ -505,7 +505,7 @@ async function receive(transfer: BackendTransfer, shared: SharedState, between: 
 }
 
 const transferring: Readonly<Record<string, Check>> = {
-  'a content that travels as it is, is that of one moment, and takes the place of another one as a whole': async ({ backend, reopen }) => {
+  'a transferred state is point-in-time, and replaces the content atomically': async ({ backend, reopen }) => {
     const { transfer } = backend
     demand(transfer !== undefined && reopen !== undefined, 'the fixture can transfer and reopen')
     const keys = trickyKeys()
@@ -539,7 +539,7 @@ const transferring: Readonly<Record<string, Check>> = {
     demand(!(await transfer.adopt(6)), 'once')
     check(await reopen())
   },
-  'what was received is there to be adopted after a restart, until something else is': async ({ backend, reopen }) => {
+  'a received state can be adopted after a restart, but an empty one cannot': async ({ backend, reopen }) => {
     demand(backend.transfer !== undefined && reopen !== undefined, 'the fixture can transfer and reopen')
     backend.write(9, (batch) => batch.put('current', 'k', value('nine')))
     await backend.flush()

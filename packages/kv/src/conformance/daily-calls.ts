@@ -66,7 +66,7 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
     )
     equal([await store.increment('n', -25), await store.get('n')], [-5, 'n=-5'], 'a decrement')
   },
-  async 'increment sets a TTL only when it creates the key, and refuses what is no integer'(store) {
+  async 'increment sets a TTL only when it creates the key, and refuses non-integers'(store) {
     await store.increment('n', 1, { ttlMs: HOUR_MS })
     const lease = await leaseOf(store, 'n')
     await store.increment('n', 1, { ttlMs: 2 * HOUR_MS })

@@ -26,19 +26,19 @@ export function demandCode(work: () => unknown, code: ErrorCode, what: string): 
 
 /** Reads a whole table in pages, which end at the entry limit for small values and at the byte limit for larger ones. */
 export function entriesOf(reader: TableReader, table: Table, reverse = false, limit = 7): [string, string][] {
-  const mostBytes = 30 * limit
+  const maxBytes = 30 * limit
   const found: [string, string][] = []
   let from = ''
   let to: string | null = null
   for (;;) {
-    const page = reader.page(table, { from, to, reverse }, limit, mostBytes)
+    const page = reader.page(table, { from, to, reverse }, limit, maxBytes)
     let bytes = 0
     for (const entry of page) {
-      demand(bytes < mostBytes, 'a page ends with the entry that brings it to its bytes')
+      demand(bytes < maxBytes, 'a page ends with the entry that brings it to its bytes')
       bytes += entry.key.length + entry.value.length
       found.push([entry.key, textOf(entry.value) ?? ''])
     }
-    if (page.length < limit && bytes < mostBytes) return found
+    if (page.length < limit && bytes < maxBytes) return found
     const last = page.at(-1)
     demand(last !== undefined, 'a full page is not empty')
     if (reverse) to = last.key

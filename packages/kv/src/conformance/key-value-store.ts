@@ -38,7 +38,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'goes on behind a page that ends with a key of the greatest length',
+    'continues after a page that ends with a key of the maximum length',
     async (store) => {
       const keys = ['a', 'b', 'c'].map((letter) => letter.repeat(MAX_KEY_BYTES))
       for (const key of keys) await store.put(key, new Uint8Array(600_000))
@@ -49,7 +49,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'refuses options that a call does not know, instead of doing without them',
+    'refuses unknown options instead of ignoring them',
     async (store) => {
       const put = { type: 'put', key: 'a', value: '2' } as const
       const never = [{ key: 'a', version: 9 }]
@@ -142,7 +142,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'deletes one key, ranges, and tells what there was',
+    'deletes keys and ranges, and returns the previous entries',
     async (store) => {
       await fill(store, ['a', 'b', 'b1', 'c'])
       equal(await store.delete('x'), { deleted: false, count: 0, revision: 5, previous: null, entries: [] }, 'nothing')
@@ -201,7 +201,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'transactions: compares, both branches, nesting, answers in their order',
+    'transactions: compares, both branches, nesting, results in order',
     async (store) => {
       await fill(store, ['a', 'b'])
       const done = await store.transaction({
@@ -293,7 +293,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'gives a slow reader everything, without the store waiting',
+    'delivers every event to a slow watcher without blocking writes',
     async (store) => {
       const watch = watchAll(store, { prefix: 'k' }, { fromRevision: 1 })
       const big = 'x'.repeat(50_000)
@@ -308,7 +308,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'says when the history is gone and when a watch is aborted, and ends with the store',
+    'a watch reports compaction and abort, and ends when the store closes',
     async (store) => {
       await fill(store, ['a', 'b', 'c'])
       await store.compact(4)
@@ -328,15 +328,15 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
     },
   ],
   [
-    'answers what is under way when it is closed, and takes nothing more',
+    'finishes pending calls on close, and refuses new ones',
     async (store) => {
       await store.put('a', '1')
-      const underWay = [store.put('b', '2'), store.append('a', '2'), store.range({ prefix: '' }), store.get('a')]
+      const inFlight = [store.put('b', '2'), store.append('a', '2'), store.range({ prefix: '' }), store.get('a')]
       const closing = store.close()
       await refuses(store.put('c', '3'), 'STOPPED', 'while it closes')
       equal(
-        (await Promise.allSettled(underWay)).map(({ status }) => status),
-        underWay.map(() => 'fulfilled'),
+        (await Promise.allSettled(inFlight)).map(({ status }) => status),
+        inFlight.map(() => 'fulfilled'),
         'under way',
       )
       await closing

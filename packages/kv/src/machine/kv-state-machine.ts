@@ -37,7 +37,7 @@ import { isHeavy, keysInRanges, mayBeHeavy } from '../mvcc/txn-weight.js'
 import { paced, Pacing } from '../scheduling/pacing.js'
 import { type CommandResult, hashResult } from '../model/result.js'
 import { SessionTable } from './sessions.js'
-import { takenOrNot } from './sliced-reads.js'
+import { markHandled } from './sliced-reads.js'
 import { timedSteps } from '../scheduling/step-timer.js'
 import type { Steps } from '../scheduling/steps.js'
 import { decodeSnapshot, encodeSnapshot } from './snapshot-codec.js'
@@ -224,7 +224,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
    * command ends. Throws NEWER_VERSION (fatal) for a command of a newer format.
    */
   apply(entries: readonly AppliedCommand[], isTimeUp?: () => boolean): readonly CommandResult[] | Promise<readonly CommandResult[]> {
-    this.#demandRest()
+    this.#requireIdle()
     const batch = new CommandBatch(entries, isTimeUp, this.maxClusterVersion)
     this.#applyUntilLong(batch)
     return batch.next === null ? batch.results : this.#applyInTurns(batch)
@@ -232,7 +232,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   /** Like `apply`, but always synchronous and complete. */
   applyAtOnce(entries: readonly AppliedCommand[]): readonly CommandResult[] {
-    this.#demandRest()
+    this.#requireIdle()
     const batch = new CommandBatch(entries, undefined, this.maxClusterVersion)
     while (batch.next !== null) this.#applyShort(batch)
     return batch.results
@@ -278,13 +278,13 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #isLong(next: DecodedEntry): boolean {
     if (!this.#mayBeLong(next)) return false
     const [{ command }, { timeMs }] = [next, next.entry]
-    if (this.#isLongTxn(command) || this.#sessions.endsMoreThan(this.#mostKeys, timeMs)) return true
+    if (this.#isLongTxn(command) || this.#sessions.endsMoreThan(this.#maxKeys, timeMs)) return true
     const { cluster } = this.#store.counters
-    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#mostKeys, cluster)
+    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#maxKeys, cluster)
   }
 
   #isLongTxn(command: Command | null): boolean {
-    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#mostKeys, this.clusterVersion, this.#pacing.stepTimer())
+    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#maxKeys, this.clusterVersion, this.#pacing.stepTimer())
   }
 
   /** Estimates how many keys the command would read or write now. Counting stops soon after `most`. */
@@ -295,7 +295,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return keysOfLease(this.#backend, command.lease, '', limit).length
   }
 
-  get #mostKeys(): number {
+  get #maxKeys(): number {
     return this.#longCommands.keys ?? LONG_COMMAND_KEYS
   }
 
@@ -320,8 +320,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   /** Requires that no long command is running or has failed. */
-  #demandRest(): void {
-    invariant(this.#held === null, 'one command after the other, and nothing else meanwhile')
+  #requireIdle(): void {
+    invariant(this.#held === null, 'no long command is running or has failed')
   }
 
   query(query: GetQuery): GetAnswer
@@ -339,9 +339,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       case 'range':
         return this.#reads.range(query, this.timeMs)
       case 'scan':
-        return { type: 'scan', answer: takenOrNot(this.scan(query)) }
+        return { type: 'scan', answer: markHandled(this.scan(query)) }
       case 'txn':
-        return { type: 'txn', answer: takenOrNot(this.#reads.txn(query, this.timeMs)) }
+        return { type: 'txn', answer: markHandled(this.#reads.txn(query, this.timeMs)) }
       case 'lease':
         return this.#reads.lease(query, this.timeMs, (this.#clock?.now() ?? 0) - this.#timeSeenAtMs)
       case 'leases':
@@ -375,7 +375,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    this.#demandRest()
+    this.#requireIdle()
     this.#bytesSinceSnapshot = 0
     const cut = { appliedIndex: this.#appliedIndex, stateHash: this.#stateHash.clone(), sessions: this.#sessions.cut() }
     return verifiedStream(this.#backend.snapshot(), (tables) => paced(encodeSnapshot({ ...cut, tables }), this.#pacing.pacer()))
@@ -388,7 +388,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.#demandRest()
+    this.#requireIdle()
     this.watches.replacing()
     try {
       const restored = await decodeSnapshot(chunks, this.#backend, this.#pacing.pacer(), this.maxClusterVersion)
@@ -463,7 +463,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** Like `#applyOne`, but in steps and without `#finish`. */
   *#applySteps(batch: WriteBatch, writes: StoreWrites, entry: AppliedCommand, command: Command | null): Steps<CommandResult> {
     const stepKeys = this.#longCommands.stepKeys ?? STEP_KEYS
-    this.#demandNext(entry)
+    this.#requireNext(entry)
     const sweeping = this.#sessions.advanceInSteps(entry.timeMs, stepKeys)
     while (sweeping.next().done !== true) {
       this.#saveSessions(batch)
@@ -476,7 +476,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #prepare(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
-    this.#demandNext(entry)
+    this.#requireNext(entry)
     this.#sessions.advance(entry.timeMs)
     this.#enterEpoch(writes, entry, command)
     writes.prepare(this.#sessions.timeMs, command)
@@ -496,7 +496,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     writes.beginEpoch({ clusterVersion: version, id: hash.id, maxHistoryBytes, restarted: false }, entry.term, entry.timeMs)
   }
 
-  #demandNext({ index }: AppliedCommand): void {
+  #requireNext({ index }: AppliedCommand): void {
     const appliedIndex = this.#appliedIndex
     invariant(index > appliedIndex, 'commands are applied in log order, each once', { index, appliedIndex })
   }

@@ -16,7 +16,7 @@ const MIB = 1024 * 1024
 const KEYS = 100
 const LARGE = new Uint8Array(MIB / 2)
 /** The most that one event-loop iteration may read, out of 50 MiB or more. */
-const MOST_IN_A_TURN = 10 * MIB
+const MAX_BYTES_PER_ITERATION = 10 * MIB
 const LEASE = 7n
 const NO_END = new Uint8Array(0)
 const text = new TextEncoder()
@@ -129,7 +129,7 @@ class Member implements Clock {
     result.catch(() => undefined)
     for (;;) {
       await new Promise((resolve) => setImmediate(resolve))
-      expect(this.#readBytes - before).toBeLessThan(MOST_IN_A_TURN)
+      expect(this.#readBytes - before).toBeLessThan(MAX_BYTES_PER_ITERATION)
       before = this.#readBytes
       const turn = this.#turns.shift()
       if (turn === undefined) break
@@ -151,7 +151,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     ['puts each with the value that it has', txn({ success: each((at) => put(keyOf(at), null)) })],
     ['appends to each', txn({ success: each((at) => ({ type: 'append', key: keyOf(at), value: Uint8Array.of(1) })) })],
     ['has a condition on their range', txn({ compares: [exists(ALL.key, ALL.rangeEnd)], success: [other] })],
-    ['has one on each', txn({ compares: each((at) => exists(keyOf(at), NO_END)), success: [other] })],
+    ['has a condition on each', txn({ compares: each((at) => exists(keyOf(at), NO_END)), success: [other] })],
     ['looks for the newest', txn({ success: [{ type: 'range', request: newest }, other] })],
   ])('when a transaction %s', async (_, command) => {
     const [member, reference] = [new Member(), new Member()]
@@ -220,7 +220,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
   })
 
   it.each<[string, Command]>([
-    ['is over', { type: 'advance' }],
+    ['expires', { type: 'advance' }],
     ['is revoked', { type: 'leaseRevoke', stamp: null, lease: LEASE }],
   ])('when their lease %s', async (_, command) => {
     const member = new Member(KEYS, LEASE)

@@ -295,9 +295,9 @@ describe('a delete of very many keys', () => {
   it('rejects apply, snapshot and restore while it runs', async () => {
     const { machine, clock, entry } = filled()
     const applying = machine.apply([entry(remove)])
-    expect(() => machine.apply([entry(remove)])).toThrow('one command after the other')
-    expect(() => machine.snapshot()).toThrow('one command after the other')
-    await expect(machine.restore((async function* () {})())).rejects.toThrow('one command after the other')
+    expect(() => machine.apply([entry(remove)])).toThrow('no long command is running')
+    expect(() => machine.snapshot()).toThrow('no long command is running')
+    await expect(machine.restore((async function* () {})())).rejects.toThrow('no long command is running')
     let isOver = false
     void (applying as Promise<unknown>).then(() => (isOver = true))
     await clock.run(

@@ -40,7 +40,7 @@ const FREE_SHARE = 0.95
 const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
 /** The most commands per round. */
-const MOST_COMMANDS = 32
+const MAX_COMMANDS = 32
 /** A round grows only if it took at most this much longer than the quickest, because client writes queue behind it. */
 const ROUND_GROWS_BY_MS = 10
 
@@ -60,7 +60,7 @@ const FIRST_ROUND: Round = { commands: 1, quickestMs: Number.POSITIVE_INFINITY }
 function roundAfter({ commands, quickestMs }: Round, tookMs: number): Round {
   const isShort = tookMs <= quickestMs + ROUND_GROWS_BY_MS
   return {
-    commands: isShort ? Math.min(MOST_COMMANDS, 2 * commands) : Math.ceil(commands / 2),
+    commands: isShort ? Math.min(MAX_COMMANDS, 2 * commands) : Math.ceil(commands / 2),
     quickestMs: Math.min(quickestMs, tookMs),
   }
 }
@@ -110,7 +110,7 @@ export class Upkeep {
   }
 
   #again(delayMs: number, round = FIRST_ROUND): void {
-    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#orStop(() => this.#look(round)))
+    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#orStop(() => this.#poll(round)))
   }
 
   #orStop(look: () => void): void {
@@ -122,7 +122,7 @@ export class Upkeep {
     }
   }
 
-  #look(round: Round): void {
+  #poll(round: Round): void {
     const leads = this.#replica.role === 'leader'
     const { noSpace } = this.#machine
     const full = leads ? this.#isOver(noSpace) : noSpace
@@ -165,7 +165,7 @@ export class Upkeep {
     const startMs = this.#clock.now()
     const propose = (): Promise<unknown> => this.#replica.propose(encodeCommand(command), { timeoutMs: TIMEOUT_MS })
     Promise.all(Array.from({ length: round.commands }, propose)).then(
-      () => this.#orStop(() => this.#goOn(round, this.#clock.now() - startMs)),
+      () => this.#orStop(() => this.#continueAfter(round, this.#clock.now() - startMs)),
       (error: unknown) => {
         if (!(error instanceof BalsaError && error.code === 'STOPPED')) this.#again(TICK_MS)
       },
@@ -173,7 +173,7 @@ export class Upkeep {
   }
 
   /** If work remains, pauses for as long as the round took, which leaves half of the time to clients. */
-  #goOn(round: Round, tookMs: number): void {
+  #continueAfter(round: Round, tookMs: number): void {
     if (this.#waitMs() === 0) this.#again(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
     else this.#again(BUSY_TICK_MS)
   }

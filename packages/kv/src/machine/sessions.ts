@@ -198,7 +198,7 @@ export class SessionTable {
     const known = this.#byName.get(nameOf({ nonce, user }))
     const existing = known === undefined ? null : this.#use(known)
     if (existing !== null) return { type: 'sessionOpened', session: existing.id, ttlMs: existing.ttlMs }
-    if (this.#sessions.size >= this.#limits.sessions) this.#endOneOfMany()
+    if (this.#sessions.size >= this.#limits.sessions) this.#evictOne()
     const granted = Math.min(MAX_SESSION_TTL_MS, Math.max(MIN_SESSION_TTL_MS, ttlMs))
     this.#add({
       owner: this.#owner,
@@ -215,7 +215,7 @@ export class SessionTable {
   }
 
   /** Evicts the longest idle session of the user who has the most, so that one user cannot evict everyone else's. */
-  #endOneOfMany(): void {
+  #evictOne(): void {
     if (this.#countByUser === null) {
       this.#countByUser = new Map()
       for (const { user } of this.#sessions.values()) this.#count(user, 1)
@@ -253,14 +253,14 @@ export class SessionTable {
     const isNext = stamp.sequence === session.firstUnanswered || session.results.has(stamp.sequence - 1)
     if (stamp.isOrdered === true && !isNext) return { refused: 'OUT_OF_ORDER' }
     if (session.results.size >= this.#limits.sessionResults) return { refused: 'SESSION_LIMIT' }
-    return this.#results < this.#limits.results || this.#endHoarder(session) ? 'execute' : { refused: 'SESSION_LIMIT' }
+    return this.#results < this.#limits.results || this.#evictForResults(session) ? 'execute' : { refused: 'SESSION_LIMIT' }
   }
 
   /**
    * Evicts the longest idle other session that holds at least its share of all results. Only a later write acknowledges results, so clients
    * that go idle after a burst, or never acknowledge, would otherwise block all writers.
    */
-  #endHoarder(asking: OwnedSession): boolean {
+  #evictForResults(asking: OwnedSession): boolean {
     const share = this.#limits.results / this.#limits.sessions
     for (const session of this.#sessions.values()) {
       if (session === asking || session.results.size < share) continue

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 import type { Backend } from '../backend/backend.js'
-import { ReadElsewhere } from '../backend/read-through.js'
+import { SwitchableReader } from '../backend/read-through.js'
 import type { QueryCaller } from '../model/kv-queries.js'
 import { VersionReader } from '../mvcc/reader.js'
 import type { Pacing } from '../scheduling/pacing.js'
@@ -17,14 +17,14 @@ export async function readInSlices<Result>(
   read: (reader: VersionReader) => Steps<Result>,
   caller?: QueryCaller,
 ): Promise<Result> {
-  const tables = new ReadElsewhere(backend)
+  const tables = new SwitchableReader(backend)
   const timer = pacing.stepTimer()
   const step = timedSteps(read(new VersionReader(tables, timer)), timer)
   const turn = pacing.turnToBegin()
   const first = turn === null ? pacing.begin(step) : null
   if (first?.done === true) return first.value
   const snapshot = backend.snapshot()
-  tables.goOnIn(snapshot)
+  tables.switchTo(snapshot)
   try {
     if (turn !== null) await turn
     const pause = pacing.pacer()
@@ -42,7 +42,7 @@ export async function readInSlices<Result>(
 }
 
 /** Prevents an unhandled rejection: the request may be refused after the read has started, and its promise is then never awaited. */
-export function takenOrNot<Answer>(answer: Promise<Answer>): Promise<Answer> {
+export function markHandled<Answer>(answer: Promise<Answer>): Promise<Answer> {
   answer.catch(() => undefined)
   return answer
 }

@@ -348,7 +348,7 @@ class SnapshotDecoder {
   block(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes, 'snapshot block')
     const kind = reader.u8('kind')
-    if (this.#endSeen) reader.fail('kind', 'a block behind the end')
+    if (this.#endSeen) reader.fail('kind', 'a block after the end')
     if (kind === Kind.header) return this.#header(reader)
     if (!this.#headerSeen) reader.fail('kind', 'the header is missing')
     if (kind === Kind.sessions) while (reader.remaining > 0) this.#sessions.load(readSession(reader))
@@ -386,7 +386,7 @@ class SnapshotDecoder {
   #tableBlock(reader: ByteReader): void {
     const number = reader.u8('table')
     const table = SNAPSHOT_TABLES[number]
-    if (table === undefined || number < this.#table) return reader.fail('table', `${number} does not belong here`)
+    if (table === undefined || number < this.#table) return reader.fail('table', `${number} is unknown or out of order`)
     if (number !== this.#table) this.#lastKey = ''
     this.#table = number
     while (reader.remaining > 0) {

@@ -65,7 +65,7 @@ export function splitHeader(bytes: Uint8Array): { readonly header: Header; reado
   const length = outer.u32('length')
   if (length > outer.remaining) outer.fail('length', 'too long for a header')
   const reader = new ByteReader(outer.raw('header', length), 'snapshot header')
-  if (reader.u8('kind') !== HEADER_KIND) reader.fail('kind', 'no header')
+  if (reader.u8('kind') !== HEADER_KIND) reader.fail('kind', 'not a header block')
   return { header: readHeader(reader), rest: outer.raw('blocks', outer.remaining) }
 }
 

@@ -396,7 +396,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const first = reader.u8('kind')
   const user = first === Kind.as ? reader.string('user') : undefined
   const kind = user === undefined ? first : reader.u8('kind')
-  if (kind === Kind.as) reader.fail('kind', 'one user in place of another')
+  if (kind === Kind.as) reader.fail('kind', 'nested user wrapper')
   const version = format - formatOf(0)
   const isOrdered = version === RULE_VERSIONS.orderedWrites && kind !== Kind.auth
   const command = decoderOf(isOrdered ? firstVersionOf(kind) : version)(reader, kind)

@@ -58,11 +58,11 @@ function readTxnAt(reader: ByteReader, depth: number): Txn {
 }
 
 /** One item over the limit still decodes, so that it is refused with TOO_MANY_OPERATIONS instead of MALFORMED. */
-const MOST_LISTED = LARGE_TXN_OPERATIONS + 1
+const MAX_LISTED = LARGE_TXN_OPERATIONS + 1
 
 function readList<Item>(reader: ByteReader, field: string, read: () => Item): Item[] {
   const count = reader.u16(field)
-  if (count > MOST_LISTED || count > reader.remaining) reader.fail(field, `${count} are more than there can be`)
+  if (count > MAX_LISTED || count > reader.remaining) reader.fail(field, `${count} exceeds the limit or the remaining bytes`)
   const items: Item[] = []
   for (let at = 0; at < count; at++) items.push(read())
   return items

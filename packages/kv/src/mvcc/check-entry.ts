@@ -15,38 +15,38 @@ const SHORTEST_PAST_KEY = 11
 /** Throws MALFORMED unless an entry from a snapshot is well formed. `newest` is the store's revision. */
 export function checkEntry(table: Table, key: ByteString, value: Uint8Array, newest: number): void {
   const fail = (reason: string): never => new ByteReader(value, `entry of ${table}`).fail('key', reason)
-  const demandKey = (subject: ByteString): void => {
+  const requireKey = (subject: ByteString): void => {
     if (subject.length === 0 || subject.length > MAX_KEY_BYTES) fail(`${subject.length} bytes`)
   }
-  const demandEmpty = (): void => {
-    if (value.length > 0) fail('a value where none belongs')
+  const requireEmpty = (): void => {
+    if (value.length > 0) fail('unexpected value')
   }
   switch (table) {
     case 'current':
-      demandKey(key)
+      requireKey(key)
       return checkRecord(value, false, newest)
     case 'past':
     case 'chains': {
       if (key.length < SHORTEST_PAST_KEY) fail('too short')
       const version = versionOf(key)
-      demandKey(version.key)
+      requireKey(version.key)
       if (version.revision > newest) fail('newer than the store')
-      if (value.length !== (table === 'past' ? PLACE_BYTES : HISTORY_KEY_BYTES)) fail('no event in the value')
+      if (value.length !== (table === 'past' ? PLACE_BYTES : HISTORY_KEY_BYTES)) fail('the value is not an event position')
       return
     }
     case 'history':
-      if (key.length !== HISTORY_KEY_BYTES) fail('no event of this store')
+      if (key.length !== HISTORY_KEY_BYTES) fail('not a history key')
       return checkBlock(key, new ByteReader(value, 'block of the history'), newest)
     case 'leases':
-      if (key.length !== LEASE_BYTES) fail('no lease')
+      if (key.length !== LEASE_BYTES) fail('not a lease id')
       decodeLease(leaseAt(key, 0), value)
       return
     case 'leaseKeys':
-      demandKey(key.slice(LEASE_BYTES))
-      return demandEmpty()
+      requireKey(key.slice(LEASE_BYTES))
+      return requireEmpty()
     case 'leaseDeadlines':
-      if (key.length !== NUMBER_BYTES + LEASE_BYTES) fail('no deadline')
-      return demandEmpty()
+      if (key.length !== NUMBER_BYTES + LEASE_BYTES) fail('not a deadline key')
+      return requireEmpty()
     default:
       return fail('a snapshot has no such table')
   }

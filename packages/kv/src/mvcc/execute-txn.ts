@@ -76,9 +76,9 @@ const COUNT_STEP_KEYS = 4096
 export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): Steps<Path | RefusalCode> {
   const { keys, dataBytes, cluster } = context.counters
   const expiry = hasRule(cluster.version, 'hiddenExpiredKeys') ? new Expiry(reader.tables, cluster, context.timeMs) : null
-  const sight: Sight = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES, expiry }
-  const path = yield* choosePath(reader, txn, context.stepKeys, sight)
-  if (sight.bytes < 0) return 'TOO_LARGE'
+  const readBudget: ReadBudget = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES, expiry }
+  const path = yield* choosePath(reader, txn, context.stepKeys, readBudget)
+  if (readBudget.bytes < 0) return 'TOO_LARGE'
   // Deletions need counting only for range deletes in a store with more keys than the limit.
   const deletions = keys > MAX_DELETED_KEYS && isRanged(txn) ? MAX_DELETED_KEYS : Number.POSITIVE_INFINITY
   const isLarge = hasRule(cluster.version, 'largeRequests') && context.isUnstamped === true
@@ -91,7 +91,7 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
       hasRule(cluster.version, 'writeBudgets') && dataBytes > MAX_DELETED_BYTES && mayDeleteMuch(txn)
         ? MAX_DELETED_BYTES
         : Number.POSITIVE_INFINITY,
-    sight,
+    readBudget,
     planned: new PlannedWrites(),
   }
   return (yield* checkPath(reader, context, path, budget)) ?? (budget.bytes < 0 ? 'TOO_LARGE' : path)
@@ -100,7 +100,7 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
 const mayDeleteMuch = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn)
 
 /** The remaining read budget. The transaction is refused if it falls below 0. */
-interface Sight {
+interface ReadBudget {
   bytes: number
   /** An allowance for charging ranges their worst case, which saves counting their keys. */
   spareBytes: number
@@ -111,30 +111,30 @@ const unlessExpired = (record: KeyRecord | undefined, expiry: Expiry | null): Ke
   record !== undefined && expiry?.hides(record.lease) === true ? undefined : record
 
 /** Evaluates the compares and returns the branches to run. The result is arbitrary if the read budget runs out. */
-export function* choosePath(reader: VersionReader, txn: Txn, stepKeys: number, sight: Sight): Steps<Path> {
+export function* choosePath(reader: VersionReader, txn: Txn, stepKeys: number, readBudget: ReadBudget): Steps<Path> {
   let succeeded = true
   for (let at = 0; succeeded && at < txn.compares.length; at++) {
     const compare = txn.compares[at] as Compare
     succeeded =
       compare.rangeEnd.length === 0
-        ? holdsFor(compare, unlessExpired(reader.current(keyToString(compare.key)), sight.expiry))
-        : yield* holdsForAll(reader, compare, stepKeys, sight)
+        ? holdsFor(compare, unlessExpired(reader.current(keyToString(compare.key)), readBudget.expiry))
+        : yield* holdsForAll(reader, compare, stepKeys, readBudget)
     if (reader.endsStep()) yield
   }
   const steps: Step[] = []
   for (const operation of succeeded ? txn.success : txn.failure)
-    steps.push(operation.type === 'txn' ? { type: 'txn', path: yield* choosePath(reader, operation.txn, stepKeys, sight) } : operation)
-  return { succeeded, steps, expiry: sight.expiry }
+    steps.push(operation.type === 'txn' ? { type: 'txn', path: yield* choosePath(reader, operation.txn, stepKeys, readBudget) } : operation)
+  return { succeeded, steps, expiry: readBudget.expiry }
 }
 
-function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number, sight: Sight): Steps<boolean> {
+function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number, readBudget: ReadBudget): Steps<boolean> {
   let found = false
   for (const keys of pagesOf(reader, compare, stepKeys)) {
     for (const key of keys) {
       const record = reader.current(key)
-      sight.bytes -= SEEN_KEY_BYTES + (record?.valueBytes ?? 0)
-      const isShown = unlessExpired(record, sight.expiry) !== undefined
-      if (sight.bytes < 0 || (isShown && !holdsFor(compare, record))) return false
+      readBudget.bytes -= SEEN_KEY_BYTES + (record?.valueBytes ?? 0)
+      const isShown = unlessExpired(record, readBudget.expiry) !== undefined
+      if (readBudget.bytes < 0 || (isShown && !holdsFor(compare, record))) return false
       found ||= isShown
       if (reader.endsStep()) yield
     }
@@ -180,7 +180,7 @@ interface Budget {
   deletions: number
   /** The remaining allowance for deleted and overwritten versions, which move to the history. */
   deletedBytes: number
-  readonly sight: Sight
+  readonly readBudget: ReadBudget
   /** The writes of earlier operations, including those of enclosing transactions. */
   readonly planned: PlannedWrites
 }
@@ -218,8 +218,8 @@ function checkAppend(reader: VersionReader, step: AppendOperation, budget: Budge
 function* checkRange(reader: VersionReader, context: TxnContext, request: RangeRequest, budget: Budget): Steps<RefusalCode | null> {
   const refusal = revisionRefusal(context.counters, request.revision)
   if (refusal !== null) return refusal
-  yield* chargeKeys(reader, context, request, budget.sight)
-  if (budget.sight.bytes < 0) return 'TOO_LARGE'
+  yield* chargeKeys(reader, context, request, budget.readBudget)
+  if (budget.readBudget.bytes < 0) return 'TOO_LARGE'
   if (request.countOnly) return null
   // A range with an explicit revision does not see this transaction's writes.
   const planned = request.revision === 0 ? budget.planned : new PlannedWrites()
@@ -231,34 +231,37 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
     revision,
     budget.bytes + 1,
     budget.sortBytes,
-    { expiry: budget.sight.expiry, hasFixedPages },
+    { expiry: budget.readBudget.expiry, hasFixedPages },
   )
   if (planned.overlaps > MAX_READ_WRITE_OVERLAPS) return 'TOO_LARGE'
-  while (!scan.step(hasFixedPages ? Math.min(context.stepKeys, PAGE_KEYS) : context.stepKeys) && scan.seenBytes <= budget.sight.bytes) {
+  while (
+    !scan.step(hasFixedPages ? Math.min(context.stepKeys, PAGE_KEYS) : context.stepKeys) &&
+    scan.seenBytes <= budget.readBudget.bytes
+  ) {
     // Only the size matters here.
     scan.takeFound()
     yield
   }
-  budget.sight.bytes -= scan.seenBytes
-  if (scan.isTooLarge || budget.sight.bytes < 0) return 'TOO_LARGE'
+  budget.readBudget.bytes -= scan.seenBytes
+  if (scan.isTooLarge || budget.readBudget.bytes < 0) return 'TOO_LARGE'
   budget.bytes -= planned.answerBytes(request, scan.bytes + budget.entryBytes * scan.extent.keys, budget.entryBytes)
   yield
   return null
 }
 
 /** Charges for the keys of the whole range, because it is always counted to its end. At an old revision that means reading each key. */
-function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeRequest, sight: Sight): Steps<void> {
+function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeRequest, readBudget: ReadBudget): Steps<void> {
   if (request.rangeEnd.length === 0) return
   const keyBytes = request.revision === 0 ? COUNTED_KEY_BYTES : SEEN_KEY_BYTES
   const most = keyBytes * context.counters.keys
-  if (most <= sight.spareBytes) {
-    sight.spareBytes -= most
+  if (most <= readBudget.spareBytes) {
+    readBudget.spareBytes -= most
     return
   }
   const { from, to } = boundsOf(request)
-  for (let next: ByteString | null = from; next !== null && sight.bytes >= 0; ) {
+  for (let next: ByteString | null = from; next !== null && readBudget.bytes >= 0; ) {
     const { keys, rest } = reader.tables.countSome('current', { from: next, to }, COUNT_STEP_KEYS)
-    sight.bytes -= keyBytes * keys
+    readBudget.bytes -= keyBytes * keys
     next = rest
     yield
   }
@@ -304,7 +307,7 @@ function* checkDelete(reader: VersionReader, { stepKeys }: TxnContext, step: Del
 function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budget, stepKeys: number): Steps<void> {
   for (const keys of pagesOf(reader, step, stepKeys)) {
     for (const key of keys) {
-      const record = unlessExpired(reader.current(key), budget.sight.expiry)
+      const record = unlessExpired(reader.current(key), budget.readBudget.expiry)
       if (record !== undefined) budget.bytes -= key.length + record.value.length + ENTRY_BYTES + budget.entryBytes
       if (budget.bytes < 0) return
       if (reader.endsStep()) yield

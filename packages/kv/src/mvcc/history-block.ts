@@ -117,7 +117,7 @@ export class HistoryBlock {
     let value = 0
     for (let factor = 1; ; factor *= 128) {
       const byte = this.#bytes[this.#at++]
-      invariant(byte !== undefined, 'a block of the history is whole')
+      invariant(byte !== undefined, 'a history block is complete')
       if (byte < 0x80) return value + byte * factor
       value += (byte & 0x7f) * factor
     }

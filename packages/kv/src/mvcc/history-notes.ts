@@ -8,7 +8,7 @@ import { decodeHead } from './record.js'
 import { pastKey } from './table-keys.js'
 
 /** The limit on the index keys cached for all blocks. Those of further blocks are read from the block. */
-const MOST_NAME_BYTES = 4 * 1024 * 1024
+const MAX_NAME_BYTES = 4 * 1024 * 1024
 /** Older blocks are read when they are compacted, so that memory does not grow with the history. */
 const MAX_NOTES = 16_384
 
@@ -73,7 +73,7 @@ export class HistoryNotes {
     if (ended !== null) {
       ended.bytes = bytesBefore
       this.#nameBytes += nameBytes(ended)
-      if (this.#nameBytes > MOST_NAME_BYTES) this.#dropNames(ended)
+      if (this.#nameBytes > MAX_NAME_BYTES) this.#dropNames(ended)
       this.#finished.set(ended.key, ended)
       if (this.#finished.size > MAX_NOTES) this.#evictOldest()
     }
@@ -153,6 +153,6 @@ function blockForNames(tables: TableReader & Partial<OutlineReader>, key: ByteSt
 
 function valueOf(batch: TableReader, key: ByteString): Uint8Array {
   const value = batch.get('history', key)
-  invariant(value !== undefined, 'a block of the history is there until it is forgotten')
+  invariant(value !== undefined, 'a history block exists until it is compacted')
   return value
 }

@@ -17,7 +17,7 @@ import { checkRecord, putVarint } from './record.js'
 import { HISTORY_KEY_BYTES, historyKey, placeOf, revisionOf } from './table-keys.js'
 
 /** Only a block of one event is longer. Block boundaries are replicated state, so this cannot change within a cluster version. */
-const MOST_BLOCK_BYTES = 4064
+const MAX_BLOCK_BYTES = 4064
 /** The most events per block. A short history uses fewer, because it is compacted in whole blocks. */
 const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
@@ -179,7 +179,7 @@ export class HistoryEnd {
     const recordBytes = superseded === undefined ? 0 : varintLength(supersededBytes) + supersededBytes
     const rest = varintLength(place) + 1 + varintLength(name.length) + name.length + recordBytes
     const sinceBegin = revision - revisionOf(this.#key)
-    const fits = this.#length + varintLength(sinceBegin) + rest <= MOST_BLOCK_BYTES
+    const fits = this.#length + varintLength(sinceBegin) + rest <= MAX_BLOCK_BYTES
     const isFirst = !fits || this.#events === 0 || this.#events >= this.#fullEvents
     if (isFirst) this.#begin(batch, historyKey(revision, place))
     const delta = isFirst ? 0 : sinceBegin
@@ -222,7 +222,7 @@ export class HistoryEnd {
   #makeRoom(batch: WriteBatch, bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#bytes.length) return
-    const larger = batch.memory?.(Math.max(needed, LENT_BYTES), this.#bytes) ?? new Uint8Array(Math.max(needed, MOST_BLOCK_BYTES))
+    const larger = batch.memory?.(Math.max(needed, LENT_BYTES), this.#bytes) ?? new Uint8Array(Math.max(needed, MAX_BLOCK_BYTES))
     larger.set(this.#bytes.subarray(0, this.#length))
     this.#bytes = larger
   }
@@ -237,7 +237,7 @@ export function checkBlock(key: ByteString, reader: ByteReader, newest: number):
     const follows = isFirst
       ? nextRevision === revision && nextPlace === place
       : nextRevision > revision || (nextRevision === revision && nextPlace > place)
-    if (!follows || nextRevision > newest) reader.fail('revision', 'events that cannot follow each other')
+    if (!follows || nextRevision > newest) reader.fail('revision', 'events are out of order')
     ;[revision, place] = [nextRevision, nextPlace]
     const flags = reader.u8('flags')
     if (flags > KNOWN_FLAGS) reader.fail('flags', `${flags} is unknown`)

@@ -26,7 +26,7 @@ import {
   livingLease,
   overdueLeases,
   setLease,
-  type Vanished,
+  type Deleted,
 } from './leases.js'
 import { keyRefusal, type Txn } from '../model/txn.js'
 import { BYTES_OF_KEY } from './txn-weight.js'
@@ -227,7 +227,7 @@ export class LeaseWrites {
   }
 
   /** The grace period is applied here, lease by lease, so that a restart does not have to rewrite all deadlines in one command. */
-  *#expire(id: bigint, timeMs: number, stepKeys: number): Steps<Vanished> {
+  *#expire(id: bigint, timeMs: number, stepKeys: number): Steps<Deleted> {
     const lease = leaseOf(this.#batch, id)
     if (lease !== undefined) {
       const deadlineMs = expiryMs(lease, this.#counters.cluster)
@@ -245,16 +245,16 @@ export class LeaseWrites {
     return setLease(this.#batch, id, ttlMs, shiftMs + deadlineMs - ttlMs, before)
   }
 
-  *#end(lease: Lease, timeMs: number, stepKeys: number): Steps<Vanished> {
-    const vanished = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
+  *#end(lease: Lease, timeMs: number, stepKeys: number): Steps<Deleted> {
+    const deleted = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
       ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
       : endLease(this.#batch, this.#versions, lease, timeMs)
     // A lease with keys left stays, as overdue.
-    if (isEnough(vanished)) this.#clock.changed()
+    if (isEnough(deleted)) this.#clock.changed()
     else this.#clock.removed()
-    const { keys } = vanished
+    const { keys } = deleted
     const before = this.#counters.revision
-    invariant(this.#versions.finish() === before + (keys > 0 ? 1 : 0), 'a lease takes a revision with its keys', { keys })
-    return vanished
+    invariant(this.#versions.finish() === before + (keys > 0 ? 1 : 0), 'ending a lease takes one revision if it has keys', { keys })
+    return deleted
   }
 }

@@ -106,10 +106,10 @@ export const leasesFrom = (tables: TableReader, from: bigint, limit: number): bi
   tables.keys('leases', { from: leaseKey(from), to: null }, limit).map((key) => leaseAt(key, 0))
 
 /** Returns up to `limit` of the lease's keys from `from` on, in key order. */
-export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, limit: number, mostBytes?: number): string[] {
+export function keysOfLease(tables: TableReader, id: bigint, from: ByteString, limit: number, maxBytes?: number): string[] {
   const prefix = leaseKey(id)
   return tables
-    .page('leaseKeys', { from: prefix + from, to: behindPrefix(prefix) }, limit, mostBytes)
+    .page('leaseKeys', { from: prefix + from, to: behindPrefix(prefix) }, limit, maxBytes)
     .map(({ key }) => key.slice(LEASE_BYTES))
 }
 
@@ -194,14 +194,14 @@ export function setLease(
 }
 
 /** The keys that were deleted with leases. */
-export interface Vanished {
+export interface Deleted {
   keys: number
   /** The size of their keys and values. */
   bytes: number
 }
 
 /** Whether the per-command limit is reached: `endLease` then stops deleting, and the command starts on no further lease. */
-export const isEnough = ({ keys, bytes }: Vanished): boolean =>
+export const isEnough = ({ keys, bytes }: Deleted): boolean =>
   keys >= LEASE_KEYS_ENDED_PER_COMMAND || bytes >= LEASE_BYTES_ENDED_PER_COMMAND
 
 /**
@@ -209,16 +209,16 @@ export const isEnough = ({ keys, bytes }: Vanished): boolean =>
  * only this lease's keys, so that those of a small lease are deleted together. A larger lease stays, as overdue, until later commands have
  * deleted the rest, which keeps every command short.
  */
-export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number): Vanished {
+export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number): Deleted {
   const keys = keysOfLease(batch, lease.id, '', LEASE_KEYS_ENDED_PER_COMMAND + 1)
-  const vanished = { keys: 0, bytes: 0 }
+  const deleted = { keys: 0, bytes: 0 }
   for (const key of keys) {
-    if (isEnough(vanished)) break
-    vanished.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
-    vanished.keys += 1
+    if (isEnough(deleted)) break
+    deleted.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+    deleted.keys += 1
   }
-  close(batch, lease, vanished.keys < keys.length, timeMs)
-  return vanished
+  close(batch, lease, deleted.keys < keys.length, timeMs)
+  return deleted
 }
 
 export function deleteLease(batch: WriteBatch, lease: Lease): void {
@@ -235,28 +235,22 @@ function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: nu
   batch.put('leaseDeadlines', deadlineKey(over), EMPTY)
 }
 
-export const fillsRevision = ({ keys, bytes }: Vanished): boolean => keys >= MAX_DELETED_KEYS || bytes >= MAX_DELETED_BYTES
+export const fillsRevision = ({ keys, bytes }: Deleted): boolean => keys >= MAX_DELETED_KEYS || bytes >= MAX_DELETED_BYTES
 
 /**
  * Ends a lease and deletes all its keys, in steps of `stepKeys`. The caller finishes the revision. An expiry cannot be refused, so keys
  * beyond what any revision may delete are left to the following commands.
  */
-export function* endWholeLease(
-  batch: WriteBatch,
-  versions: VersionWriter,
-  lease: Lease,
-  timeMs: number,
-  stepKeys: number,
-): Steps<Vanished> {
-  const vanished = { keys: 0, bytes: 0 }
+export function* endWholeLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number, stepKeys: number): Steps<Deleted> {
+  const deleted = { keys: 0, bytes: 0 }
   let from = ''
   let keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
-  while (keys.length > 0 && !fillsRevision(vanished)) {
+  while (keys.length > 0 && !fillsRevision(deleted)) {
     const start = from
     for (const key of keys) {
-      if (fillsRevision(vanished)) break
-      vanished.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
-      vanished.keys += 1
+      if (fillsRevision(deleted)) break
+      deleted.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+      deleted.keys += 1
       from = `${key}\0`
       if (versions.reader.endsStep()) yield
     }
@@ -266,8 +260,8 @@ export function* endWholeLease(
     keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
   }
   const prefix = leaseKey(lease.id)
-  if (vanished.keys >= stepKeys) batch.emptied?.('leaseKeys', { from: prefix, to: prefix + from })
+  if (deleted.keys >= stepKeys) batch.emptied?.('leaseKeys', { from: prefix, to: prefix + from })
   // Without a TTL, no grace period can revive the remainder.
   close(batch, { ...lease, ttlMs: 0 }, keys.length > 0, timeMs)
-  return vanished
+  return deleted
 }

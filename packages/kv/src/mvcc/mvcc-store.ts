@@ -287,7 +287,7 @@ export class StoreWrites {
   /** Like `execute` for a transaction or a lease revocation, but yields about every `stepKeys` keys. */
   *executeInSteps(command: TxnCommand | LeaseCommand, timeMs: number, stepKeys: number): Steps<CommandResult> {
     const { historyBytes } = this.#counters
-    const refusal = this.#alarmed(command.type)
+    const refusal = this.#alarmRefusal(command.type)
     const steps = command.type === 'txn' ? this.#txn(command, timeMs, stepKeys) : this.#leaseWrites.revoke(command.lease, timeMs, stepKeys)
     const result = refusal === null ? yield* steps : refused(refusal)
     this.#leaseWrites.finishCommand()
@@ -303,7 +303,7 @@ export class StoreWrites {
   }
 
   #execute(command: KeyWriteCommand | ModelCommand, index: number, timeMs: number): CommandResult {
-    const refusal = this.#alarmed(command.type)
+    const refusal = this.#alarmRefusal(command.type)
     if (refusal !== null) return refused(refusal)
     switch (command.type) {
       case 'put':
@@ -350,7 +350,7 @@ export class StoreWrites {
     return this.#counters.alarms.some(({ kind }) => kind === alarm)
   }
 
-  #alarmed(type: Command['type']): RefusalCode | null {
+  #alarmRefusal(type: Command['type']): RefusalCode | null {
     if (this.#isFull() && ADDING.has(type)) return 'NO_SPACE'
     return CHANGING.has(type) && this.#isRaised('corrupt') ? 'CORRUPT_ALARM' : null
   }

@@ -3,7 +3,7 @@ import { boundsOf, type RangeRequest } from '../model/key-range.js'
 
 /** Ranges with longer bounds are rare, and too large to cache. */
 const LONGEST_KEY = 512
-const MOST_COUNTS = 1024
+const MAX_COUNTS = 1024
 
 const isPlain = ({ sortTarget, descending, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest): boolean =>
   sortTarget === 'key' && !descending && minModRevision + maxModRevision + minCreateRevision + maxCreateRevision === 0
@@ -38,7 +38,7 @@ export class PageCounts {
     const name = nameOf(revision, from, to)
     this.#counts.delete(name)
     this.#counts.set(name, count)
-    if (this.#counts.size <= MOST_COUNTS) return
+    if (this.#counts.size <= MAX_COUNTS) return
     for (const oldest of this.#counts.keys()) return void this.#counts.delete(oldest)
   }
 }

@@ -91,8 +91,8 @@ class Untouched implements TableReader {
     return this.#gaps.some((gap) => isIn(gap, key)) ? undefined : this.#tables.get(table, key)
   }
 
-  page(table: Table, range: TableRange, limit: number, mostBytes?: number): readonly TableEntry[] {
-    const page = new Page(limit, mostBytes)
+  page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[] {
+    const page = new Page(limit, maxBytes)
     for (const part of this.#partsOf(range)) {
       page.addAll(this.#tables.page(table, part, page.entriesLeft, page.bytesLeft))
       if (page.isFull || (page.entries.length > 0 && range.isTimeUp?.() === true)) break

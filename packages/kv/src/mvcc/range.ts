@@ -155,7 +155,7 @@ export class RangeScan {
     if (this.#counting) return this.#countSome(most)
     if (this.#sorted === null) return this.#takeSome()
     if (!this.#walked && !this.#sorted.isFull) return this.#gatherSome(this.#sorted)
-    return this.#sorted.order(most) || this.#handOutSome(this.#sorted, most)
+    return this.#sorted.order(most) || this.#emitSome(this.#sorted, most)
   }
 
   #countSome(most: number): number {
@@ -227,7 +227,7 @@ export class RangeScan {
   }
 
   /** Moves sorted entries to the result, once all keys have been read. */
-  #handOutSome({ entries }: SortedEntries, most: number): number {
+  #emitSome({ entries }: SortedEntries, most: number): number {
     if (!this.#walked) return 1
     const from = this.#found
     const to = Math.min(entries.length, from + most)

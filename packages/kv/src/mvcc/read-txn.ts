@@ -24,7 +24,7 @@ export function* readTxn(
   hold: (heapBytes: number) => boolean = () => true,
   expiry: Expiry | null = null,
 ): Steps<TxnOutcome | RefusalCode> {
-  invariant(!canWrite(txn), 'only what writes nothing is read')
+  invariant(!canWrite(txn), 'a query has no writes')
   const path = yield* choosePath(reader, txn, stepKeys, { bytes: Number.POSITIVE_INFINITY, spareBytes: 0, expiry })
   const reading = {
     reader,

@@ -122,15 +122,18 @@ export class VersionReader {
     if (!record.isPrefix) return record
     const link = this.tables.get('chains', pastKey(key, record.chain))
     const held = link === undefined ? this.tables.get('current', key) : this.#supersededBy(keyToString(link))
-    invariant(held !== undefined, 'a run of appends ends with a version that holds its bytes')
+    invariant(held !== undefined, 'an append chain ends with a version that holds its value')
     this.noteRead(held.length, key)
     const holder = decodeRecord(held)
-    invariant(holder.chain === record.chain && holder.valueBytes >= record.valueBytes, 'the holder belongs to the same run')
+    invariant(
+      holder.chain === record.chain && holder.valueBytes >= record.valueBytes,
+      'the version that holds the value is in the same append chain',
+    )
     return { ...record, value: holder.value.subarray(0, record.valueBytes) }
   }
 
   #supersededBy(link: ByteString): Uint8Array | undefined {
-    invariant(link.length === HISTORY_KEY_BYTES, 'a run of appends names the event that ended it')
+    invariant(link.length === HISTORY_KEY_BYTES, 'an append chain points to the event that ended it')
     return this.#events.find(revisionOf(link), placeOf(link))?.superseded
   }
 

@@ -5,7 +5,7 @@ import { PLAIN_RANGE, type RangeRequest } from '../model/key-range.js'
 import type { Txn, TxnOperation } from '../model/txn.js'
 import { isHeavy, keysInRanges, mayBeHeavy } from './txn-weight.js'
 
-const MOST_KEYS = 1024
+const MAX_KEYS = 1024
 const KEYS = 128
 const NO_END = new Uint8Array(0)
 const keyOf = (at: number): Uint8Array => Uint8Array.of(1, at)
@@ -36,7 +36,7 @@ describe('the weight of a transaction', () => {
           isHeavy(
             tablesWith(() => bytes),
             txn,
-            MOST_KEYS,
+            MAX_KEYS,
           ),
         ),
       ).toEqual([false, true])
@@ -46,14 +46,14 @@ describe('the weight of a transaction', () => {
     const weightWith = (keyBytes: number): number => {
       const backend = new MemoryBackend()
       backend.write(1, (batch) => {
-        for (let at = 0; at <= MOST_KEYS / 8; at++) batch.put('current', `\u0001${at}`.padEnd(keyBytes), NO_END)
+        for (let at = 0; at <= MAX_KEYS / 8; at++) batch.put('current', `\u0001${at}`.padEnd(keyBytes), NO_END)
       })
       // Count in small steps, like a disk backend.
       const countSome = backend.countSome.bind(backend)
       backend.countSome = (table, part) => countSome(table, part, 32)
-      return keysInRanges(backend, range({}), MOST_KEYS)
+      return keysInRanges(backend, range({}), MAX_KEYS)
     }
-    expect([200, 4000].map(weightWith)).toEqual([MOST_KEYS / 8 + 1, MOST_KEYS + 1])
+    expect([200, 4000].map(weightWith)).toEqual([MAX_KEYS / 8 + 1, MAX_KEYS + 1])
   })
 
   it.each([2, 3, 4, 5])('notices when one value in %i is large, at any offset', (period) => {
@@ -62,7 +62,7 @@ describe('the weight of a transaction', () => {
         isHeavy(
           tablesWith((at) => (at % period === large ? 1_000_000 : 1)),
           txnOf(PUTS),
-          MOST_KEYS,
+          MAX_KEYS,
         ),
       ).toBe(true)
   })
@@ -75,20 +75,20 @@ describe('the weight of a transaction', () => {
       reads += 1
       return get(table, key)
     }
-    isHeavy(tables, txnOf(PUTS), MOST_KEYS)
+    isHeavy(tables, txnOf(PUTS), MAX_KEYS)
     expect(reads).toBeLessThan(KEYS / 7)
   })
 
   it('excludes the values that a range only counts, or that lie past its limit', () => {
     const tables = tablesWith(() => 100_000)
     const ranges = [{}, { countOnly: true }, { limit: 10 }, { limit: 10, sortTarget: 'value' as const }, { limit: 10, minModRevision: 9 }]
-    expect(ranges.map((parts) => isHeavy(tables, range(parts), MOST_KEYS))).toEqual([true, false, false, true, true])
+    expect(ranges.map((parts) => isHeavy(tables, range(parts), MAX_KEYS))).toEqual([true, false, false, true, true])
   })
 
   it('is not heavy for a transaction that will be refused', () => {
     const tables = tablesWith(() => 100_000)
     const twice = txnOf([...PUTS.slice(1), put(1)])
     const ranged = txnOf([{ type: 'delete', ...ALL, previous: false }, put(1)])
-    expect([twice, ranged].map((txn) => isHeavy(tables, txn, MOST_KEYS))).toEqual([false, false])
+    expect([twice, ranged].map((txn) => isHeavy(tables, txn, MAX_KEYS))).toEqual([false, false])
   })
 })

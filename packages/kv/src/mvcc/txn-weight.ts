@@ -21,26 +21,26 @@ const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
 /**
- * Whether the transaction's ranges have more than `mostKeys` keys, its values cost as much, or reading a sample of them takes a whole step.
+ * Whether the transaction's ranges have more than `maxKeys` keys, its values cost as much, or reading a sample of them takes a whole step.
  * False if it will be refused.
  */
-export function isHeavy(tables: TableReader, txn: Txn, mostKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
+export function isHeavy(tables: TableReader, txn: Txn, maxKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
   // The duplicate check is slow, so it comes last. Ranges must be validated first, because the tables are queried with them.
-  if (!isRanged(txn)) return readsMore(tables, txn, mostKeys, timer) && txnRefusal(txn, clusterVersion) === null
+  if (!isRanged(txn)) return readsMore(tables, txn, maxKeys, timer) && txnRefusal(txn, clusterVersion) === null
   if (txnRefusal(txn, clusterVersion) !== null) return false
-  const keys = keysInRanges(tables, txn, mostKeys)
-  return keys > mostKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, mostKeys, timer))
+  const keys = keysInRanges(tables, txn, maxKeys)
+  return keys > maxKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, maxKeys, timer))
 }
 
-function readsMore(tables: TableReader, txn: Txn, mostKeys: number, timer: StepTimer): boolean {
+function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTimer): boolean {
   let [seen, bytes] = [0, 0]
   timer.start()
-  for (const key of keysRead(tables, txn, mostKeys + 1)) {
+  for (const key of keysRead(tables, txn, maxKeys + 1)) {
     seen += 1
     if ((seen * GOLDEN_RATIO) % 1 >= 1 / KEYS_PER_SAMPLE) continue
     bytes += KEYS_PER_SAMPLE * valueLengthIn(tables, 'current', nameOf(key))
-    if (bytes > mostKeys * BYTES_OF_KEY) return true
+    if (bytes > maxKeys * BYTES_OF_KEY) return true
     // Only reading a value shows whether the disk has it in its cache.
     if (timer !== UNTIMED) tables.get('current', nameOf(key))
     if (timer.isUp()) return true

@@ -21,7 +21,7 @@ export async function clientAnswer(answer: KvAnswer): Promise<ClientQueryAnswer>
     case 'txn':
       return { type: 'txn', ...bounded(await answer.answer) }
     default:
-      throw new BalsaError('INVALID', `the store answered with ${answer.type}`)
+      throw new BalsaError('INVALID', `unexpected response from the store: ${answer.type}`)
   }
 }
 
@@ -38,7 +38,7 @@ export function outcomeBytes({ responses }: TxnOutcome): number {
     bytes += ENTRY_BYTES
     if (response.type === 'txn') bytes += outcomeBytes(response.outcome)
     else {
-      invariant(response.type === 'range', 'only what writes nothing is read')
+      invariant(response.type === 'range', 'a query has no writes')
       for (const { key, value } of response.entries) bytes += key.length + value.length + ENTRY_BYTES
     }
   }

@@ -163,7 +163,7 @@ function readRest(reader: ByteReader, type: number, id: number): DecodedRequest 
 
 function readVersions(reader: ByteReader): VersionRange {
   const protocol = { min: reader.u16('protocol.min'), max: reader.u16('protocol.max') }
-  if (protocol.min > protocol.max) reader.fail('protocol', `${protocol.min} to ${protocol.max} is no range`)
+  if (protocol.min > protocol.max) reader.fail('protocol', `${protocol.min} to ${protocol.max} is not a valid range`)
   // The hello of a newer version may have more fields.
   if (protocol.max <= CLIENT_PROTOCOL.max) reader.end()
   return protocol

@@ -43,7 +43,7 @@ const put = (valueBytes: number): void => apply({ type: 'put', stamp: null, key:
 const microtasks = () => new Promise((resolve) => setImmediate(resolve))
 
 /** Runs until idle, and returns the most events that all clients together received in one iteration. */
-async function mostInATurn(clients: readonly Client[]): Promise<number> {
+async function maxPerIteration(clients: readonly Client[]): Promise<number> {
   const count = (): number => clients.reduce((sum, { revisions }) => sum + revisions.length, 0)
   let most = 0
   for (let before = count(); clock.pending > 0; before = count()) {
@@ -74,7 +74,7 @@ it('hundreds of lagging clients get a few events per iteration, and all of them 
   late.streams.open(1, { ...EVERYTHING, startRevision: 2 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
   expect(late.revisions.length).toBeLessThan(10)
-  expect(await mostInATurn([...clients, late])).toBeLessThan(10)
+  expect(await maxPerIteration([...clients, late])).toBeLessThan(10)
   const all = Array.from({ length: 50 }, (_, at) => at + 2)
   for (const { revisions } of [...clients, late]) expect(revisions).toEqual(all)
 })
@@ -87,7 +87,7 @@ it('thousands of watches on one connection share its time slices', async () => {
   put(1)
   client.reads = true
   client.streams.resume()
-  expect(await mostInATurn([client])).toBeLessThan(500)
+  expect(await maxPerIteration([client])).toBeLessThan(500)
   expect(client.revisions.length).toBe(5000)
 })
 
@@ -103,10 +103,10 @@ it('sends nothing to a client that closed or stopped reading before its time sli
   }
   gone.streams.close()
   slow.reads = false
-  expect(await mostInATurn([gone, slow])).toBe(0)
+  expect(await maxPerIteration([gone, slow])).toBe(0)
   slow.reads = true
   slow.streams.resume()
-  await mostInATurn([slow])
+  await maxPerIteration([slow])
   expect([gone.revisions, slow.revisions, machine.watches.size]).toEqual([[], [2], 1])
 })
 
@@ -121,7 +121,7 @@ it('a watch that waits for its time slice can be cancelled or compacted', async 
   client.streams.resume()
   client.streams.cancel(1)
   apply({ type: 'compact', stamp: null, revision: 3000 })
-  await mostInATurn([client])
+  await maxPerIteration([client])
   expect([client.errors, client.revisions, machine.watches.size]).toEqual([['ABORTED', 'COMPACTED'], [], 0])
 })
 

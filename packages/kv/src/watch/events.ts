@@ -8,7 +8,7 @@ import { SharedEvent, shown } from '../mvcc/event-journal.js'
 const DELIVERY_OVERHEAD_BYTES = 64
 const PAGE_EVENTS = 256
 /** Only this many events per revision are cached. Larger revisions are rare, and are read again for each watcher. */
-const MOST_KEPT_PLACES = 1024
+const MAX_CACHED_PLACES = 1024
 
 /** The size of an event for flow control. */
 export function deliveredBytes({ key, record, previous }: StoreEvent): number {
@@ -113,7 +113,7 @@ export class EventReader {
   }
 
   #keep(event: SharedEvent): void {
-    if (event.place >= MOST_KEPT_PLACES) return
+    if (event.place >= MAX_CACHED_PLACES) return
     let revision = this.#kept.get(event.revision)
     if (revision === undefined) {
       revision = { events: [], bytes: 0 }

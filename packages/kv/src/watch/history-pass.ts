@@ -85,7 +85,7 @@ export class HistoryPass {
       finished = looked === null
       left = timer.isUp() ? 0 : left - (looked ?? 0)
     }
-    this.#tell(ready)
+    this.#collectReady(ready)
     if (!finished) return { ready, caughtUp: [] }
     const caughtUp = [...this.#members]
     this.#members.clear()
@@ -151,7 +151,7 @@ export class HistoryPass {
     }
   }
 
-  #tell(ready: WatcherState[]): void {
+  #collectReady(ready: WatcherState[]): void {
     for (const state of this.#touched) {
       const isComplete = (revision: number | undefined): boolean =>
         state.standing !== 'behind' || revision === undefined || revision < this.#revision

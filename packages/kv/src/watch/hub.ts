@@ -49,8 +49,8 @@ const DEFAULT_WATCHERS = 500_000
 /** A watcher with long bounds counts as several, because its bounds are stored more than once. */
 const weightOf = ({ key, rangeEnd }: WatchRequest): number => 1 + Math.floor((key.length + rangeEnd.length) / 512)
 /** The most watchers, and bytes of their events, notified per iteration. Each may write a whole value to its client. */
-const TOLD_AT_ONCE = 16
-const TOLD_BYTES = 256 * 1024
+const MAX_NOTIFIED_WATCHERS = 16
+const MAX_NOTIFIED_BYTES = 256 * 1024
 /** A delivery of several revisions ends at this size, because this much is buffered for each slow client. */
 const ENOUGH_BYTES = 64 * 1024
 /** The cost, in bytes read, of skipping an event that a watcher does not want. */
@@ -90,9 +90,9 @@ export class WatchHub {
   #sliceDue = false
   #failure: Error | null = null
   #ready: WatcherState[] = []
-  #telling = false
+  #notifying = false
   /** A deferred callback will notify the remaining ready watchers. */
-  #tellingDue = false
+  #notificationDue = false
 
   constructor(source: WatchSource, options: WatchHubOptions) {
     this.#source = source
@@ -167,7 +167,7 @@ export class WatchHub {
     for (let at = 0; at < events.length; ) at = this.#matchRevision(events, at)
     this.#updateJournal()
     this.#scheduleSlice()
-    this.#tellReady()
+    this.#notifyReady()
   }
 
   /**
@@ -180,7 +180,7 @@ export class WatchHub {
     const concerned: WatcherState[] = []
     for (const state of this.#watchers.keys()) if (state.standing === 'live' && changed.isIn(state.bounds)) concerned.push(state)
     for (const state of concerned) {
-      this.#goOnBehind(state, this.#seen(state))
+      this.#resumeAfter(state, this.#seen(state))
       this.#live.remove(state.bounds, state)
     }
     this.#revision = revision
@@ -190,7 +190,7 @@ export class WatchHub {
       if (state.standing === 'compacted') this.#addReady(state)
     }
     this.#catchUpAtOnce()
-    this.#tellReady()
+    this.#notifyReady()
   }
 
   /** Call before the state is replaced. Nothing is delivered until `restored`. */
@@ -203,7 +203,7 @@ export class WatchHub {
     this.#paused = false
     for (const state of this.#watchers.keys()) {
       if (state.pending.length > 0) state.forgetPending()
-      else this.#goOnBehind(state, this.#positionOf(state))
+      else this.#resumeAfter(state, this.#positionOf(state))
     }
     this.#revision = this.#source.revision()
     this.#events.clear()
@@ -216,14 +216,14 @@ export class WatchHub {
       if (state.standing === 'compacted') this.#addReady(state)
     }
     this.#catchUpAtOnce()
-    this.#tellReady()
+    this.#notifyReady()
   }
 
   #catchUpAtOnce(): void {
     if (this.#defer === null) while (!this.#history.isEmpty) this.#slice()
   }
 
-  #goOnBehind(state: WatcherState, position: number): void {
+  #resumeAfter(state: WatcherState, position: number): void {
     if (position < state.nextRevision) return
     state.nextRevision = position + 1
     state.nextPlace = 0
@@ -299,7 +299,7 @@ export class WatchHub {
           error instanceof Error ? error : new BalsaError('STATE_MACHINE_FAILED', 'the history cannot be read', { cause: error })
         return
       }
-      this.#tellReady()
+      this.#notifyReady()
       this.#scheduleSlice()
     })
   }
@@ -328,28 +328,28 @@ export class WatchHub {
   #deferReady(state: WatcherState): void {
     this.#defer?.(() => {
       this.#addReady(state)
-      this.#tellReady()
+      this.#notifyReady()
     })
   }
 
   /** Notifies a few watchers per iteration. One key can have ten thousand, and the next write must not wait for all of them. */
-  #tellReady(): void {
-    if (this.#telling || this.#tellingDue) return
-    this.#tellSome()
-    if (this.#defer === null) while (this.#ready.length > 0) this.#tellSome()
+  #notifyReady(): void {
+    if (this.#notifying || this.#notificationDue) return
+    this.#notifySome()
+    if (this.#defer === null) while (this.#ready.length > 0) this.#notifySome()
     if (this.#ready.length === 0) return
-    this.#tellingDue = true
+    this.#notificationDue = true
     this.#defer?.(() => {
-      this.#tellingDue = false
-      this.#tellReady()
+      this.#notificationDue = false
+      this.#notifyReady()
     })
   }
 
-  #tellSome(): void {
-    this.#telling = true
+  #notifySome(): void {
+    this.#notifying = true
     try {
       let told = 0
-      for (let bytes = 0; told < TOLD_AT_ONCE && bytes < TOLD_BYTES; told++) {
+      for (let bytes = 0; told < MAX_NOTIFIED_WATCHERS && bytes < MAX_NOTIFIED_BYTES; told++) {
         const state = this.#ready[told]
         if (state === undefined) break
         if (!state.queued) continue
@@ -361,7 +361,7 @@ export class WatchHub {
       }
       this.#ready.splice(0, told)
     } finally {
-      this.#telling = false
+      this.#notifying = false
     }
   }
 
@@ -384,12 +384,12 @@ export class WatchHub {
   }
 
   #pull(state: WatcherState, maxBytes: number): WatchDelivery | null {
-    invariant(maxBytes > 0, 'a delivery may have some bytes')
+    invariant(maxBytes > 0, 'maxBytes is positive')
     const delivery = this.#find(state, maxBytes)
     state.armed = delivery === null
     // This pull makes a queued notification unnecessary.
     state.queued = false
-    this.#tellReady()
+    this.#notifyReady()
     return delivery
   }
 

@@ -92,12 +92,12 @@ export type CallName = keyof typeof OPTIONS
 export const checkCall = (call: CallName, options: object): void => checkOptions(call, options, OPTIONS[call])
 
 const TRANSACTION: OptionKinds<Transaction> = { compare: 'any', success: 'any', failure: 'any' }
-const OF_ALL = { type: 'any', key: 'any' } as const
+const COMMON = { type: 'any', key: 'any' } as const
 const OPERATIONS: Readonly<Record<Operation['type'], Readonly<Record<string, OptionKind>>>> = {
-  range: { ...OF_ALL, ...SELECTED },
-  put: { ...OF_ALL, value: 'any', lease: 'any', ttlMs: 'number', previous: 'boolean' },
-  append: { ...OF_ALL, value: 'any' },
-  delete: { ...OF_ALL, previous: 'boolean' },
+  range: { ...COMMON, ...SELECTED },
+  put: { ...COMMON, value: 'any', lease: 'any', ttlMs: 'number', previous: 'boolean' },
+  append: { ...COMMON, value: 'any' },
+  delete: { ...COMMON, previous: 'boolean' },
   transaction: { type: 'any', ...TRANSACTION },
 }
 

@@ -47,7 +47,7 @@ export class CallQueue {
     this.#maxCalls = positive(options.maxCalls ?? DEFAULT_MAX_CALLS, 'maxCalls')
     this.#maxCallBytes = positive(options.maxCallBytes ?? DEFAULT_MAX_CALL_BYTES, 'maxCallBytes')
     this.#owner = {
-      finished: (call, inVain) => this.#finished(call, inVain),
+      finished: (call, unanswered) => this.#finished(call, unanswered),
       blockedBy: (call) => this.#writes.blockedBy(call),
       sessionExpired: (call, session, again) => this.#sessionExpired(call, session, again),
       attemptFailed: (call) => this.#writes.attemptFailed(call),
@@ -145,10 +145,10 @@ export class CallQueue {
     this.#writes.pump(hasWritten)
   }
 
-  #finished(call: Call, inVain: boolean): void {
+  #finished(call: Call, unanswered: boolean): void {
     const writeBytes = this.#writes.remove(call)
     this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#waitingReads.remove(call))?.bytes ?? 0
-    if (inVain) this.#environment.clock.defer(() => this.#pump())
+    if (unanswered) this.#environment.clock.defer(() => this.#pump())
     else this.#pump(writeBytes !== null)
     this.#onFinished()
   }

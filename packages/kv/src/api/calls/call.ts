@@ -15,10 +15,10 @@ export interface CallEnvironment {
 
 export interface CallOwner {
   /**
-   * The call has settled, which frees its slot. `inVain` means that it got no response. A deadline or signal often ends many calls at once,
-   * and those that are still queued must not start in between, because their outcome would become unknown.
+   * The call has settled, which frees its slot. A deadline or signal often ends many calls at once, all `unanswered`. Those that are
+   * still queued must not start in between, because their outcome would become unknown.
    */
-  finished(call: Call, inVain: boolean): void
+  finished(call: Call, unanswered: boolean): void
   /** Returns the error that has kept a call from making its first attempt. */
   blockedBy(call: Call): BalsaError | null
   /** The call's session has expired. If `again`, the write was certainly not applied, and waits to be sent in a new session. */
@@ -33,7 +33,7 @@ export interface CallOwner {
 const MAX_OPEN_ATTEMPTS = 8
 
 /** Refusals that the session does not record as the write's result, so an earlier attempt may still have been applied. */
-const NOT_REMEMBERED: ReadonlySet<string> = new Set([
+const NOT_RECORDED: ReadonlySet<string> = new Set([
   'SESSION_EXPIRED',
   'SESSION_LIMIT',
   'STALE_REQUEST',
@@ -195,7 +195,7 @@ export class Call {
     const { code } = result
     const error = refusalError(code)
     // The session has recorded this refusal, so every other attempt gets the same result.
-    if (this.stamp !== null && !NOT_REMEMBERED.has(code)) return this.#settle(() => this.#reject(error))
+    if (this.stamp !== null && !NOT_RECORDED.has(code)) return this.#settle(() => this.#reject(error))
     this.#undecided -= 1
     if (code === 'SESSION_EXPIRED' && this.stamp !== null) return this.#sessionExpired(this.stamp.session, error)
     this.#giveUp(error, error.message)
@@ -237,7 +237,7 @@ export class Call {
     this.#settle(() => this.#reject(error), true)
   }
 
-  #settle(outcome: () => void, inVain = false): void {
+  #settle(outcome: () => void, unanswered = false): void {
     if (this.#done) return
     this.#done = true
     this.#timer?.cancel()
@@ -246,6 +246,6 @@ export class Call {
     for (const id of [...this.#attempts.keys()]) this.#forget(id)
     if (this.stamp !== null) this.stamp.session.answered(this.stamp.sequence)
     outcome()
-    this.#owner.finished(this, inVain)
+    this.#owner.finished(this, unanswered)
   }
 }

@@ -33,14 +33,14 @@ export async function allLeases(ask: Ask): Promise<readonly bigint[]> {
   }
 }
 
-const unfitting = (type: string): BalsaError => new BalsaError('MALFORMED', `unexpected response: ${type}`)
+const unexpectedResponse = (type: string): BalsaError => new BalsaError('MALFORMED', `unexpected response: ${type}`)
 
 function leaseAnswer(answer: ClientQueryAnswer): LeaseAnswer {
-  if (answer.type !== 'lease') throw unfitting(answer.type)
+  if (answer.type !== 'lease') throw unexpectedResponse(answer.type)
   return answer
 }
 
 function leasesAnswer(answer: ClientQueryAnswer): LeasesAnswer {
-  if (answer.type !== 'leases') throw unfitting(answer.type)
+  if (answer.type !== 'leases') throw unexpectedResponse(answer.type)
   return answer
 }

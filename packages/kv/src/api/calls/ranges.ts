@@ -20,7 +20,7 @@ export const rangeQuery = (selection: Selection, options: RangeSelection, counte
 
 /** Converts a range response to a page, or throws its refusal. */
 export function pageOf(answer: ClientQueryAnswer, ageMs: number | null): RangePage {
-  if (answer.type !== 'range') throw new BalsaError('INVALID', `a range was answered with ${answer.type}`)
+  if (answer.type !== 'range') throw new BalsaError('INVALID', `unexpected response to a range: ${answer.type}`)
   const { refusal, result, revision } = answer
   if (refusal === 'TOO_LARGE') {
     throw new BalsaError('TOO_LARGE', `a range that is not sorted by key is limited to ${MAX_PAGE_BYTES} bytes`, {

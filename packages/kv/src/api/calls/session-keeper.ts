@@ -105,7 +105,7 @@ export class SessionKeeper {
   #opened(result: CommandResult): void {
     this.#opening = null
     if (result.type !== 'sessionOpened') {
-      this.#handlers.onFailed(new BalsaError('MALFORMED', `openSession was answered with ${result.type}`))
+      this.#handlers.onFailed(new BalsaError('MALFORMED', `unexpected response to openSession: ${result.type}`))
       return
     }
     const session = new ClientSession(result.session, result.ttlMs)
@@ -146,7 +146,7 @@ export class SessionKeeper {
     }
     const resolveResult = (answer: StoreAnswer): void => {
       if (answer.type === 'result') resolve(answer.result)
-      else reject(new BalsaError('MALFORMED', `a command was answered with ${answer.type}`))
+      else reject(new BalsaError('MALFORMED', `unexpected response to a command: ${answer.type}`))
     }
     // Session commands are idempotent, so their outcome is never reported as unknown.
     const call: Call = new Call(this.#environment, owner, false, options, resolveResult, reject)

@@ -79,7 +79,7 @@ import {
   toReadResult,
   toTransactionResult,
   toTxn,
-  unfitting,
+  unexpectedResponse,
 } from './transactions.js'
 import type { SessionStoreOptions } from './store-options.js'
 import { WatchCall } from './watch-call.js'
@@ -280,7 +280,7 @@ export class SessionStore implements Store {
       'transaction',
       options,
       () => {
-        demandAllowed(command, this.#environment.backend)
+        requireAllowed(command, this.#environment.backend)
         return { type: 'txn', txn }
       },
       (answer) => toReadResult(answer, txn),
@@ -431,7 +431,7 @@ export class SessionStore implements Store {
       const asked = query()
       const request: StoreRequest = { type: 'query', query: asked, ...toReadMode(options) }
       const answered = mapped(resolve, reject, (answer: StoreAnswer) => {
-        if (answer.type !== 'answer') throw unfitting(answer.type)
+        if (answer.type !== 'answer') throw unexpectedResponse(answer.type)
         return map(answer.answer, answer.ageMs)
       })
       return { work: { request, bytes: asked.type === 'txn' ? txnBytes(asked.txn) : 0 }, answered }
@@ -441,7 +441,7 @@ export class SessionStore implements Store {
   #write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result> {
     return this.#calls.run(call, options, true, (resolve, reject) => {
       const command = draft()
-      demandAllowed(command, this.#environment.backend)
+      requireAllowed(command, this.#environment.backend)
       const startMs = this.#environment.clock.now()
       const answered = mapped(resolve, reject, (answer) => {
         const result = resultOf(answer)
@@ -453,7 +453,7 @@ export class SessionStore implements Store {
 }
 
 /** Throws the refusal that the state machine would return for this command in any state. */
-function demandAllowed(command: Draft, backend: StoreBackend): void {
+function requireAllowed(command: Draft, backend: StoreBackend): void {
   const refusal = refusalOf(command, backend.hasAdjustableLimits === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
 }

@@ -109,13 +109,13 @@ const isKept = (value: (Operation & { readonly type: 'put' })['value']): value i
 export const toKeyValue = (entry: KeyEntry, revision: number, ageMs: number | null = 0): KeyValue =>
   new KeyValue(keyFromString(entry.key), entry.value.slice(), entry, revision, ageMs)
 
-export const unfitting = (type: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${type}`)
+export const unexpectedResponse = (type: string): BalsaError => new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${type}`)
 
 type TxnResult = CommandResult & { readonly type: 'txn' }
 
 /** Requires a result with its responses. On a retry they are missing if they were too large for the session to keep. */
 function wholeTxn(result: CommandResult): TxnResult & { readonly responses: readonly OperationOutcome[] } {
-  if (result.type !== 'txn') throw unfitting(result.type)
+  if (result.type !== 'txn') throw unexpectedResponse(result.type)
   if (result.responses !== null) return { ...result, responses: result.responses }
   throw new BalsaError(
     'OUTCOME_UNKNOWN',
@@ -132,7 +132,7 @@ export function toTransactionResult(result: CommandResult, txn: Txn): Transactio
 
 /** Converts the response to a read-only transaction, which bypasses the log, or throws its refusal. */
 export function toReadResult(answer: ClientQueryAnswer, txn: Txn): TransactionResult {
-  if (answer.type !== 'txn') throw new BalsaError('INVALID', `a transaction was answered with ${answer.type}`)
+  if (answer.type !== 'txn') throw new BalsaError('INVALID', `unexpected response to a transaction: ${answer.type}`)
   const { revision, refusal, outcome } = answer
   if (refusal === 'TOO_LARGE')
     throw new BalsaError('TOO_LARGE', `the response of a transaction is limited to ${MAX_TXN_ANSWER_BYTES} bytes`, {
@@ -144,7 +144,7 @@ export function toReadResult(answer: ClientQueryAnswer, txn: Txn): TransactionRe
 
 function toOutcome(outcome: TxnOutcome, txn: Txn, revision: number): TransactionOutcome {
   const done = outcome.succeeded ? txn.success : txn.failure
-  if (done.length !== outcome.responses.length) throw unfitting(`${outcome.responses.length} answers`)
+  if (done.length !== outcome.responses.length) throw unexpectedResponse(`${outcome.responses.length} answers`)
   return {
     succeeded: outcome.succeeded,
     results: outcome.responses.map((response, at) => toOperationResult(response, done[at], revision)),
@@ -161,7 +161,7 @@ function toOperationResult(response: OperationOutcome, operation: TxnOperation |
         count: response.count ?? response.entries.length,
       }
     case 'put': {
-      if (operation === undefined || !('key' in operation)) throw unfitting(response.type)
+      if (operation === undefined || !('key' in operation)) throw unexpectedResponse(response.type)
       const { previous, record, valueBytes } = response
       const before = previous === null ? null : new KeyValue(operation.key, previous.value.slice(), previous, revision)
       return { type: 'put', ...record, valueBytes, previous: before }
@@ -169,7 +169,7 @@ function toOperationResult(response: OperationOutcome, operation: TxnOperation |
     case 'delete':
       return { type: 'delete', count: response.deleted, entries: response.previous.map((entry) => toKeyValue(entry, revision)) }
     case 'txn': {
-      if (operation?.type !== 'txn') throw unfitting(response.type)
+      if (operation?.type !== 'txn') throw unexpectedResponse(response.type)
       return { type: 'transaction', ...toOutcome(response.outcome, operation.txn, revision) }
     }
   }
@@ -234,7 +234,7 @@ export function guardedResult(result: CommandResult, { fence }: Guards, hasKey: 
     throw new BalsaError('COMPARE_FAILED', `the condition of the write was not met: ${now}`)
   }
   const outcome = responses.at(-1)
-  if (outcome === undefined) throw unfitting('no answer')
+  if (outcome === undefined) throw unexpectedResponse('no answer')
   return { revision, before, outcome }
 }
 
@@ -248,14 +248,14 @@ const fenced = (holder: KeyMetadata | null): BalsaError =>
   )
 
 function metadataIn(outcome: OperationOutcome | undefined): KeyMetadata | null {
-  if (outcome?.type !== 'range') throw unfitting(outcome?.type ?? 'nothing')
+  if (outcome?.type !== 'range') throw unexpectedResponse(outcome?.type ?? 'nothing')
   const [entry] = outcome.entries
   if (entry === undefined) return null
   return { createRevision: entry.createRevision, modRevision: entry.modRevision, version: entry.version }
 }
 
 export function guardedPut({ revision, before, outcome }: Guarded, key: Uint8Array): PutResult & { readonly valueBytes: number } {
-  if (outcome.type !== 'put') throw unfitting(outcome.type)
+  if (outcome.type !== 'put') throw unexpectedResponse(outcome.type)
   const { record, previous, valueBytes } = outcome
   return {
     revision: record.modRevision,
@@ -268,7 +268,7 @@ export function guardedPut({ revision, before, outcome }: Guarded, key: Uint8Arr
 }
 
 export function guardedDelete({ revision, before, outcome }: Guarded): DeleteResult {
-  if (outcome.type !== 'delete') throw unfitting(outcome.type)
+  if (outcome.type !== 'delete') throw unexpectedResponse(outcome.type)
   const entries = outcome.previous.map((entry) => toKeyValue(entry, revision))
   return { deleted: outcome.deleted > 0, count: outcome.deleted, revision, previous: before, entries }
 }

@@ -155,11 +155,11 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   #listen(): void {
     const { clock, silenceMs } = this.#environment
     this.#silence?.cancel()
-    if (Number.isFinite(silenceMs)) this.#silence = clock.setTimer(silenceMs, () => this.#unheard())
+    if (Number.isFinite(silenceMs)) this.#silence = clock.setTimer(silenceMs, () => this.#reconnectAfterSilence())
   }
 
   /** Reconnects after a silence. A client that only watches has no other way to notice that its member is gone. */
-  #unheard(): void {
+  #reconnectAfterSilence(): void {
     const delayMs = this.#attempt?.silent() ?? 0
     this.#stopAttempt()
     this.#timer = this.#environment.clock.setTimer(delayMs, () => this.#try())

@@ -1,5 +1,5 @@
 import { BalsaError, messageOf } from '@balsa/raft'
-import { unfitting } from '../calls/transactions.js'
+import { unexpectedResponse } from '../calls/transactions.js'
 import { type JsonEvent, keyText, type KeyValue, type WatchEvent } from '../store-types.js'
 import { mapIterable } from './map-iterable.js'
 import type { JsonStore, Namespace } from './types.js'
@@ -9,7 +9,7 @@ const ALL = { prefix: '' }
 export function jsonStore<T>(store: Namespace, parse: (value: unknown) => T = (value) => value as T): JsonStore<T> {
   const read = (entry: KeyValue | null): T | undefined => (entry === null ? undefined : parse(entry.json()))
   const eventOf = (event: WatchEvent): JsonEvent<T> => {
-    if (event.type === 'progress') throw unfitting(event.type)
+    if (event.type === 'progress') throw unexpectedResponse(event.type)
     const change = { key: keyText(event), revision: event.revision }
     return event.type === 'put' ? { type: 'put', ...change, value: parse(event.entry.json()) } : { type: 'delete', ...change }
   }

@@ -12,7 +12,7 @@ class Contender extends Process {
 
 const codeOf = (reason: unknown): unknown => (reason instanceof BalsaError ? reason.code : reason)
 const rejected = (work: Promise<unknown>): Promise<unknown> => work.then(() => 'resolved', codeOf)
-const untilTold = ({ signal }: Lead): Promise<void> => new Promise((resolve) => signal.addEventListener('abort', () => resolve()))
+const untilAborted = ({ signal }: Lead): Promise<void> => new Promise((resolve) => signal.addEventListener('abort', () => resolve()))
 
 function setup(count: number) {
   const log = new OneLog()
@@ -381,15 +381,15 @@ describe('lead', () => {
   })
 
   it.each([
-    ['itself', (signal: AbortSignal) => signal.throwIfAborted()],
+    ['directly', (signal: AbortSignal) => signal.throwIfAborted()],
     [
-      'as the cause of another error, as timers of Node.js have it',
+      'as a cause, like Node.js timers',
       (signal: AbortSignal) => {
         throw new Error('aborted', { cause: signal.reason })
       },
     ],
     [
-      'as the cause of a cause, as a write of this store has it when its outcome is unknown',
+      'as a nested cause, like a write with an unknown outcome',
       (signal: AbortSignal) => {
         throw new BalsaError('OUTCOME_UNKNOWN', 'aborted', { cause: new BalsaError('ABORTED', 'aborted', { cause: signal.reason }) })
       },
@@ -399,7 +399,7 @@ describe('lead', () => {
     const [{ coordinator }] = contenders as [Contender]
     const controller = new AbortController()
     const body = async (lead: Lead): Promise<void> => {
-      await untilTold(lead)
+      await untilAborted(lead)
       end(lead.signal)
     }
     const leading = coordinator.lead('boss', body, { signal: controller.signal })
@@ -486,7 +486,7 @@ describe('closing a store', () => {
     const [{ store }, other] = pair(contenders)
     let end = (): void => undefined
     const leading = store.lead('boss', async (lead) => {
-      await untilTold(lead)
+      await untilAborted(lead)
       await new Promise<void>((resolve) => (end = resolve))
       return 'ended'
     })

@@ -2,13 +2,13 @@ import { BalsaError } from '@balsa/raft'
 import { checkCall } from '../calls/call-options.js'
 import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
-import { KeptLease, PASSING } from './kept-lease.js'
+import { KeptLease, TRANSIENT } from './kept-lease.js'
 import { isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
 import type { CampaignOptions, Coordination, Election, Held, Lead, Leadership, LeadOptions, Lease, LockOptions } from './types.js'
 import { Waiting } from './waiting.js'
 
 /** Bounds the walk along `cause`, because an application's errors may form a cycle. */
-const MOST_CAUSES = 10
+const MAX_CAUSES = 10
 const WATCH_AGAIN_MS = 200
 /** Most locks are released sooner and need no watch. A later watch misses nothing, because it starts at the key's revision. */
 const WATCH_AFTER_MS = 100
@@ -79,7 +79,7 @@ export class Coordinator implements Coordination {
         if (leadership.isHeld || signal?.aborted === true || environment.isClosing) return result
       } catch (error) {
         // A fenced write can notice the deleted key before the watch does. The fence may also belong to another lock.
-        if (error instanceof BalsaError && error.code === 'FENCED') await leadership.lookAtKey(waiting.signal).catch(() => undefined)
+        if (error instanceof BalsaError && error.code === 'FENCED') await leadership.checkKey(waiting.signal).catch(() => undefined)
         if (leadership.isHeld && !isAbort(error, waiting.signal)) throw error
         // The body was aborted, or it failed after the leadership was lost: ignore the error.
       } finally {
@@ -104,7 +104,7 @@ function isWantedEnd({ isClosing }: CoordinationEnvironment, signal: AbortSignal
 /** Whether the error is the signal's reason or was caused by it. A write with an unknown outcome wraps the reason twice. */
 function isAbort(error: unknown, { aborted, reason }: AbortSignal): boolean {
   let cause = error
-  for (let step = 0; aborted && step < MOST_CAUSES; step++) {
+  for (let step = 0; aborted && step < MAX_CAUSES; step++) {
     if (cause === reason) return true
     if (!(cause instanceof Error)) return false
     cause = cause.cause
@@ -167,7 +167,7 @@ class HeldPlace implements Leadership {
   }
 
   /** Marks the lock as lost if its key is gone. Returns the revision of the read. */
-  async lookAtKey(signal: AbortSignal): Promise<number> {
+  async checkKey(signal: AbortSignal): Promise<number> {
     const now = await this.#environment.store.range(this.fence.key, { signal, keysOnly: true, deadlineMs: Number.POSITIVE_INFINITY })
     if (now.entries[0]?.createRevision !== this.fencingToken) this.#lease.lose('the key was deleted')
     return now.revision
@@ -181,10 +181,10 @@ class HeldPlace implements Leadership {
     for (let revision = this.fencingToken; !signal.aborted; ) {
       try {
         await untilDeleted(this.#environment, this.fence, revision, signal)
-        if (!signal.aborted) revision = await this.lookAtKey(signal)
+        if (!signal.aborted) revision = await this.checkKey(signal)
       } catch (error) {
         // After a permanent error, only the keep-alives detect a loss.
-        if (!(error instanceof BalsaError && PASSING.has(error.code))) break
+        if (!(error instanceof BalsaError && TRANSIENT.has(error.code))) break
         await waiting.pause(WATCH_AGAIN_MS)
       }
     }

@@ -11,7 +11,7 @@ const RENEW_SHARE = 1 / 3
 /** The delay after a failed keep-alive, as a share of the TTL. */
 const RETRY_SHARE = 1 / 20
 /** The timeout of one keep-alive, as a share of the TTL. It is then sent again, because it may have been lost. */
-const PATIENCE_SHARE = 1 / 4
+const TIMEOUT_SHARE = 1 / 4
 
 /** The longest that a closing store waits for a lock's holder. */
 const LONGEST_STOP_MS = 2000
@@ -22,7 +22,7 @@ const REVOKE_AGAIN_MS = 200
 /** After these errors no keep-alive will succeed. */
 const FINAL: ReadonlySet<string> = new Set(['LEASE_NOT_FOUND', 'STOPPED', 'INVALID'])
 /** Transient errors: the same call may succeed a little later. */
-export const PASSING: ReadonlySet<string> = new Set(['DEADLINE', 'OVERLOADED'])
+export const TRANSIENT: ReadonlySet<string> = new Set(['DEADLINE', 'OVERLOADED'])
 
 /** See {@link Lease}. */
 export class KeptLease implements Lease {
@@ -157,7 +157,7 @@ export class KeptLease implements Lease {
         return
       } catch (error) {
         // Revoking twice is harmless. After any other error the lease is gone, or will expire.
-        if (!(error instanceof BalsaError && (error.family === 'unknown' || PASSING.has(error.code)))) return
+        if (!(error instanceof BalsaError && (error.family === 'unknown' || TRANSIENT.has(error.code)))) return
       }
       await new Promise<void>((resolve) => void this.#clock.setTimer(REVOKE_AGAIN_MS, resolve))
     }
@@ -191,7 +191,7 @@ export class KeptLease implements Lease {
     const { remainingMs } = this
     if (remainingMs === 0) return
     const sentMs = this.#clock.now()
-    const deadlineMs = Math.min(remainingMs, this.ttlMs * PATIENCE_SHARE)
+    const deadlineMs = Math.min(remainingMs, this.ttlMs * TIMEOUT_SHARE)
     this.#store.keepLeaseAlive(this.id, { deadlineMs, signal: this.signal }).then(
       () => {
         if (this.signal.aborted) return

@@ -7,7 +7,7 @@ const FAULTS = ['silent', 'refuses', 'away'] as const
 
 /** Locks, leads and aborts at random until `isOver`. */
 async function work({ log, store }: Process, random: SeededRandom, isOver: () => boolean): Promise<void> {
-  const pause = (mostMs: number): Promise<void> => new Promise((resolve) => void log.clock.setTimer(random.int(mostMs), resolve))
+  const pause = (maxMs: number): Promise<void> => new Promise((resolve) => void log.clock.setTimer(random.int(maxMs), resolve))
   while (!isOver()) {
     const controller = new AbortController()
     if (random.int(2) === 0) void pause(3000).then(() => controller.abort())

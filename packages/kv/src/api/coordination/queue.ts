@@ -85,7 +85,7 @@ async function tryOnce(
   let lease: KeptLease | null = null
   try {
     const call = waiting.callOptions
-    const entered = await enterAtOnce(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
+    const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
     lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, call, true))
     const key = queueKey(prefix, lease.id)
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
@@ -112,7 +112,7 @@ async function tryOnce(
  * Enters the queue with one command. Returns null if the cluster does not have it. The client chooses the lease id, so that it can leave
  * the queue even if it never gets the response.
  */
-async function enterAtOnce(
+async function enterWithOneCommand(
   environment: CoordinationEnvironment,
   prefix: Uint8Array,
   value: Uint8Array,
@@ -148,7 +148,7 @@ async function untilFirst(
   waiting.endWith(place.lease.signal)
   try {
     for (;;) {
-      const { before, revision } = await answered(() => lookBefore(environment, prefix, place, waiting.signal))
+      const { before, revision } = await answered(() => findPredecessor(environment, prefix, place, waiting.signal))
       if (before === null) return
       outer.what = 'waiting for the current holder'
       outer.giveUpAfter(waitMs, `the lock was not free within ${waitMs} ms`)
@@ -172,7 +172,7 @@ async function answered<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
 }
 
 /** Finds the preceding contender, or null if there is none. Throws LEASE_LOST if this contender's key is gone. */
-async function lookBefore(
+async function findPredecessor(
   { store }: CoordinationEnvironment,
   prefix: Uint8Array,
   { createRevision }: Place,

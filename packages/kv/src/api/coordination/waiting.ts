@@ -13,7 +13,7 @@ export class Waiting {
   #created: AbortController | null = null
   readonly #sources: (readonly [AbortSignal, () => void])[] = []
   readonly #timer: Timer | null
-  #patience: Timer | null = null
+  #giveUpTimer: Timer | null = null
   /** Describes the wait in error messages. */
   what: string
 
@@ -37,7 +37,7 @@ export class Waiting {
 
   /** The options for a call that should end with this wait. They have no signal while nothing can end it. */
   get callOptions(): { readonly signal?: AbortSignal } {
-    return this.#created === null && this.#sources.length === 0 && this.#timer === null && this.#patience === null
+    return this.#created === null && this.#sources.length === 0 && this.#timer === null && this.#giveUpTimer === null
       ? {}
       : { signal: this.signal }
   }
@@ -65,7 +65,7 @@ export class Waiting {
   giveUpAfter(ms: number, why: string): void {
     const giveUp = (): void => this.#controller.abort(new BalsaError('DEADLINE', why))
     if (ms <= 0) giveUp()
-    else if (Number.isFinite(ms)) this.#patience ??= this.#clock.setTimer(ms, giveUp)
+    else if (Number.isFinite(ms)) this.#giveUpTimer ??= this.#clock.setTimer(ms, giveUp)
   }
 
   /** Resolves after `delayMs`, or when the wait ends. */
@@ -84,7 +84,7 @@ export class Waiting {
 
   close(): void {
     this.#timer?.cancel()
-    this.#patience?.cancel()
+    this.#giveUpTimer?.cancel()
     for (const [signal, end] of this.#sources) offAbort(signal, end)
   }
 }
