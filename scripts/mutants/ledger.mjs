@@ -20,9 +20,9 @@ const short = (/** @type {import('node:crypto').Hash} */ hash) => hash.digest('h
 /** Hashes the built raft, kv, client, service and sim packages. */
 export function buildHash() {
   const hash = createHash('sha256')
-  for (const name of ['raft', 'kv', 'client', 'service', 'sim']) {
+  for (const name of ['raft', 'kv', 'engine', 'client', 'host', 'service', 'server', 'sim', 'balsa']) {
     const dist = new URL(`packages/${name}/dist/`, root)
-    const files = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.js'))
+    const files = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) => /^(?!bundle).*\.js$/.test(file))
     for (const file of files.sort()) hash.update(`${name}/${file}\0`).update(readFileSync(new URL(file, dist)))
   }
   return short(hash)

@@ -50,13 +50,8 @@ export async function rotate({ api, plane, checks }) {
       while (!state.done) {
         written.push((await api.call('POST', ACCOUNTS, { metadata: { name: `load-${written.length}` } })).metadata.resourceVersion)
         // The API server keeps its connections. This write needs a new handshake.
-        await curl(
-          both,
-          state.client,
-          `https://${nodes[written.length % nodes.length]?.host.ip}:2379/v3/kv/put`,
-          '-d',
-          '{"key":"bG9hZA=="}',
-        )
+        const url = `https://${nodes[written.length % nodes.length]?.host.ip}:2379/v3/kv/put`
+        await curl(both, state.client, url, '-d', '{"key":"bG9hZA=="}')
       }
     }
     const steps = async () => {
