@@ -60,7 +60,7 @@ export const lifecycle = [
     key: 'LW1',
     title: 'a new leader trusts its own wall clock',
     patches: [['service/background/downtime', 'await this.#agreedOffsetMs(ownMs)', 'ownMs']],
-    swarm: ['store'],
+    swarm: ['diverged', 'touched'],
   },
   {
     key: 'LR1',
