@@ -279,7 +279,7 @@ describe('bad input', () => {
     ['a wrong checksum', [CLIENT_MAGIC, broken], 'wrong checksum'],
     ['a request before the hello', [CLIENT_MAGIC, frames(get(1))], 'first frame must be a hello'],
     ['a second hello', [CLIENT_MAGIC, hello, hello], 'a second hello'],
-    ['an impossible version range', [CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 3, max: 2 } })], 'is no range'],
+    ['an impossible version range', [CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 3, max: 2 } })], 'is not a valid range'],
     ['a request with id 0', [CLIENT_MAGIC, hello, frames(get(0))], '0 is not a request'],
     ['a magic with a wrong ending', [Buffer.from('BALSACxx')], 'framing version'],
     ['a frame larger than the limit', [CLIENT_MAGIC, hello, header(DEFAULT_CLIENT_LIMITS.maxFrameBytes + 1)], 'larger than the limit'],
