@@ -1,6 +1,15 @@
 /** Turns the cluster options of `openStore`, `replicate` and `Replica.open` into the lifecycle's bootstrap decision. */
-import { NodeClock, PeerPort } from '@balsa/host'
-import { answerProbes, emptyJson, nodePorts, OPENING_JSON, probePeer, sameAddress, tryAnsweringProbes } from '@balsa/host/internal'
+import { type DataDirectory, NodeClock, openDataDirectory, PeerPort } from '@balsa/host'
+import {
+  answerProbes,
+  emptyJson,
+  nodePorts,
+  OPENING_JSON,
+  probePeer,
+  sameAddress,
+  tryAnsweringProbes,
+  whenUnlocked,
+} from '@balsa/host/internal'
 import {
   type BootstrapOptions,
   type Discovery,
@@ -50,25 +59,21 @@ const announceData = (cluster: Cluster): Promise<() => Promise<void>> =>
     [cluster.listen],
   )
 
-/** While `lock` waits for a single node's previous process to release the directory, tells probing peers that this member has data. */
-export async function announceWhileLocked<Result>(
+/** Locks the directory. While a single node's previous process still holds it, tells probing peers that this member has data. */
+export async function lockAndAnnounce(
   cluster: Cluster | null,
-  directory: string,
-  lock: (onLocked: () => Promise<void>) => Promise<Result>,
-): Promise<Result> {
-  let answering: Promise<(() => Promise<void>) | null> | null = null
-  const announce = async () => (cluster !== null && (await isSingleNodeDirectory(nodePorts(directory))) ? announceData(cluster) : null)
+  options: Parameters<typeof whenUnlocked>[0] & { readonly dataDir: string },
+  warn: (message: string) => void,
+): Promise<DataDirectory> {
+  const { dataDir } = options
+  let answering: Promise<(() => Promise<void>) | null> | undefined
+  const announce = async () => (cluster !== null && (await isSingleNodeDirectory(nodePorts(dataDir))) ? announceData(cluster) : null)
   const timer = setTimeout(() => void (answering = announce().catch(() => null)), LOCKED_FOR_MS)
-  const stop = async (): Promise<void> => {
-    clearTimeout(timer)
-    const pending = answering
-    answering = null
-    await (await pending)?.()
-  }
   try {
-    return await lock(stop)
+    return await whenUnlocked(options, warn, () => openDataDirectory(dataDir, { onWarning: warn }))
   } finally {
-    await stop()
+    clearTimeout(timer)
+    await (await answering)?.()
   }
 }
 

@@ -1,12 +1,11 @@
 /** Starts the member of an embedded store, and waits until it can serve. */
-import { openDataDirectory, type TlsSource } from '@balsa/host'
-import { whenUnlocked } from '@balsa/host/internal'
+import type { TlsSource } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
 import { Member, type MemberOptions } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
-import { announceWhileLocked, findPlace, type Place } from '../peer-discovery.js'
+import { findPlace, lockAndAnnounce } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'
 import type { StoreSettings } from './store-options.js'
 
@@ -15,36 +14,27 @@ type CommonOptions = Omit<MemberOptions, 'name' | 'clusterId' | 'memberId' | 'me
 const UNUSED = { host: '127.0.0.1', port: 0 }
 
 export const startMember = (settings: StoreSettings, context: OpenContext): Promise<Member> =>
-  withCredentials(settings, context, (cluster, client) =>
-    announceWhileLocked(cluster, settings.dataDir, (onLocked) =>
-      whenUnlocked({ ...settings, ...context }, context.warn, () => start({ ...settings, cluster }, client, context, onLocked)),
-    ),
-  )
+  withCredentials(settings, context, (cluster, client) => start({ ...settings, cluster }, client, context))
 
-async function start(
-  settings: StoreSettings,
-  source: TlsSource | undefined,
-  context: OpenContext,
-  onLocked: () => Promise<void>,
-): Promise<Member> {
+async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
-  // Locked first, so that an unusable directory is reported before any wait for peers. With a logger, the member repeats the warnings.
-  const lock = await openDataDirectory(settings.dataDir, { onWarning: logger === undefined ? warn : () => undefined })
+  // Locked first, so that an unusable directory is reported before any wait for peers.
+  const lock = await lockAndAnnounce(settings.cluster, { ...settings, ...context }, warn)
   const search = { kind: 'store', directory: lock.path, aloneAfterMs: Infinity, opening, logger, warn } as const
-  let place: Place
+  let member: Member
   try {
-    await onLocked()
-    place = await findPlace(settings.cluster, { ...search, electionTimeoutMs: settings.tuning.electionTimeoutMs })
-  } finally {
+    const options: MemberOptions & EmbeddingOptions = {
+      ...commonOptions(settings, context),
+      ...(await findPlace(settings.cluster, { ...search, electionTimeoutMs: settings.tuning.electionTimeoutMs })),
+      clientTls: source === undefined ? null : { source, demandCertificate: true },
+      heldLock: lock,
+    }
+    member = await Member.start(options)
+  } catch (error) {
     await lock.close()
+    throw error
   }
-  const options: MemberOptions & EmbeddingOptions = {
-    ...commonOptions(settings, context),
-    ...place,
-    clientTls: source === undefined ? null : { source, demandCertificate: true },
-  }
-  const member = await Member.start(options)
   try {
     await untilReady(member, opening)
     return member

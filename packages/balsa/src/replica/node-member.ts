@@ -1,6 +1,6 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
-import { crc32, type DataDirectory, formatAddress, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
-import { holdFile, nodePorts, viewJson, whenUnlocked } from '@balsa/host/internal'
+import { crc32, type DataDirectory, formatAddress, TcpTransport, withFreePorts } from '@balsa/host'
+import { holdFile, nodePorts, viewJson } from '@balsa/host/internal'
 import {
   BalsaError,
   type Configuration,
@@ -23,7 +23,7 @@ import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
 import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
-import { announceWhileLocked, findPlace, type Place, peerPortFor } from '../peer-discovery.js'
+import { findPlace, lockAndAnnounce, type Place, peerPortFor } from '../peer-discovery.js'
 import { raiseVersionWhenSupported } from './first-version.js'
 import type { OperatingOptions } from './operating-options.js'
 import { ReplicaFront } from './replica-front.js'
@@ -51,9 +51,7 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
   const warn = (text: string): void =>
     logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
   const { member } = await withCredentials(options, { logger, warn }, async (cluster) => {
-    const lock = await announceWhileLocked(cluster, dataDir, () =>
-      whenUnlocked(options, warn, () => openDataDirectory(dataDir, { onWarning: warn })),
-    )
+    const lock = await lockAndAnnounce(cluster, options, warn)
     if (cluster !== null) await withFreePorts(lock, cluster.listen)
     try {
       return await start({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn)

@@ -38,7 +38,10 @@ import { RunningMember } from './running-member.js'
 import { type StartOptions, withProbes } from './slow-start.js'
 
 /** What `openStore` and `balsad` pass to `Member.start` besides their public options. */
-export type EmbeddingOptions = Pick<MemberPorts, 'growth' | 'discovery'>
+export type EmbeddingOptions = Pick<MemberPorts, 'growth' | 'discovery'> & {
+  /** The lock on `dataDir`, if the caller has taken it. The member releases it when it closes; the caller does if the start fails. */
+  readonly heldLock?: DataDirectory
+}
 
 /** What lasts as long as the member, even when its parts are reopened after corruption. */
 interface MemberHost {
@@ -85,7 +88,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   const health = new StorageHealth(ports.clock, logger)
   const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings: options, clock: ports.clock }, health, work)
   const warn = (message: string): void => logger.warn({}, message)
-  const lock = await whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health)))
+  const lock = given.heldLock ?? (await whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health))))
   const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
   if (hasPeerPort(options)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
   const reserve = new DiskReserve(fileSystem, lock.path, ports.random)
