@@ -1,6 +1,6 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
-import { crc32, type DataDirectory, formatAddress, TcpTransport, withFreePorts } from '@balsa/host'
-import { holdFile, nodePorts, viewJson } from '@balsa/host/internal'
+import { crc32, type DataDirectory, formatAddress, TcpTransport } from '@balsa/host'
+import { holdFile, type MemberPlan, nodePorts, openMember, viewJson } from '@balsa/host/internal'
 import {
   BalsaError,
   type Configuration,
@@ -10,7 +10,6 @@ import {
   type StoredIdentity,
 } from '@balsa/raft'
 import {
-  Lifecycle,
   type MemberNetwork,
   type MemberPorts,
   type ReplicaSettings,
@@ -50,16 +49,13 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
   const { call, dataDir, logger } = options
   const warn = (text: string): void =>
     logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
-  const { member } = await withCredentials(options, { logger, warn }, async (cluster) => {
-    const lock = await lockAndAnnounce(cluster, options, warn)
-    if (cluster !== null) await withFreePorts(lock, cluster.listen)
-    try {
-      return await start({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn)
-    } catch (error) {
-      await lock.close()
-      throw error
-    }
-  })
+  const { member } = await withCredentials(options, { logger, warn }, (cluster) =>
+    openMember(
+      () => lockAndAnnounce(cluster, options, warn),
+      cluster && { peers: [cluster.listen], clients: [] },
+      async (lock) => planMember({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn),
+    ),
+  )
   return member
 }
 
@@ -75,12 +71,12 @@ async function placeOf(options: AnyOptions, directory: string, warn: (text: stri
   return isRecovered ? { ...place, growth: undefined } : place
 }
 
-async function start<Result, Query, Answer>(
+async function planMember<Result, Query, Answer>(
   options: NodeMemberOptions<Result, Query, Answer>,
   lock: DataDirectory,
   { clusterId, memberId, ...place }: Place,
   warn: (text: string) => void,
-): Promise<{ readonly member: SupervisedReplica; readonly stopped: Promise<unknown> }> {
+): Promise<MemberPlan<ReplicaFront, ReplicaFront, { readonly member: SupervisedReplica; readonly stopped: Promise<unknown> }>> {
   const { kind, cluster, reopens, signal, deadlineMs, logger = errorsAsWarnings(warn) } = options
   const ports = { ...nodePorts(lock.path), identity: { clusterId, memberId }, logger }
   const health = new StorageHealth(ports.clock, logger)
@@ -88,40 +84,39 @@ async function start<Result, Query, Answer>(
   const token = cluster?.token ?? DEFAULT_IDENTITY.token
   const isNewCluster = place.members.length > 0 && (await findIdentity(ports.fileSystem, lock.path, crc32)) === null
   let member: SupervisedReplica | null = null
-  const lifecycle = new Lifecycle<ReplicaFront, ReplicaFront>(
-    {
-      ...ports,
-      ...place,
-      holdFile,
-      kind,
-      reopens,
-      signal,
-      acceptsAnyName: memberId === cluster?.own.id,
-      network: cluster && networkOf(cluster, ports),
-      minGuardedVersion: options.call === 'Replica.open' ? RULE_VERSIONS.replicaRollbackDetection : undefined,
-      repair: options.logger === undefined ? { onEvent: (event) => warnOfRepair(event, warn) } : {},
-      checkDirectory: (configuration, stored) => requireToken(lock.path, token, configuration, stored),
-      open: async (context) => {
-        const settings = options.settings()
-        const core = { absenceMs: ABSENCE_MS, ...settings.core }
-        const { replica } = await context.startReplica(
-          { ...settings, core, addressOf: ({ clientAddress, address }) => clientAddress || address },
-          metrics.meters,
-        )
-        metrics.watch(replica, logger)
-        if (options.call === 'Replica.open' && isNewCluster) raiseVersionWhenSupported(replica)
-        return new ReplicaFront(replica, { ...ports, token, electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS })
-      },
-      serve: (front) => {
-        member?.adopt(front.replica)
-        return front
-      },
-    },
+  return {
+    ...ports,
+    ...place,
     health,
-  )
-  await lifecycle.start()
-  member = new SupervisedReplica({ lifecycle, lock, metrics, reopens, deadlineMs, isClustered: cluster !== null })
-  return { member, stopped: lifecycle.stopped }
+    holdFile,
+    kind,
+    reopens,
+    signal,
+    acceptsAnyName: memberId === cluster?.own.id,
+    network: cluster && networkOf(cluster, ports),
+    minGuardedVersion: options.call === 'Replica.open' ? RULE_VERSIONS.replicaRollbackDetection : undefined,
+    repair: options.logger === undefined ? { onEvent: (event) => warnOfRepair(event, warn) } : {},
+    checkDirectory: (configuration, stored) => requireToken(lock.path, token, configuration, stored),
+    open: async (context) => {
+      const settings = options.settings()
+      const core = { absenceMs: ABSENCE_MS, ...settings.core }
+      const { replica } = await context.startReplica(
+        { ...settings, core, addressOf: ({ clientAddress, address }) => clientAddress || address },
+        metrics.meters,
+      )
+      metrics.watch(replica, logger)
+      if (options.call === 'Replica.open' && isNewCluster) raiseVersionWhenSupported(replica)
+      return new ReplicaFront(replica, { ...ports, token, electionTimeoutMs: core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS })
+    },
+    serve: (front) => {
+      member?.adopt(front.replica)
+      return front
+    },
+    onStarted: (lifecycle) => {
+      member = new SupervisedReplica({ lifecycle, lock, metrics, reopens, deadlineMs, isClustered: cluster !== null })
+      return { member, stopped: lifecycle.stopped }
+    },
+  }
 }
 
 function warnOfRepair(event: RepairEvent, warn: (text: string) => void): void {

@@ -2,6 +2,7 @@
 export { answerProbes, emptyJson, OPENING_JSON, probePeer, tryAnsweringProbes, viewJson } from '../member/peer-probes.js'
 export { holdFile } from '../member/held-file.js'
 export { nodePorts } from '../member/node-ports.js'
+export { type MemberPlan, openMember } from '../member/open-member.js'
 export { withoutPreloads } from '../runtime/worker-options.js'
 export { DiskBackend } from '../storage/disk-backend.js'
 export { rewindTables } from '../storage/rewind.js'

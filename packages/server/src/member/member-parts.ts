@@ -1,12 +1,12 @@
 /** Runs the store on the member lifecycle: adds the tables, the state machine, the listeners and the metrics. */
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
-import { crc32, type DataDirectory, openDataDirectory, TcpTransport, withFreePorts } from '@balsa/host'
-import { holdFile, nodePorts, whenUnlocked } from '@balsa/host/internal'
+import { crc32, type DataDirectory, openDataDirectory, TcpTransport } from '@balsa/host'
+import { holdFile, nodePorts, openMember, whenUnlocked } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import {
-  Lifecycle,
+  type Lifecycle,
   type MemberNetwork,
   type MemberPorts,
   type RunContext,
@@ -88,16 +88,16 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   const health = new StorageHealth(ports.clock, logger)
   const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings: options, clock: ports.clock }, health, work)
   const warn = (message: string): void => logger.warn({}, message)
-  const lock = given.heldLock ?? (await whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health))))
+  const takeLock = async () => given.heldLock ?? whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health)))
   const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
-  if (hasPeerPort(options)) await withFreePorts(lock, [options.listenPeer, ...(options.morePeerListeners ?? [])], clients)
-  const reserve = new DiskReserve(fileSystem, lock.path, ports.random)
-  // Free the reserved disk space, which recovery after a crash may need.
-  await reserve.release()
-  const host = { ...ports, options, logger, health, reserve, directory: lock.path }
-  const newest: Newest = {}
-  const lifecycle = new Lifecycle(
-    {
+  const listeners = hasPeerPort(options) ? { peers: [options.listenPeer, ...(options.morePeerListeners ?? [])], clients } : null
+  return openMember<Parts, RunningMember, StartedMember>(takeLock, listeners, async (lock) => {
+    const reserve = new DiskReserve(fileSystem, lock.path, ports.random)
+    // Free the reserved disk space, which recovery after a crash may need.
+    await reserve.release()
+    const host = { ...ports, options, logger, health, reserve, directory: lock.path }
+    const newest: Newest = {}
+    return {
       ...host,
       fileSystem,
       // The paths of another file system need not be those of real files.
@@ -118,16 +118,9 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
       whileOpening,
       open: (context) => openParts(host, context, newest),
       serve: (parts, context) => RunningMember.start(parts, context),
-    },
-    health,
-  )
-  try {
-    await lifecycle.start()
-    return { lifecycle, lock }
-  } catch (error) {
-    await lock.close()
-    throw error
-  }
+      onStarted: (lifecycle) => ({ lifecycle, lock }),
+    }
+  })
 }
 
 function isStoreCommand(command: Uint8Array): boolean {
