@@ -36,7 +36,7 @@ it.each(Object.entries(ENTRY_POINTS))('%s', async (_name, entryPoint) => {
   await expect(open({ waitForDataDirMs: -1 })).rejects.toMatchObject({ code: 'CONFIG' })
 
   const successors = [1, 2].map(async () => (await open({ waitForDataDirMs: 100_000 })).close())
-  await expect(open({ waitForDataDirMs: 200 })).rejects.toMatchObject({ code: 'LOCKED', message: expect.stringContaining('after 200 ms') })
+  await expect(open({ waitForDataDirMs: 200 })).rejects.toMatchObject({ code: 'LOCKED', message: expect.stringContaining('waited 200 ms') })
   await expect(open({ waitForDataDirMs: 100_000, signal: AbortSignal.timeout(100) })).rejects.toMatchObject({ code: 'ABORTED' })
   await first.close()
   await Promise.all(successors)
