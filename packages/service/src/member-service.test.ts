@@ -1,6 +1,7 @@
 import { keyFromString, ROOT } from '@balsa/kv'
 import { expect, it } from 'vitest'
-import { memberOf, ServiceCluster } from './service-cluster.test-support.js'
+import { memberOf } from 'virtual-cluster'
+import { ServiceCluster } from './service-cluster.test-support.js'
 
 const PUT = { type: 'put', stamp: null, key: keyFromString('k'), value: keyFromString('v') } as const
 

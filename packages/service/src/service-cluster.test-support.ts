@@ -1,19 +1,8 @@
 import { Client } from '@balsa/client'
 import { type CommandResult, type KvAnswer, type KvQuery, KvStateMachine, LocalBackend, SessionStore } from '@balsa/kv'
-import {
-  asMemberId,
-  type Clock,
-  crc32,
-  DurableStorage,
-  foundingConfiguration,
-  invariant,
-  ManualClock,
-  MemoryFileSystem,
-  MemoryNetwork,
-  MemoryStreams,
-  Replica,
-  SeededRandom,
-} from '@balsa/raft'
+import { type Clock, crc32, invariant, MemoryFileSystem, MemoryStreams } from '@balsa/raft'
+import type { RunContext } from '@balsa/raft/internal'
+import { CLUSTER_ID, memberOf, VirtualCluster } from 'virtual-cluster'
 import { MemberService } from './member-service.js'
 import type { KvReplica } from './service-options.js'
 import type { StoreCallOptions } from './store/member-store.js'
@@ -25,13 +14,8 @@ export interface TestMember {
   readonly fileSystem: MemoryFileSystem
 }
 
-export const memberOf = (id: number) => ({ id: asMemberId(id), name: `n${id}`, address: `peer:${id}`, clientAddress: `client:${id}` })
-
 /** Services on real replicas, with in-memory disks and network, in virtual time. */
-export class ServiceCluster {
-  readonly clock = new ManualClock()
-  readonly random = new SeededRandom(1)
-  readonly network = new MemoryNetwork(this.clock, this.random.fork(), { minDelayMs: 1, maxDelayMs: 3 })
+export class ServiceCluster extends VirtualCluster {
   readonly streams = new MemoryStreams(this.clock, this.random.fork(), { delayMs: 1 })
   readonly members: TestMember[] = []
   /** By how much each member's wall clock is wrong. A member without an entry has no wall clock. */
@@ -48,30 +32,19 @@ export class ServiceCluster {
 
   async open(number: number, initialMembers: readonly number[], maxClusterVersion = 2): Promise<TestMember> {
     const [clock, { random }] = [this.#clockOf(number), this]
-    const { id, clientAddress } = memberOf(number)
     const fileSystem = new MemoryFileSystem()
-    const storage = await DurableStorage.open({
-      fileSystem,
-      directory: '/data',
-      crc32,
-      identity: { clusterId: 7, memberId: id },
-      incarnation: id,
-      initialConfiguration: foundingConfiguration(initialMembers.map(memberOf)),
-    })
     const machine = new KvStateMachine({ clock, maxClusterVersion })
-    const ports = { clock, random, storage, transport: this.network.transport(id) }
-    let service: MemberService | null = null
-    const firstCommand = (context: { index: number }) => service?.firstCommand(context) ?? null
-    const replica = await Replica.open<CommandResult, KvQuery, KvAnswer>({
-      id,
-      ...ports,
-      stateMachine: machine,
-      maxClusterVersion,
-      firstCommand,
-    })
-    service = new MemberService({ replica, machine, clock, random, crc32, clusterId: 7, dialer: this.streams.dialer() })
-    const member = { service, replica, machine, fileSystem }
-    this.streams.listen(clientAddress, (connection) => member.service.accept(connection))
+    const opened: { member?: TestMember } = {}
+    const firstCommand = (context: { index: number }) => opened.member?.service.firstCommand(context) ?? null
+    const open = async ({ startReplica }: RunContext): Promise<void> => {
+      const { replica } = await startReplica<CommandResult, KvQuery, KvAnswer>({ stateMachine: machine, maxClusterVersion, firstCommand })
+      const service = new MemberService({ replica, machine, clock, random, crc32, clusterId: CLUSTER_ID, dialer: this.streams.dialer() })
+      opened.member = { service, replica, machine, fileSystem }
+    }
+    await this.run(this.lifecycleOf(number, initialMembers, { fileSystem, clock, kind: 'store', reopens: false, open }).start())
+    const { member } = opened
+    invariant(member !== undefined, 'a started member has been opened')
+    this.streams.listen(memberOf(number).clientAddress, (connection) => member.service.accept(connection))
     this.members.push(member)
     return member
   }
@@ -111,9 +84,5 @@ export class ServiceCluster {
 
   get deadline(): StoreCallOptions {
     return { untilMs: this.clock.now() + 5000 }
-  }
-
-  run<T>(work: Promise<T>): Promise<T> {
-    return this.clock.settled(work)
   }
 }

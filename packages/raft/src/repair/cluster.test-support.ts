@@ -1,18 +1,13 @@
+import { once } from 'node:events'
+import { storeIn, VirtualCluster } from 'virtual-cluster'
 import { BalsaError } from '../errors.js'
-import { crc32 } from '../log/crc32.js'
-import { configurationOf, openStorage, SEGMENT_BYTES } from '../log/storage-support.test-support.js'
-import { ManualClock } from '../memory/manual-clock.js'
+import { SEGMENT_BYTES } from '../log/storage-support.test-support.js'
+import type { RunContext } from '../member/options.js'
 import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { MemoryNetwork } from '../memory/memory-transport.js'
-import { SeededRandom } from '../memory/seeded-random.js'
 import { DurableWordList, type Platter } from '../replica/durable-list.test-support.js'
-import { Replica } from '../replica/replica.js'
 import type { TestReplica } from '../replica/replicas.test-support.js'
 import { bytesOf } from '../replica/word-list.test-support.js'
 import { asMemberId, type MemberId } from '../types.js'
-import { DiskSpace } from './disk-space.js'
-import { isDamage } from './files.js'
-import { SelfRepair } from './self-repair.js'
 
 /** A member with the real log and self-repair, on in-memory files. */
 export class RepairMember {
@@ -36,10 +31,10 @@ export class RepairMember {
   }
 
   get store() {
-    return { fileSystem: this.fileSystem, directory: '/data', crc32 }
+    return storeIn(this.fileSystem)
   }
 
-  /** A crash-consistent copy. The returned function puts it back. */
+  /** Takes a crash-consistent copy. The returned function restores it. */
   copy(): () => void {
     const [fileSystem, platter, { isStateDamaged }] = [this.fileSystem.fork(), { ...this.platter }, this]
     fileSystem.crash()
@@ -48,37 +43,32 @@ export class RepairMember {
 
   start(): void {
     this.#stop = new AbortController()
-    this.stopped = this.#supervise().catch((error: unknown) => error)
+    this.stopped = this.#run(this.#stop.signal).catch((error: unknown) => error)
   }
 
   async stop(): Promise<void> {
     this.#stop.abort()
-    await this.#cluster.clock.settled(Promise.all([this.replica?.close({ timeoutMs: 0 }), this.stopped]))
+    await this.#cluster.run(this.stopped)
   }
 
-  async #supervise(): Promise<unknown> {
-    const { clock, random, network } = this.#cluster
-    const { signal } = this.#stop
-    const repair = new SelfRepair({
-      ...this.store,
-      clock,
-      random,
-      segmentBytes: SEGMENT_BYTES,
-      maxClusterVersion: this.maxClusterVersion,
-      expectsPeers: this.#cluster.members.length > 1,
-      createTransport: () => network.transport(this.id),
-      quarantineState: async () => void Object.assign(this, { platter: { index: 0, words: [] }, isStateDamaged: false }),
-      withState: async (use) => use(this.#openState().durable),
-      onEvent: (event) => void (event.type === 'repaired' && this.repairs.push(event.method)),
+  async #run(signal: AbortSignal): Promise<unknown> {
+    const ids = this.#cluster.members.map(({ id }) => id)
+    const lifecycle = this.#cluster.lifecycleOf(this.id, ids, {
+      fileSystem: this.fileSystem,
+      signal,
+      storage: { segmentBytes: SEGMENT_BYTES },
+      repair: {
+        maxClusterVersion: this.maxClusterVersion,
+        quarantineState: async () => void Object.assign(this, { platter: { index: 0, words: [] }, isStateDamaged: false }),
+        withState: async (use) => use(this.#openState().durable),
+        onEvent: (event) => void (event.type === 'repaired' && this.repairs.push(event.method)),
+      },
+      open: (context) => this.#open(context),
     })
-    for (let damage: BalsaError | undefined; ; ) {
-      this.replica = await repair.open(() => this.#open(repair), { damage, signal })
-      if (signal.aborted) await this.replica.close()
-      const error = await this.replica.closed
-      this.replica = null
-      if (!isDamage(error)) return error
-      damage = error
-    }
+    await lifecycle.start()
+    await Promise.race([lifecycle.stopped, signal.aborted || once(signal, 'abort')])
+    await lifecycle.close({ timeoutMs: 0 })
+    return lifecycle.stopped
   }
 
   #openState(): DurableWordList {
@@ -86,29 +76,23 @@ export class RepairMember {
     return new DurableWordList(this.platter)
   }
 
-  async #open(repair: SelfRepair): Promise<TestReplica> {
-    const { clock, random, network, members } = this.#cluster
-    const { id, maxLogBytes, maxClusterVersion } = this
+  async #open(context: RunContext): Promise<void> {
+    const { maxLogBytes, maxClusterVersion } = this
     this.machine = this.#openState()
-    const initialConfiguration = configurationOf(...members.map((member) => member.id))
-    const storage = await openStorage(this.fileSystem, { identity: { clusterId: 77, memberId: id }, initialConfiguration })
-    const transport = await repair.attach(network.transport(id), storage, new DiskSpace(clock, () => undefined))
     const snapshots = { maxLogBytes, trailingEntries: 0 }
-    return Replica.open({ id, clock, random, storage, transport, stateMachine: this.machine, snapshots, maxClusterVersion })
+    const { replica } = await context.startReplica({ stateMachine: this.machine, snapshots, maxClusterVersion })
+    this.replica = replica
+    void replica.closed.then(() => (this.replica = null))
   }
 }
 
-export class RepairCluster {
-  readonly clock = new ManualClock()
-  readonly random: SeededRandom
-  readonly network: MemoryNetwork
+export class RepairCluster extends VirtualCluster {
   readonly members: RepairMember[]
   /** Every acknowledged command. */
   readonly words: string[] = []
 
   constructor(size: number, seed = 1) {
-    this.random = new SeededRandom(seed)
-    this.network = new MemoryNetwork(this.clock, this.random.fork(), { minDelayMs: 1, maxDelayMs: 3 })
+    super(seed)
     this.members = Array.from({ length: size }, (_, at) => new RepairMember(this, at + 1))
   }
 
@@ -128,9 +112,9 @@ export class RepairCluster {
     for (const member of this.members) await member.stop()
   }
 
-  async until(condition: () => boolean): Promise<void> {
+  override async until(condition: () => boolean, limitMs = 60_000): Promise<void> {
     for (let ms = 0; !condition(); ms += 20) {
-      if (ms > 60_000) throw new Error('the condition did not come true in a minute of virtual time')
+      if (ms > limitMs) throw new Error(`the condition did not come true within ${limitMs} ms of virtual time`)
       await this.clock.advanceAsync(20)
     }
   }
@@ -139,7 +123,7 @@ export class RepairCluster {
     await this.until(() => this.leader !== null)
     for (let left = count; left > 0; left--) {
       const word = `<${this.words.length}>`.padEnd(bytes, '.')
-      await this.clock.settled((this.leader as TestReplica).propose(bytesOf(word)))
+      await this.run((this.leader as TestReplica).propose(bytesOf(word)))
       this.words.push(word)
     }
   }

@@ -1,3 +1,4 @@
+import { CLUSTER_ID } from 'virtual-cluster'
 import { expect, it } from 'vitest'
 import { openStorage } from '../log/storage-support.test-support.js'
 import { surveyStore } from '../log/survey.js'
@@ -32,7 +33,8 @@ it('the vote floor survives restarts until the member has an entry of that term'
   cluster.start()
   await cluster.converge()
   await cluster.stop()
-  expect((await openStorage(reset.fileSystem)).recovered.voteFloor).toBeUndefined()
+  const identity = { clusterId: CLUSTER_ID, memberId: reset.id }
+  expect((await openStorage(reset.fileSystem, { identity })).recovered.voteFloor).toBeUndefined()
 })
 
 it('members that never learn the cluster version, such as witnesses, rename their files once a peer has', async () => {

@@ -57,7 +57,7 @@ describe('SelfRepair', () => {
     await expect(open()).rejects.toBeInstanceOf(LostLogError)
   })
 
-  it('sets nothing aside without an identity file, and says what to do', async () => {
+  it('quarantines nothing without an identity file, and gives a hint', async () => {
     const { fileSystem, repair, events, open } = await member(true)
     for (const name of await fileSystem.list('/data')) await fileSystem.remove(`/data/${name}`)
     await expect(repair.open(open, { damage: new BalsaError('CORRUPT', 'the data file is damaged') })).rejects.toMatchObject({
@@ -68,7 +68,7 @@ describe('SelfRepair', () => {
     expect(events).toEqual([])
   })
 
-  it('stops with advice, and leaves the leader alone, if its only log head is damaged at cluster version 1', async () => {
+  it('stops with a hint, without disturbing the leader, if its only log head is corrupt at cluster version 1', async () => {
     const cluster = new RepairCluster(3)
     for (const each of cluster.members) each.maxClusterVersion = 1
     cluster.start()
@@ -78,7 +78,7 @@ describe('SelfRepair', () => {
     const follower = cluster.three[0].replica === cluster.leader ? cluster.three[1] : cluster.three[0]
     await follower.stop()
     const path = '/data/wal-0000000000000001.log'
-    const membershipAt = Buffer.from(follower.fileSystem.contents(path)).indexOf('host1:1')
+    const membershipAt = Buffer.from(follower.fileSystem.contents(path)).indexOf('peer:1')
     for (let byte = 0; byte < 8; byte++) follower.fileSystem.flipBit(path, membershipAt + byte, 1)
     follower.start()
     await cluster.clock.advanceAsync(20_000)

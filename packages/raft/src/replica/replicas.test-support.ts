@@ -1,6 +1,4 @@
-import { ManualClock } from '../memory/manual-clock.js'
-import { MemoryNetwork } from '../memory/memory-transport.js'
-import { SeededRandom } from '../memory/seeded-random.js'
+import { VirtualCluster } from 'virtual-cluster'
 import { type Configuration, foundingConfiguration, type MemberId } from '../types.js'
 import type { ReplicaOptions } from './options.js'
 import { Replica } from './replica.js'
@@ -20,11 +18,8 @@ export interface TestMember {
   alive: boolean
 }
 
-/** Real replicas over real consensus, an in-memory network and disks that survive, all in virtual time from one seed. */
-export class TestReplicas {
-  readonly clock = new ManualClock()
-  readonly random: SeededRandom
-  readonly network: MemoryNetwork
+/** Replicas on `TestStorage`, whose writes a test can hold or fail. They bypass `Lifecycle`, which always opens the production log. */
+export class TestReplicas extends VirtualCluster {
   readonly members: TestMember[] = []
   readonly configuration: Configuration
   readonly #options: Partial<Options>
@@ -34,9 +29,8 @@ export class TestReplicas {
   readonly #newMachine: (id: MemberId) => WordList
 
   private constructor(size: number, seed: number, options: Partial<Options>, newMachine: (id: MemberId) => WordList) {
+    super(seed)
     this.#newMachine = newMachine
-    this.random = new SeededRandom(seed)
-    this.network = new MemoryNetwork(this.clock, this.random.fork(), { minDelayMs: 1, maxDelayMs: 3 })
     this.configuration = configurationOf(size)
     this.#options = options
   }
@@ -72,7 +66,7 @@ export class TestReplicas {
     return { storage, machine, replica }
   }
 
-  /** Starts a member that knows nothing of the cluster: somebody has to add it. */
+  /** Starts a member with an empty configuration. The test must add it to the cluster. */
   async join(id: MemberId): Promise<TestMember> {
     const disk = new TestDisk(foundingConfiguration([]))
     const member = { id, disk, ...(await this.#start(id, disk)), alive: true }
@@ -90,7 +84,7 @@ export class TestReplicas {
     return this.members.filter((member) => member.alive)
   }
 
-  /** Power cut: what was not durable is gone, nothing is said to anybody. */
+  /** Simulates a power loss: pending writes are lost, and the member is isolated. */
   async crash(member: TestMember): Promise<void> {
     this.network.isolate(member.id)
     member.alive = false
@@ -99,22 +93,14 @@ export class TestReplicas {
     await this.run(closed)
   }
 
-  /** Starts the member again from its disk, and mends every cut of the network. */
+  /** Restarts the member from its disk, and heals the whole network. */
   async restart(member: TestMember, options: Partial<Options> = {}): Promise<void> {
     this.network.heal()
     Object.assign(member, await this.#start(member.id, member.disk, options))
     member.alive = true
   }
 
-  run<T>(work: Promise<T>, limitMs?: number): Promise<T> {
-    return this.clock.settled(work, limitMs)
-  }
-
-  until(condition: () => boolean, limitMs?: number): Promise<void> {
-    return this.clock.until(condition, limitMs)
-  }
-
-  /** The member that leads the newest term, once there is one that a majority follows. */
+  /** Waits until a majority follows the leader of the highest term, and returns that leader. */
   async leader(): Promise<TestMember> {
     const find = (): TestMember | undefined => {
       const leader = this.alive
@@ -132,7 +118,7 @@ export class TestReplicas {
     return leader
   }
 
-  /** Closes everybody, and lets what is still on the network arrive nowhere. */
+  /** Closes every member, and drains the network. */
   async close(): Promise<void> {
     for (const member of this.alive) await this.run(member.replica.close())
     await this.clock.advanceAsync(20)
