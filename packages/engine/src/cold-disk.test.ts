@@ -71,7 +71,7 @@ async function keysWritten({ write }: Setup, operations: TxnOperation[]) {
   ).length
 }
 
-/** Pulls as a connection does, which ends its turn after 64 KiB. */
+/** Reads like a connection, which yields to the event loop after 64 KiB. */
 function watch({ machine, clock }: Setup): Promise<number> {
   return new Promise((resolve) => {
     let seen = 0

@@ -56,7 +56,7 @@ class Scenario {
   }
 }
 
-test('a power cut at every file call leaves a whole checkpoint, no older than promised', () =>
+test('a power loss at every file call leaves a complete checkpoint, no older than the last durable one', () =>
   forSeeds(1, async (random) => {
     const scenario = new Scenario()
     const moments: [MemoryFileSystem, Scenario['promise']][] = []

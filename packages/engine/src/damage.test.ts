@@ -41,7 +41,7 @@ async function isCorrupt(work: () => unknown) {
   }
 }
 
-test('1,000 corruptions under a running engine give the right answer or CORRUPT', async () => {
+test('after each of 1,000 corruptions, a running engine returns the right result or CORRUPT', async () => {
   const { fileSystem: original, content } = await closedStore()
   const model = await open(original.fork(), { limits: {} })
   const outcomes = new Set<boolean>()
@@ -64,7 +64,7 @@ test('1,000 corruptions under a running engine give the right answer or CORRUPT'
     })
     outcomes.add(hasFailed)
     if (hasFailed) return expect(await engine.failed).toMatchObject({ code: 'CORRUPT' })
-    // A scrub that has passed leaves files that open and are whole.
+    // After a successful scrub, the files must open and be complete.
     await engine.close()
     expect(dump(await open(fileSystem))).toBe(content)
   })
@@ -189,7 +189,7 @@ test('a manifest that is stale as a whole is refused before any file changes, un
   expect(contents).toEqual([newer, content])
 })
 
-test('a transfer that was changed, cut or extended is refused and leaves nothing', async () => {
+test('a modified, truncated or extended transfer is refused and leaves no files', async () => {
   const leader = await open((await closedStore()).fileSystem)
   const fileSystem = new MemoryFileSystem()
   const follower = await open(fileSystem)
@@ -203,7 +203,7 @@ test('a transfer that was changed, cut or extended is refused and leaves nothing
   })
 })
 
-test('a sender notices damage that arises during a transfer', async () => {
+test('a sender detects corruption that occurs during a transfer', async () => {
   const { fileSystem } = await closedStore()
   const engine = await open(fileSystem)
   const shared = await engine.transfer.share()
@@ -248,7 +248,7 @@ describe.each([
     return { fileSystem, patcher: new EnginePatcher(filesOf(fileSystem)) }
   }
 
-  test('are restored from a damaged peer that has moved on, but never from another value', async () => {
+  test('are restored from a corrupt peer that is further ahead, but never from a different value', async () => {
     const own = await member({ a: 'apple', b: 'berry', c: 'cocoa' }, 'apple')
     const damage = await own.patcher.findDamage()
     const patchFrom = async (peer: typeof own) => damage?.patch([await peer.patcher.copiesFor(damage.request)])

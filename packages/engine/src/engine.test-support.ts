@@ -21,7 +21,7 @@ export const TINY: Partial<EngineLimits> = {
   sliceMs: 0,
 }
 
-/** Time stands still, and deferred work runs as promise reactions, so a run depends only on its seed. */
+/** Time does not advance, and deferred work runs as microtasks, so a run depends only on its seed. */
 export const stillClock = (): Clock => ({
   now: () => 0,
   setTimer: () => ({ cancel: () => undefined }),
@@ -60,7 +60,7 @@ export function randomValue(random: SeededRandom, length = random.int(random.pic
   return new Uint8Array(Buffer.alloc(length, `${random.int(1e9)},`))
 }
 
-/** A batch that does the same on every backend. */
+/** A batch that has the same effect on every backend. */
 export function randomBatch(random: SeededRandom, deleteRate = 0.25) {
   const changes = Array.from({ length: 1 + random.int(8) }, () => ({
     table: randomTable(random),

@@ -59,7 +59,7 @@ test('without free space nothing is copied, and a defragmentation is refused', a
   expect(engine.totalBytes).toBeLessThan(1.1 * engine.usedBytes)
 })
 
-test('reclamation that had no room resumes without a further write', async () => {
+test('reclamation that ran out of space resumes without a further write', async () => {
   let freeBytes = 0
   const timers = new ManualClock()
   const clock = { ...stillClock(), setTimer: timers.setTimer.bind(timers) }
@@ -96,7 +96,7 @@ test('the number of files is bounded while the store grows', async () => {
   expect((await pathsOf(fileSystem)).length).toBeLessThan(100)
 })
 
-test('writers wait while the disk does not', async () => {
+test('writers wait while the disk is stalled', async () => {
   const fileSystem = new MemoryFileSystem()
   const engine = await open(fileSystem, { limits })
   fileSystem.beforeSync = () => new Promise(() => undefined)

@@ -3,7 +3,7 @@ import { LIMITS, Refusal } from './actions.js'
 import { append, get, on, partition, put } from './lessons/script.js'
 import { formatLink, MAX_LINK_LENGTH, parseLink, startOf } from './link.js'
 
-it('a link survives a URL, whatever its text', () => {
+it('a link round-trips through a URL, whatever text it contains', () => {
   const actions = [put('A', '<b>&#', '%,;= "é🙂'), put('A', 'x', ''), get('B', 'x'), on(2, 'power'), partition('12A', 'B'), partition()]
   const link = { ...startOf('figure-8', 'old-term', 7), atMs: 9, actions: actions.map((action, atMs) => ({ atMs, action })) }
   expect(parseLink(new URL(`file:///page#${formatLink(link)}`).hash.slice(1))).toEqual(link)

@@ -2,13 +2,13 @@ import { getEventListeners } from 'node:events'
 import { expect, it } from 'vitest'
 import { offAbort, onAbort } from './abort-listeners.js'
 
-it('tells everybody who still waits, with one listener, which goes with the last of them', () => {
+it('notifies every remaining callback through one listener, and removes it with the last callback', () => {
   const controller = new AbortController()
   const { signal } = controller
   const told: number[] = []
   const callbacks = Array.from({ length: 20 }, (_, at) => () => {
     told.push(at)
-    // Whoever is told may let others go.
+    // A callback may unregister others.
     if (at === 3) offAbort(signal, callbacks[4] ?? expect.fail())
   })
   const count = (): number => getEventListeners(signal, 'abort').length

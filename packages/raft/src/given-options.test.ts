@@ -29,7 +29,7 @@ describe('checkOptions', () => {
   )
 })
 
-it('checkAgainst knows the options by their defaults', () => {
+it('checkAgainst derives the valid options from their defaults', () => {
   const check = (given?: object) => () => checkAgainst({ maxBytes: 1, leases: null }, 'limits', given)
   for (const given of [undefined, {}, { maxBytes: 2, leases: {} }]) expect(check(given)).not.toThrow()
   expect(check({ maxbytes: 2 })).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringContaining('mean maxBytes?') }))

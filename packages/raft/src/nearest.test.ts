@@ -10,7 +10,7 @@ describe('nearest', () => {
     ['naem', 'name'],
     ['election-timout', 'election-timeout'],
     ['log_level', 'log-level'],
-  ])('%s means %s', (word, meant) => expect(nearest(word, known)).toBe(meant))
+  ])('matches %s to %s', (word, meant) => expect(nearest(word, known)).toBe(meant))
 
-  it.each(['', 'zzzzzzzz', 'x'.repeat(10_000)])('%.10s means nothing', (word) => expect(nearest(word, known)).toBeNull())
+  it.each(['', 'zzzzzzzz', 'x'.repeat(10_000)])('finds no match for %.10s', (word) => expect(nearest(word, known)).toBeNull())
 })

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { NumberMap } from './number-map.js'
 
-/** Few distinct ones, of the ranges where the arithmetic changes: small integers, 2^31, 2^32, the largest. */
+/** Draws from a few keys near the boundaries of the arithmetic: 0, 2^31, 2^32 and the largest safe integer. */
 const key = fc.oneof(
   fc.nat(40),
   fc.integer({ min: 2 ** 31 - 4, max: 2 ** 31 + 4 }),
@@ -22,7 +22,7 @@ function expectSame(map: NumberMap<number>, model: Map<number, number>): void {
 }
 
 describe('NumberMap', () => {
-  it('answers as a Map does, whatever is set and deleted', () => {
+  it('behaves like a Map for any sets and deletes', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const map = new NumberMap<number>()
@@ -42,7 +42,7 @@ describe('NumberMap', () => {
     )
   })
 
-  it('keeps a window of ascending keys that moves for ever, odd ones and with one that stays', () => {
+  it('handles a sliding window of ascending keys, with gaps and one permanent key', () => {
     for (const stride of [1, 2]) {
       const map = new NumberMap<number>()
       map.set(0, -1)
@@ -56,7 +56,7 @@ describe('NumberMap', () => {
     }
   })
 
-  it('holds very many, and starts small again when all have gone', () => {
+  it('holds 50,000 keys, and is reusable after all are deleted', () => {
     const map = new NumberMap<number>()
     for (let at = 0; at < 50_000; at++) map.set(at * 1024, at)
     expect(map.get(49_999 * 1024)).toBe(49_999)

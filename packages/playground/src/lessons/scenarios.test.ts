@@ -4,7 +4,7 @@ import type { Frame } from '../protocol.js'
 import { keysOf, open, stagesOf, statesOf, storyOf } from '../run/player.test-support.js'
 import type { ScenarioName } from './scenarios.js'
 
-describe.each([1, 2, 3])('the texts are true with seed %i', (seed) => {
+describe.each([1, 2, 3])('each lesson runs as its text describes, with seed %i', (seed) => {
   /** Returns the frame at the end of a stage. */
   async function play(name: ScenarioName) {
     const { first, send } = await open(startOf(name, null, seed))

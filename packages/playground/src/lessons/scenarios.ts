@@ -67,7 +67,7 @@ const partitionedLeader: Scenario = {
   references: [
     code('raft/src/core/leader', 'advanceCommit'),
     code('raft/src/core/read-index', 'readOnLeader'),
-    test('raft/src/core/paper-replication', 'cuts off an entry that conflicts'),
+    test('raft/src/core/paper-replication', 'truncates a conflicting entry'),
   ],
   stages: [
     {

@@ -81,7 +81,7 @@ it('refuses what is impossible or over a limit, and leaves the run as it was', a
   await refuses(partition(), /at most 200 actions/)
 })
 
-it('says so when a link leads to another state than it recorded', async () => {
+it('reports a link that replays to a different state than it recorded', async () => {
   const { first, attempt } = await settled()
   expect((await attempt({ type: 'open', link: { ...first.link, scenario: 'partition' } })).problem).toMatch(/differs/)
 })

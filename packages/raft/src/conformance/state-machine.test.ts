@@ -27,7 +27,7 @@ async function failed(create: () => Words, as = (command: Uint8Array): Uint8Arra
 }
 
 describe('the suite catches', () => {
-  it('a machine that forgets to empty itself', async () => {
+  it('a machine that keeps its state when it restores an empty snapshot', async () => {
     class Sticky extends WordList {
       override async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
         const before = this.words
@@ -38,7 +38,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Sticky())).toContain('an empty snapshot resets')
   })
 
-  it('a machine that adds to what it has', async () => {
+  it('a machine that adds a snapshot to its state instead of replacing it', async () => {
     class Adding extends WordList {
       override async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
         const before = this.words
@@ -49,7 +49,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Adding())).toContain('restore replaces the whole state')
   })
 
-  it('a snapshot that moves while it is read', async () => {
+  it('a snapshot that changes while it is read', async () => {
     class Moving extends WordList {
       override async *snapshot(): AsyncGenerator<Uint8Array> {
         for (let at = 0; at < this.words.length; at++) yield bytesOf(`${this.words[at]} `)
@@ -58,7 +58,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Moving())).toContain('a snapshot is the state at one moment, also when it is read while more is applied')
   })
 
-  it('a machine that looks at something that is not in the log', async () => {
+  it('a machine whose results depend on input from outside the log', async () => {
     let calls = 0
     class Random extends WordList {
       override apply(batch: readonly AppliedCommand[]): readonly number[] {
@@ -94,7 +94,7 @@ describe('the suite catches', () => {
     expect(names).toContain('restore fails when its input fails')
   })
 
-  it('a machine that changes its commands, also when the fixture has them as Buffers', async () => {
+  it('a machine that modifies its commands, even if they are Buffers', async () => {
     class Scribbling extends WordList {
       override apply(batch: readonly AppliedCommand[]): readonly number[] {
         return batch.map(({ command }) => this.words.push(textOf(command.fill(87, 0, 1))))

@@ -5,8 +5,8 @@ import { AdaptiveTimeout } from './adaptive-timeout.js'
 
 const TIMEOUT_MS = 250
 
-describe('timeout', () => {
-  it('is twice the longest silence of the last minute, and an election time-out at least', () => {
+describe('AdaptiveTimeout', () => {
+  it('is twice the longest gap of the last minute, and at least one election timeout', () => {
     const timeout = new AdaptiveTimeout(TIMEOUT_MS)
     timeout.recordGap(TIMEOUT_MS / 2, 0)
     expect(timeout.ms(0)).toBe(TIMEOUT_MS)
@@ -20,7 +20,7 @@ describe('timeout', () => {
     expect(timeout.ms(63_000)).toBe(400)
   })
 
-  it('learns nothing from who was away', () => {
+  it('ignores gaps that are long enough to be an outage', () => {
     const timeout = new AdaptiveTimeout(TIMEOUT_MS)
     timeout.recordGap(4 * TIMEOUT_MS + 1, 0)
     timeout.recordGap(Infinity, 0)
@@ -28,8 +28,8 @@ describe('timeout', () => {
   })
 })
 
-describe('where the others are further away than an election time-out', () => {
-  it('a leader stays until the first answers come, and when they fail to come for a while later on', () => {
+describe('with a round trip longer than the election timeout', () => {
+  it('a leader waits for the first responses, and tolerates similar gaps later', () => {
     const lone = new LoneCore().lead()
     const respondedMs = 600
     for (let ms = 0; ms < respondedMs; ms += 50) lone.tick(50)
@@ -42,8 +42,8 @@ describe('where the others are further away than an election time-out', () => {
   })
 })
 
-describe('a transfer of leadership', () => {
-  it('has time for two round trips where the others are far away', () => {
+describe('a leadership transfer', () => {
+  it('gets two round trips when latency is high', () => {
     const lone = new LoneCore().lead()
     lone.tick(300)
     for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 1))
@@ -57,7 +57,7 @@ describe('a transfer of leadership', () => {
   })
 })
 
-describe('where packets get lost', () => {
+describe('with packet loss', () => {
   const follower = (): LoneCore => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1))
@@ -66,7 +66,7 @@ describe('where packets get lost', () => {
     return lone
   }
 
-  it('a follower that has outlived a silence does not campaign at the next one', () => {
+  it('a follower that has seen a long gap waits longer before it campaigns', () => {
     const lone = follower()
     lone.tick(899)
     expect(lone.core.role).toBe('follower')
@@ -74,7 +74,7 @@ describe('where packets get lost', () => {
     expect(lone.core.role).toBe('preCandidate')
   })
 
-  it('it helps others to be elected as early as ever: they may know better', () => {
+  it('a follower still grants pre-votes after the normal timeout', () => {
     const lone = follower()
     lone.nowMs += TIMEOUT_MS
     lone.outbox()
@@ -82,7 +82,7 @@ describe('where packets get lost', () => {
     expect(lone.outbox()).toMatchObject([{ granted: true }])
   })
 
-  it('the time without a leader is no silence of the next one', () => {
+  it('time without a leader does not lengthen the timeout', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1))
     lone.tick(300)
@@ -91,7 +91,7 @@ describe('where packets get lost', () => {
     expect(lone.core.role).toBe('preCandidate')
   })
 
-  it('a leader that stood still has learned nothing of the silence of the next one', () => {
+  it('a pause of a leader does not lengthen its timeout as a follower', () => {
     const lone = new LoneCore().lead()
     lone.nowMs += 900
     lone.receive(heartbeatAnswer(2, 1))

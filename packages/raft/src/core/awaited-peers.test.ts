@@ -6,7 +6,7 @@ import { configurationOf } from './test-cluster.test-support.js'
 const HEARTBEAT_MS = 50
 const NOTIFY_MS = 5
 
-/** Leads term 1; its log of one entry is held by `quickest`, and nobody else has answered. */
+/** Returns the leader of term 1. `quickest` acknowledged its first entry before the other members. */
 function leading(members: readonly number[], quickest: readonly number[], spareDelayMs = 0, limits = {}): LoneCore {
   const times = { heartbeatIntervalMs: HEARTBEAT_MS, commitNotifyMs: NOTIFY_MS, spareDelayMs }
   const lone = new LoneCore({ configuration: configurationOf(members), ...times, ...limits })
@@ -18,11 +18,11 @@ function leading(members: readonly number[], quickest: readonly number[], spareD
   return lone
 }
 
-/** Who was sent entries since the last call, and how many. */
+/** Returns the number of entries sent to each peer since the last call. */
 const fed = (lone: LoneCore): Readonly<Record<number, number>> =>
   Object.fromEntries(lone.outbox().flatMap((message) => (message.type === 'appendEntries' ? [[message.to, message.entries.length]] : [])))
 
-/** Proposes one entry that is acknowledged in this order, and says whom it was sent to at once. */
+/** Proposes one entry, which peers acknowledge in `order`. Returns the peers that were sent it immediately. */
 function commitBy(lone: LoneCore, order: readonly number[]): Readonly<Record<number, number>> {
   lone.propose('x')
   const atOnce = fed(lone)
@@ -30,7 +30,7 @@ function commitBy(lone: LoneCore, order: readonly number[]): Readonly<Record<num
   return atOnce
 }
 
-/** 2 keeps silent for once, and 3 stands in for it. */
+/** Member 2 misses one acknowledgement, and member 3 completes the quorum instead. */
 function hiccup(lone: LoneCore): void {
   lone.propose('x')
   lone.tick(NOTIFY_MS)
@@ -38,8 +38,8 @@ function hiccup(lone: LoneCore): void {
   lone.outbox()
 }
 
-describe('entries leave at once for those whose answers commit them', () => {
-  it('a follower that forwards a write gets them at once until it knows that the write is committed', () => {
+describe('a leader sends entries immediately only to the peers that it needs for a quorum', () => {
+  it('includes a follower that forwarded a write, until that follower knows of the commit', () => {
     const lone = leading([1, 2, 3], [2])
     lone.step({ type: 'propose', proposals: [{ ref: 99, type: EntryType.command, payload: Uint8Array.of(1), origin: asMemberId(3) }] })
     expect(fed(lone)).toEqual({ 2: 1, 3: 1 })
@@ -48,7 +48,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(commitBy(lone, [2])).toEqual({ 2: 1 })
   })
 
-  it('the others get them a moment later, together, with news of the commit', () => {
+  it('sends the other peers one delayed batch, with the commit index', () => {
     const lone = leading([1, 2, 3], [2])
     for (let at = 0; at < 3; at++) {
       expect(commitBy(lone, [2])).toEqual({ 2: 1 })
@@ -59,7 +59,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(append).toMatchObject({ type: 'appendEntries', prevLogIndex: 1, leaderCommit: 4, entries: [{}, {}, {}] })
   })
 
-  it('of five members, as many as make a quorum with the leader', () => {
+  it('chooses two peers in a cluster of five', () => {
     const lone = leading([1, 2, 3, 4, 5], [3, 5])
     lone.propose('x')
     expect(fed(lone)).toEqual({ 3: 1, 5: 1 })
@@ -67,7 +67,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(fed(lone)).toEqual({ 2: 1, 4: 1 })
   })
 
-  it('when they keep silent another one takes their place', () => {
+  it('replaces a peer that does not respond', () => {
     const lone = leading([1, 2, 3], [2])
     lone.propose('x')
     expect(fed(lone)).toEqual({ 2: 1 })
@@ -79,7 +79,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(commitBy(lone, [3])).toEqual({ 3: 1 })
   })
 
-  it('whoever was late once is asked together with who stood in for it, and the quicker one goes on', () => {
+  it('sends to both a late peer and its replacement, and keeps the faster one', () => {
     const lone = leading([1, 2, 3], [2])
     hiccup(lone)
     expect(commitBy(lone, [2, 3])).toEqual({ 2: 1, 3: 1 })
@@ -87,7 +87,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(commitBy(lone, [2])).toEqual({ 2: 1 })
   })
 
-  it('so is whoever comes back after it was away', () => {
+  it('gives a peer that returns from an outage the same chance', () => {
     const lone = leading([1, 2, 3], [2])
     commitBy(lone, [2])
     lone.tick(NOTIFY_MS)
@@ -99,13 +99,13 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(commitBy(lone, [3])).toEqual({ 3: 1 })
   })
 
-  it('and everybody when another quorum decides', () => {
+  it('sends to every peer after a membership change', () => {
     const lone = leading([1, 2, 3], [2])
     lone.step({ type: 'change', ref: 1, changes: [{ type: 'remove', id: asMemberId(2) }], force: false })
     expect(fed(lone)).toEqual({ 2: 1, 3: 1 })
   })
 
-  it('one of two is enough when the own disk is hardly later than both', () => {
+  it('keeps to one peer if its own disk is only slightly slower than both', () => {
     const lone = leading([1, 2, 3], [2])
     hiccup(lone)
     lone.diskHeld = true
@@ -119,7 +119,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(lone.core.commitIndex).toBe(4)
   })
 
-  it('also when the own disk keeps silent: then all are waited for', () => {
+  it('sends to every peer if its own disk stalls', () => {
     const lone = leading([1, 2, 3], [2])
     lone.diskHeld = true
     lone.propose('x')
@@ -132,9 +132,9 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(fed(lone)).toEqual({ 2: 1, 3: 1 })
   })
 
-  it('who is quicker by chance takes no place, who always is does', () => {
+  it('switches to a peer that is consistently faster, but not to one that is faster by chance', () => {
     const lone = leading([1, 2, 3], [2])
-    /** An entry that reaches both at the same time, and who acknowledges it in which order; whether 3 is sent the next one at once. */
+    /** Both peers get one entry together and acknowledge it in `order`. Returns whether member 3 gets the next entry immediately. */
     const race = (order: readonly number[]): boolean => {
       commitBy(lone, [2])
       lone.nowMs += NOTIFY_MS - 1
@@ -148,7 +148,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(orders.map(race)).toEqual(orders.map((_, at) => at === orders.length - 1))
   })
 
-  it('and for a member that is read from', () => {
+  it('includes a follower that serves reads', () => {
     const lone = leading([1, 2, 3], [2])
     lone.propose('x')
     expect(fed(lone)).toEqual({ 2: 1 })
@@ -159,7 +159,7 @@ describe('entries leave at once for those whose answers commit them', () => {
     expect(commitBy(lone, [2])).toEqual({ 2: 1 })
   })
 
-  it('a transfer of leadership waits for nothing', () => {
+  it('includes the target of a leadership transfer', () => {
     const lone = leading([1, 2, 3], [2])
     lone.propose('x')
     lone.outbox()
@@ -168,10 +168,10 @@ describe('entries leave at once for those whose answers commit them', () => {
   })
 })
 
-describe('with a delay for peers that nobody needs', () => {
+describe('with spareDelayMs, a peer that is not needed for the quorum', () => {
   const SPARE_MS = 20
 
-  /** Whom entries reach, from one millisecond to the next, while one is written in each and 2 acknowledges it. */
+  /** Writes one entry per millisecond, which member 2 acknowledges. Returns the time and size of each batch sent to member 3. */
   const fedWhileWriting = (lone: LoneCore, forMs: number): readonly (readonly [number, number | undefined])[] =>
     Array.from({ length: forMs }, (_, at) => {
       lone.propose('x')
@@ -183,7 +183,7 @@ describe('with a delay for peers that nobody needs', () => {
       return [at + 1, entries] as const
     }).filter(([, entries]) => entries !== undefined)
 
-  it('it gets entries that often', () => {
+  it('gets one batch per delay', () => {
     const lone = leading([1, 2, 3], [2], SPARE_MS)
     expect(fedWhileWriting(lone, 61)).toEqual([
       [SPARE_MS, SPARE_MS],
@@ -192,14 +192,14 @@ describe('with a delay for peers that nobody needs', () => {
     ])
   })
 
-  it('after a pause it need not wait so long', () => {
+  it('gets its first batch sooner after an idle period', () => {
     const lone = leading([1, 2, 3], [2], SPARE_MS)
     lone.tick(SPARE_MS)
     lone.outbox()
     expect(fedWhileWriting(lone, NOTIFY_MS)).toEqual([[NOTIFY_MS, NOTIFY_MS]])
   })
 
-  it('it gets an entry that is not committed soon', () => {
+  it('gets an entry early if that entry does not commit promptly', () => {
     const lone = leading([1, 2, 3], [2], SPARE_MS)
     lone.propose('x')
     expect(fed(lone)).toEqual({ 2: 1 })
@@ -207,7 +207,7 @@ describe('with a delay for peers that nobody needs', () => {
     expect(fed(lone)).toEqual({ 3: 1 })
   })
 
-  it('a member that is read from does not wait', () => {
+  it('gets entries immediately if it serves reads', () => {
     const lone = leading([1, 2, 3], [2], SPARE_MS)
     lone.receive({ type: 'readIndexRequest', from: asMemberId(3), to: asMemberId(1), term: asTerm(1), request: 1 })
     lone.outbox()

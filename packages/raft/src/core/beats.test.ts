@@ -5,7 +5,7 @@ import { configurationOf } from './test-cluster.test-support.js'
 const HEARTBEAT_MS = 50
 const NOTIFY_MS = 5
 
-/** Leads term 1 of five members. Everybody but those in `lacking` holds its log, but has told so one after the other. */
+/** Returns the leader of term 1 in a cluster of five. All peers except `lacking` have acknowledged its log, at different times. */
 function leading(lacking: readonly number[] = []): LoneCore {
   const lone = new LoneCore({
     configuration: configurationOf([1, 2, 3, 4, 5]),
@@ -22,7 +22,7 @@ function leading(lacking: readonly number[] = []): LoneCore {
   return lone
 }
 
-/** Goes on to the next moment at which the leader wants to wake; to whom it sends heart-beats then. */
+/** Advances to the leader's next deadline, and returns the peers that it sends heartbeats to. */
 function wake(lone: LoneCore): readonly number[] {
   lone.tick(lone.core.deadlineMs() - lone.nowMs)
   return lone
@@ -31,8 +31,8 @@ function wake(lone: LoneCore): readonly number[] {
     .map(({ to }) => to)
 }
 
-describe('heart-beats of all peers', () => {
-  it('those who shall hear of a commit in a moment hear of it together, and beat together from then on', () => {
+describe('heartbeat scheduling', () => {
+  it('notifies all peers of a commit together, and keeps their heartbeats aligned', () => {
     const lone = leading()
     expect(wake(lone)).toEqual([2, 3, 4, 5])
     for (let beat = 0; beat < 4; beat++) {
@@ -43,7 +43,7 @@ describe('heart-beats of all peers', () => {
     }
   })
 
-  it('who lacks entries is not served early: an append may bring the same', () => {
+  it('sends no early heartbeat to a peer that lacks entries, because an append can carry the commit index', () => {
     const lone = leading([5])
     lone.propose('y')
     for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 3))
@@ -53,7 +53,7 @@ describe('heart-beats of all peers', () => {
     expect(wake(lone)).toEqual([2, 3])
   })
 
-  it('nobody waits longer than one interval, whatever single peers get in between', () => {
+  it('sends every peer a message at least once per interval', () => {
     const lone = leading()
     const heardMs = new Map([2, 3, 4, 5].map((id) => [id, lone.nowMs]))
     for (let turn = 0; turn < 200; turn++) {
@@ -68,7 +68,7 @@ describe('heart-beats of all peers', () => {
     }
   })
 
-  it('check-quorum costs no waking of its own while peers answer, and is not late when they fall silent', () => {
+  it('needs no extra timer for check-quorum while peers respond, and steps down on time when they stop', () => {
     const lone = leading()
     wake(lone)
     for (let beat = 0; beat < 20; beat++) {

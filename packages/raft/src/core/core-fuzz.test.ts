@@ -1,6 +1,6 @@
 /**
- * Random runs of several cores against every property of the paper. One failed seed is reproduced by the command that its message names.
- * BALSA_SEED=7 runs one seed, BALSA_SEEDS=5000 that many, BALSA_STEPS changes their length.
+ * Checks the safety properties of the Raft paper in random runs of several cores. A failure prints the command that replays it.
+ * BALSA_SEED=7 runs one seed, BALSA_SEEDS=5000 sets the number of seeds, and BALSA_STEPS the length of a run.
  */
 import { describe, expect, it } from 'vitest'
 import { runSeed } from './core-simulation.test-support.js'
@@ -30,7 +30,7 @@ describe('random runs of the core', () => {
     if (process.env['BALSA_COUNTS'] !== undefined) console.log(Object.fromEntries(counts))
     if (failures.length > 0) throw new Error(failures.join('\n\n'))
     if (only !== undefined) return
-    // A run in which nothing happens proves nothing.
+    // Guards against runs that exercise nothing.
     for (const what of [
       'crash',
       'election',

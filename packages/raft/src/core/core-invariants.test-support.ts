@@ -16,21 +16,21 @@ export interface Observed {
 export class Violation extends Error {}
 
 /**
- * Watches a whole cluster from outside and remembers all of its history. Each check names the property of the Raft paper (figure 3) or the
- * promise of the core that it stands for. The disks are judged, not what the members believe.
+ * Observes a whole cluster and records its history. Each check names the property that it verifies, from Figure 3 of the Raft paper or from
+ * the core's contract. The checks trust the disks, not the members' own state.
  */
 export class Invariants {
   readonly #leaders = new Map<number, number>()
   readonly #votes = new Map<string, number>()
   readonly #entries = new Map<string, { readonly entry: Entry; readonly previousTerm: number | null }>()
   readonly #committed: (Entry | undefined)[] = []
-  /** Commits by leaders: with this term, up to this index. */
+  /** The term and index of each commit by a leader. */
   readonly #commits: { readonly term: number; readonly index: number }[] = []
-  /** Highest term that a member has let anybody see. */
+  /** The highest term that each member has sent in a message. */
   readonly #shownTerms = new Map<number, number>()
   readonly #diskTerms = new Map<number, number>()
   readonly #removed = new Set<number>()
-  /** Is a member of a committed configuration a witness? */
+  /** Whether each member of a committed configuration is a witness. */
   readonly #kinds = new Map<number, boolean>()
   readonly #commitOf = new Map<number, number>()
 
@@ -78,7 +78,7 @@ export class Invariants {
     }
   }
 
-  /** Commit means: durable on a quorum of the configuration in force, and of the leader's own term. */
+  /** A committed entry is of the leader's term, and durable on a quorum of the configuration in force. */
   #leaderCommits(core: RaftCore, all: readonly Observed[], configuration: Configuration): void {
     const index = core.commitIndex
     const term = core.termAt(index)
@@ -95,7 +95,7 @@ export class Invariants {
     this.committedIndex = Math.max(this.committedIndex, index)
   }
 
-  /** State machine safety: what is committed at an index is the same everywhere and for ever. */
+  /** State machine safety: the entry committed at an index is the same on every member, and never changes. */
   #checkCommitted(member: Observed, core: RaftCore, before: number): void {
     for (let index = Math.max(before, member.disk.view.firstIndex - 1, core.firstIndex - 1) + 1; index <= core.commitIndex; index++) {
       const entry = core.entries(asIndexOf(index), asIndexOf(index), 0)?.[0] ?? member.disk.view.at(index)
@@ -112,7 +112,7 @@ export class Invariants {
     }
   }
 
-  /** What leaves a member: log matching of everything written, one vote per term, nothing sent before it is durable. */
+  /** Checks a member's effects: log matching, one vote per term, and no message before its data is durable. */
   afterEffects(member: Observed, effects: Effects): void {
     const { persist } = effects
     if (persist !== null) {
@@ -141,7 +141,7 @@ export class Invariants {
     }
   }
 
-  /** Nobody comes back, and no member's kind changes, once a leader has committed it. */
+  /** After a commit, a removed member never returns, and no member changes to or from a witness. */
   #checkMembers(next: Configuration): void {
     for (const { id } of next.members) {
       if (this.#removed.has(id)) this.fail(`member ${id} was removed and comes back`)
@@ -150,7 +150,7 @@ export class Invariants {
     }
   }
 
-  /** A leader has committed this configuration. */
+  /** Records a configuration that a leader has committed. */
   committedConfiguration({ members, witnesses, removed }: Configuration): void {
     for (const { id } of members) this.#kinds.set(id, witnesses.includes(id))
     for (const id of removed) this.#removed.add(id)
@@ -162,7 +162,7 @@ export class Invariants {
     if (known !== undefined && known.term !== meta.term) this.fail(`a snapshot of ${meta.index} with a wrong term was installed`)
   }
 
-  /** Log matching: the same index and term means the same bytes, and the same entry before. */
+  /** Log matching: entries with the same index and term have the same bytes and the same predecessor. */
   #checkEntries(entries: readonly Entry[], termBefore: number | null): void {
     let previousTerm = termBefore
     for (const entry of entries) {
@@ -224,7 +224,7 @@ export class Invariants {
     const { disk, core, id } = member
     if (index <= (disk.snapshot?.index ?? 0) || index < disk.log.firstIndex) return
     const durable = disk.log.termAt(index)
-    // In a later term the log in memory may differ already; the disk has not changed yet.
+    // In a later term the log in memory may already differ from the disk.
     const expected = core !== null && core.term === message.term ? core.termAt(asIndexOf(index)) : null
     if (durable === null || (expected !== null && durable !== expected)) {
       this.fail(`${id} sent ${message.type} for entry ${index} (term ${expected}) while its disk holds term ${durable} there`)
@@ -240,7 +240,7 @@ export class Invariants {
     if (hardState.votedFor !== null) this.#vote(member.id, hardState.term, hardState.votedFor)
   }
 
-  /** A member comes back: it may have forgotten its commit index, but no term that anybody has seen. */
+  /** A restarted member may have lost its commit index, but not a term that it has sent. */
   afterRestart(member: Observed): void {
     const { core, id } = member
     if (core === null) return

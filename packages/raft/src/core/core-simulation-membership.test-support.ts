@@ -3,15 +3,15 @@ import type { Configuration, Member, MemberId } from '../types.js'
 import { asMemberId } from '../types.js'
 import type { MembershipChange } from './membership-change.js'
 
-/** Members that ever exist in one run, the removed ones included. */
+/** The limit on members in one run, including removed ones. */
 const MOST_MEMBERS = 11
 const MOST_AT_ONCE = 7
 
 export const memberOf = (id: number, address = `n${id}`): Member => ({ id: asMemberId(id), address, clientAddress: '', name: `n${id}` })
 
 /**
- * Draws changes of membership as an operator makes them: any mixture of additions, removals, promotions, replacements and witnesses. A
- * member that no change has admitted yet waits as a spare, and is what it was made as: with data, or a witness.
+ * Generates random membership changes: additions, removals, promotions, replacements and witnesses. A new member is a spare until a change
+ * admits it, and whether it is a witness is fixed at its creation.
  */
 export class Operator {
   readonly #random: SeededRandom
@@ -19,7 +19,7 @@ export class Operator {
   readonly #size: () => number
   readonly #create: (id: number) => void
 
-  /** `size`: members that exist. `create` makes the next one, with an empty disk. */
+  /** `size` returns the number of existing members. `create` adds one with an empty disk. */
   constructor(random: SeededRandom, size: () => number, create: (id: number) => void) {
     this.#random = random
     this.#size = size
@@ -58,7 +58,7 @@ export class Operator {
     return id === null ? null : { type: 'replace', id: replaced, member: memberOf(id) }
   }
 
-  /** One of this kind that is not in use, or a new one. */
+  /** Returns an unused member of this kind, and creates one if necessary. */
   #spare(now: Configuration, taken: Set<number>, witness: boolean): number | null {
     const used = (id: number): boolean =>
       taken.has(id) || now.removed.includes(asMemberId(id)) || now.members.some((member) => member.id === id)

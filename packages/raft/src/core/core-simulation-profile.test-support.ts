@@ -1,28 +1,28 @@
 import type { SeededRandom } from '../memory/seeded-random.js'
 import type { CoreOptions } from './options.js'
 
-/** So small that even the little snapshots of these runs go in several pieces. */
+/** Small enough that the snapshots of these runs need several chunks. */
 export const SNAPSHOT_CHUNK_BYTES = 8
 
-/** What one seed's run is like. */
+/** The parameters of one seed's run. */
 export interface Profile {
   readonly voters: number
   readonly learners: number
-  /** Members outside of the founding configuration, waiting to be added. */
+  /** Members outside the initial configuration, which can be added later. */
   readonly spares: number
   readonly options: Partial<CoreOptions>
   readonly changesConfiguration: boolean
-  /** By the input for changes, which never takes an id twice; else by configurations that any few members come and go with. */
+  /** True: uses the `change` input, which never reuses an id. False: proposes configurations directly, so members can leave and return. */
   readonly changesMembership: boolean
   readonly loss: number
   readonly duplication: number
-  /** Probability that any message may overtake; else the oldest goes first. */
+  /** Probability that a random message is delivered instead of the oldest. */
   readonly reordering: number
-  /** Probability that a turn's effects are taken later, together with the next turn's. */
+  /** Probability that a step's effects are taken together with those of the next step. */
   readonly batching: number
-  /** Relative pace of the disks. */
+  /** Relative speed of the disks. */
   readonly diskPace: number
-  /** Probability that time leaps so far that leaders are missed. */
+  /** Probability of a time jump that can exceed the election timeout. */
   readonly leaps: number
 }
 

@@ -26,21 +26,21 @@ interface Node {
   work: Work[]
   /** Index that the state machine has reached. */
   applied: number
-  /** The snapshot file that is being received, and how many bytes of it are here. */
+  /** The snapshot being received, and the number of bytes stored so far. */
   partial: { readonly meta: SnapshotMeta; bytes: number } | null
-  /** Reads that wait: the index that each must at least be given. */
+  /** The minimum valid index for each pending read. */
   reads: Map<number, number>
   transfers: Set<number>
   changes: Set<number>
-  /** A local snapshot is being written: one at a time. */
+  /** Whether a local snapshot is being written. Only one is written at a time. */
   snapshotting: boolean
   ledTerm: number | null
   untaken: boolean
 }
 
 /**
- * Several cores, their simulated disks, network and clocks, driven by one seed. Everything that the core's contract allows may happen: any
- * order, loss, repetition and delay of messages, slow disks, half-finished writes, crashes, late answers of storage.
+ * Several cores with simulated disks, network and clocks, driven by one seed. It injects every fault that the core must tolerate:
+ * reordered, lost, duplicated and delayed messages, slow disks, partial writes, crashes and late storage responses.
  */
 export class Simulation {
   readonly random: SeededRandom
@@ -55,9 +55,9 @@ export class Simulation {
   #nowMs = 1000
   #refs = 0
   #snapshots = 0
-  /** No faults any more. */
+  /** True once fault injection has ended. */
   #healed = false
-  /** What has happened, for the test that proves that the runs reach what they should. */
+  /** Event counts, with which the test checks the coverage of the runs. */
   readonly counts = new Map<string, number>()
 
   constructor(seed: number) {
@@ -246,7 +246,7 @@ export class Simulation {
     else this.#step(node, { type: 'chunkStored', meta, nextOffset: partial.bytes })
   }
 
-  // ---- what may happen ----
+  // ---- events ----
 
   #deliver(): void {
     if (this.#network.length === 0) return
@@ -363,7 +363,7 @@ export class Simulation {
     this.#step(node, { type: 'change', ref, changes, force: this.random.bool(0.3) })
   }
 
-  /** Joint with any other voters, or one voter more or less without a joint phase, or other learners. */
+  /** Returns a configuration with other learners, with one voter added or removed, or a joint one with arbitrary new voters. */
   #nextConfiguration(now: Configuration): Configuration {
     const { random } = this
     const all = random.shuffle(this.nodes.map(({ id }) => asMemberId(id)))
@@ -394,7 +394,7 @@ export class Simulation {
   #block(): void {
     const leader = this.#leader()
     if (leader !== undefined && this.random.bool(0.6)) {
-      // A leader that hears nobody, is heard by nobody, or only reaches some.
+      // Blocks the leader's incoming or outgoing links, or both for some peers.
       const [hears, isHeard, some] = [this.random.bool(), this.random.bool(), this.random.bool(0.3)]
       for (const { id } of this.nodes) {
         if (some && this.random.bool()) continue
@@ -415,7 +415,7 @@ export class Simulation {
     }
   }
 
-  /** One random thing happens. */
+  /** Performs one random event. */
   chaos(): void {
     const { random } = this
     const node = random.pick(this.nodes)
@@ -449,7 +449,7 @@ export class Simulation {
     }
   }
 
-  /** Two sides go on with their lives for a while, each with clients, and hear late messages of before. */
+  /** Runs a partitioned cluster for a while, with client requests and delayed messages. */
   #liveApart(): void {
     for (let rounds = this.random.int(40); rounds > 0; rounds--) {
       this.#round()
@@ -481,7 +481,7 @@ export class Simulation {
   }
 
   #reinject(): void {
-    // Old answers are most dangerous to those who lead, or still believe it.
+    // Delayed responses are most dangerous to a leader, including a deposed one.
     const leader = this.random.bool() ? this.#leader() : undefined
     const candidates = leader === undefined ? this.#late : this.#late.filter(({ to }) => to === leader.id)
     if (candidates.length > 0) this.#receive(this.random.pick(candidates))
@@ -489,7 +489,7 @@ export class Simulation {
 
   // ---- healing ----
 
-  /** Ends all faults; then a leader must emerge, and everybody who takes part must hold the same log. Returns the virtual time it took. */
+  /** Ends all faults, and requires a leader and identical logs on all members. Returns the virtual time that this took. */
   heal(limitMs = 30_000): number {
     this.#healed = true
     for (const node of this.nodes) if (node.core === null) this.#start(node)
@@ -502,7 +502,7 @@ export class Simulation {
       if (this.#nowMs - began > limitMs) this.invariants.fail(`no agreement ${limitMs} ms after all faults ended: ${this.describe()}`)
       const current = this.nodes.find(({ core }) => core?.role === 'leader' && (core.term > term || core.lastTerm !== core.term))
       if (current !== undefined && current.core !== null && this.random.bool(0.5)) {
-        // Without a blank entry it takes a proposal to commit what older terms left. It may be refused while a transfer is under way.
+        // Without a no-op, entries of older terms commit only with a new proposal. A pending transfer may refuse it.
         this.#propose(current)
         if (term < current.core.term) for (const node of this.nodes) this.#read(node)
         term = current.core.term
@@ -541,7 +541,7 @@ export class Simulation {
     return leader
   }
 
-  /** Every read and transfer of a member that takes part has ended. */
+  /** Whether every read, transfer and change on a current member has finished. */
   #allAnswered(leader: RaftCore): boolean {
     return replicationTargets(leader.configuration).every((id) => {
       const { reads, transfers, changes } = this.#node(id)
@@ -563,7 +563,7 @@ export class Simulation {
   }
 }
 
-/** One seed from chaos to healing. Throws with the seed's story when a property is broken. */
+/** Runs one seed with faults, then heals the cluster. Throws with the latest events if a property is violated. */
 export function runSeed(seed: number, steps: number): Simulation {
   const simulation = new Simulation(seed)
   try {

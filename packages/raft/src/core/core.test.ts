@@ -12,7 +12,7 @@ describe('a cluster of cores', () => {
     for (const id of [1, 2, 3]) expect(cluster.member(id).committed).toBe(2)
   })
 
-  it('elects a leader by time alone and keeps it', () => {
+  it('elects a leader after a timeout, and keeps it', () => {
     const cluster = new TestCluster(5)
     for (let i = 0; i < 200; i++) {
       cluster.advance(10)
@@ -34,7 +34,7 @@ describe('a cluster of cores', () => {
     expect(cluster.core(1).commitIndex).toBe(2)
   })
 
-  it('a cluster of one leads at once, or when those have had their say who may know better', () => {
+  it('a single member elects itself immediately, or after aloneAfterMs if that is set', () => {
     const configuration = configurationOf([1])
     const lone = new LoneCore({ configuration, aloneAfterMs: 3000 })
     expect([new LoneCore({ configuration }).core.deadlineMs(), lone.core.deadlineMs()]).toEqual([0, 3000])
@@ -56,7 +56,7 @@ describe('a cluster of cores', () => {
     expect(cluster.core(3).lastIndex).toBe(12)
   })
 
-  it('reads are confirmed by one round for any number of reads', () => {
+  it('confirms any number of waiting reads with one round', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.settle()
@@ -68,7 +68,7 @@ describe('a cluster of cores', () => {
       if (message.type === 'heartbeat') sent++
       return true
     })
-    // The first read's round, and one more for the 99 that arrived while it was under way.
+    // One round for the first read, and one for the 99 that arrived during it.
     expect(sent).toBe(4)
     expect(cluster.member(1).reads).toHaveLength(100)
     for (const read of cluster.member(1).reads) expect(read).toMatchObject({ index: asIndex(1) })

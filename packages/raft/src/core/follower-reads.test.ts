@@ -43,13 +43,13 @@ describe('a ReadIndex request', () => {
     expect(ask(new LoneCore({ term: 1 }), 3)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
-  it('does not confirm the reads of others', () => {
+  it('does not confirm the pending reads of other members', () => {
     const lone = leader(configurationOf([1, 2, 3], [4]))
     ask(lone, 4)
     expect(ask(lone, 3)).toMatchObject([{ type: 'readIndexResponse', to: 3 }])
   })
 
-  it('brings the commit index that the read waits for', () => {
+  it('makes the leader send the commit index that the read needs', () => {
     const lone = leader()
     lone.propose('x')
     lone.receive(ackFrom(2, 1, 2))

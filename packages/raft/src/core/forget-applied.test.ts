@@ -5,7 +5,7 @@ import { ackFrom, appendFrom, command, heartbeatAnswer, LoneCore, snapshotOf } f
 const BIG = 'x'.repeat(60 * 1024)
 const COUNT = 10
 
-/** Leader of term 1 whose entries 2 to 11 are large; nobody has acknowledged any. */
+/** Returns the leader of term 1. Its entries 2 to 11 are large and unacknowledged. */
 function leading(options: { readonly logCacheBytes?: number } = {}): LoneCore {
   const lone = new LoneCore({ noop: true, electionTimeoutMs: 1000, heartbeatIntervalMs: 100, checkQuorum: false, ...options }).lead()
   lone.propose(...Array.from({ length: COUNT }, () => BIG))
@@ -16,8 +16,8 @@ const inMemory = (lone: LoneCore, index: number): boolean => lone.core.entries(a
 
 const applied = (lone: LoneCore, index: number): void => lone.step({ type: 'applied', index: asIndex(index) })
 
-describe('applied entries leave memory', () => {
-  it('of a leader, once every peer that is up has them', () => {
+describe('eviction of entries from memory', () => {
+  it('a leader evicts applied entries once every live peer has them', () => {
     const lone = leading()
     lone.receive(ackFrom(2, 1, 11))
     applied(lone, 8)
@@ -30,7 +30,7 @@ describe('applied entries leave memory', () => {
     expect([5, 11].map((index) => inMemory(lone, index))).toEqual([false, true])
   })
 
-  it('of a leader, whatever a peer lacks that has not been heard for an election time-out', () => {
+  it('a leader keeps no entries for a peer that has been silent for an election timeout', () => {
     const lone = leading()
     lone.receive(ackFrom(2, 1, 11))
     applied(lone, 8)
@@ -40,7 +40,7 @@ describe('applied entries leave memory', () => {
     expect([2, 11].map((index) => inMemory(lone, index))).toEqual([false, true])
   })
 
-  it('of a leader, whatever follows the snapshot that a peer is being sent', () => {
+  it('a leader keeps no entries for a peer that is receiving a snapshot', () => {
     const lone = leading()
     lone.receive(ackFrom(2, 1, 11))
     applied(lone, 8)
@@ -53,14 +53,14 @@ describe('applied entries leave memory', () => {
     expect([6, 11].map((index) => inMemory(lone, index))).toEqual([false, true])
   })
 
-  it('of a leader in any case, when there are too many', () => {
+  it('a leader evicts applied entries when the cache is full, even if a peer lacks them', () => {
     const lone = leading({ logCacheBytes: 400 * 1024 })
     lone.receive(ackFrom(2, 1, 11))
     applied(lone, 11)
     expect([2, 11].map((index) => inMemory(lone, index))).toEqual([false, true])
   })
 
-  it('before they are applied only when there are more than a leader can have under way: a slow state machine must not fill memory', () => {
+  it('evicts unapplied entries only beyond maxUncommittedBytes, so that a slow state machine cannot fill memory', () => {
     const lone = new LoneCore({ logCacheBytes: 0, maxUncommittedBytes: 400 * 1024 })
     const entries = Array.from({ length: COUNT }, (_, at) => command(1 + at, 1, BIG))
     lone.receive(appendFrom(2, 1, { entries: entries.slice(0, 6), commit: 6 }))
@@ -69,7 +69,7 @@ describe('applied entries leave memory', () => {
     expect([1, COUNT].map((index) => inMemory(lone, index))).toEqual([false, true])
   })
 
-  it('otherwise never before they are applied', () => {
+  it('keeps unapplied entries below that limit, even without a cache', () => {
     const lone = leading({ logCacheBytes: 0 })
     lone.receive(ackFrom(2, 1, 11))
     lone.receive(ackFrom(3, 1, 11))
@@ -77,7 +77,7 @@ describe('applied entries leave memory', () => {
     expect([3, 4].map((index) => inMemory(lone, index))).toEqual([false, true])
   })
 
-  it('of a follower at once, but for a few', () => {
+  it('a follower evicts all but the latest applied entries immediately', () => {
     const lone = new LoneCore()
     const entries = Array.from({ length: COUNT }, (_, at) => command(1 + at, 1, BIG))
     lone.receive(appendFrom(2, 1, { entries, commit: COUNT }))
@@ -87,8 +87,8 @@ describe('applied entries leave memory', () => {
   })
 })
 
-describe('what the own disk has not written', () => {
-  it('stays in memory though others have committed it: a leader whose disk stands still takes in no more than that may be', () => {
+describe('entries that are not yet durable locally', () => {
+  it('stay in memory even when committed, so a leader with a stalled disk refuses proposals at its limit', () => {
     const lone = new LoneCore({ logCacheBytes: 100 * 1024, maxUncommittedBytes: 100 * 1024 }).lead()
     lone.diskHeld = true
     for (let index = 2; index < 30; index++) {

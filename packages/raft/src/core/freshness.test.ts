@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { asIndex } from '../types.js'
 import { FreshnessLog } from './freshness.js'
 
-describe('how old a state can be', () => {
-  it('is as old as the newest mark that is proved for what is applied', () => {
+describe('FreshnessLog', () => {
+  it('dates the state by the newest confirmed timestamp whose index is applied', () => {
     const log = new FreshnessLog(1000)
     const first = log.stamp(10, 5)
     expect(log.stamp(14, 5), 'one mark serves for a while').toBe(first)
@@ -14,7 +14,7 @@ describe('how old a state can be', () => {
     expect([2, 3, 6, 7].map((applied) => log.asOfMs(asIndex(applied)))).toEqual([-Infinity, 10, 10, 20])
   })
 
-  it('does not believe marks that it has not made, or has forgotten', () => {
+  it('ignores timestamps that it never issued or has evicted', () => {
     const log = new FreshnessLog(1000)
     for (const stamp of [0, 7, 1000, 1001]) log.heard({ stamp, index: asIndex(0) }, asIndex(0))
     const old = log.stamp(1, 0)
@@ -23,7 +23,7 @@ describe('how old a state can be', () => {
     expect(log.asOfMs(asIndex(0))).toBe(-Infinity)
   })
 
-  it('keeps a later proof against an earlier one that comes late, and few in all', () => {
+  it('keeps a newer proof when an older one arrives late, and bounds the number of proofs', () => {
     const log = new FreshnessLog(1)
     log.prove(50, asIndex(5), asIndex(0))
     log.prove(40, asIndex(5), asIndex(0))

@@ -9,7 +9,7 @@ describe('a full disk', () => {
     expect(lone.last('heartbeatResponse').health).toBe('slow')
   })
 
-  it('makes a leader hand over to a voter with space, and to no other', () => {
+  it('makes a leader transfer leadership, but only to a voter with free space', () => {
     const lone = new LoneCore({ disk: { isFull: true } }).lead()
     for (const id of [2, 3]) {
       lone.receive(ackFrom(id, 1, 1))

@@ -16,7 +16,7 @@ interface GoldenMember {
   core: RaftCore | null
   /** Writes complete only when the script says so. */
   diskHeld: boolean
-  /** The state machine stands still. */
+  /** The index that the state machine has applied. */
   applied: number
   partial: { readonly meta: SnapshotMeta; bytes: number } | null
 }
@@ -32,10 +32,10 @@ const matches = (filter: Filter, message: Message): boolean =>
   (filter.to === undefined || filter.to === message.to) &&
   (filter.type === undefined || filter.type === message.type)
 
-/** Bytes of every snapshot; with `snapshotChunkBytes` of 10 it travels in three chunks, one after the other. */
+/** The size of every snapshot. With a `snapshotChunkBytes` of 10 it is sent in three consecutive chunks. */
 const SNAPSHOT_BYTES = 25
 
-/** Cores, disks and one network queue under the control of a script. Writes a line for everything that happens. */
+/** Cores, disks and one network queue under the control of a script. Prints a line for every event. */
 export class GoldenCluster {
   readonly lines: string[] = []
   readonly #members = new Map<number, GoldenMember>()
@@ -59,7 +59,7 @@ export class GoldenCluster {
     this.say(showConfiguration(this.#configuration))
   }
 
-  /** A member that is to join later: it knows nobody. */
+  /** Adds a member with an empty configuration, which can join later. */
   spare(id: number): void {
     this.#add(id, configurationOf([]))
   }
@@ -170,13 +170,13 @@ export class GoldenCluster {
     else this.#step(member, { type: 'chunkStored', meta, nextOffset: partial.bytes })
   }
 
-  // ---- what scripts do ----
+  // ---- script commands ----
 
   campaign(id: number): void {
     this.#step(this.#member(id), 'campaign')
   }
 
-  /** An election whose course is of no interest. */
+  /** Elects a member without printing the messages. */
   elect(id: number): void {
     const before = this.lines.length
     this.campaign(id)
@@ -186,7 +186,7 @@ export class GoldenCluster {
     this.say(`${id} leads term ${this.core(id).term} and has committed everything up to ${this.core(id).commitIndex}`)
   }
 
-  /** Time passes in small steps, everything settles after each; only decisions are shown. */
+  /** Advances time in small steps, and stabilizes after each. Prints no messages or writes. */
   run(ms: number, lost: readonly Filter[]): void {
     for (let passed = 0; passed < ms; passed += 50) {
       const before = this.lines.length
@@ -224,7 +224,7 @@ export class GoldenCluster {
     this.#step(this.#member(id), { type: 'transfer', ref: ++this.#refs, target: target === null ? null : asMemberId(target) })
   }
 
-  /** A local snapshot at `index`; `keep` entries before it stay in the log. */
+  /** Takes a local snapshot at `index`, and keeps the last `keep` entries that it covers. */
   compact(id: number, index: number, keep: number): void {
     const member = this.#member(id)
     const core = this.core(id)
@@ -244,7 +244,7 @@ export class GoldenCluster {
     this.#step(member, { type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(index + 1 - keep) })
   }
 
-  /** Delivers the queued messages that match; none is an error of the script. */
+  /** Delivers the queued messages that match. Throws if none does. */
   deliver(filter: Filter, last: boolean): void {
     let chosen = this.#network.filter((message) => matches(filter, message))
     if (last) chosen = chosen.slice(-1)
@@ -286,7 +286,9 @@ export class GoldenCluster {
     this.#member(id).diskHeld = held
   }
 
-  /** Lets messages arrive and writes complete until nothing moves. Messages to others than `ids` wait; those that match are lost. */
+  /**
+   * Delivers messages and completes writes until the cluster is idle. Only `ids` receive messages, and those that match `lost` are dropped.
+   */
   stabilize(ids: readonly number[], lost: readonly Filter[]): void {
     const chosen = ids.length === 0 ? [...this.#members.keys()] : ids
     for (let turn = 0; turn < 10_000; turn++) {

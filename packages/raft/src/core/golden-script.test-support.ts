@@ -8,7 +8,7 @@ import type { CoreOptions } from './options.js'
  * reader. Words with `=` are options of the command, all others its arguments.
  *
  *   > found 1 2 3 [learners=4,5] [any option of the core=value]      a cluster with these voters
- *   > spare 4                                                      a member that knows nobody yet
+ *   > spare 4                                                      a member with an empty configuration
  *   > campaign 1
  *   > elect 1                                                      an election without faults, whose messages are not shown
  *   > propose 1 x y                                                two proposals in one turn
@@ -16,11 +16,11 @@ import type { CoreOptions } from './options.js'
  *   > read 1 · transfer 1 [2]
  *   > deliver [from=1] [to=2] [type=appendEntries] [last=1]        queued messages that match arrive (only the last one of them)
  *   > drop [from=] [to=] [type=] · save NAME [from=] [to=] [type=] · replay NAME        a message may be lost, or come again much later
- *   > stabilize [1 2] [lose=FROM>TO,TYPE,...]                      until nothing moves; messages to others wait; `*` stands for anybody
- *   > tick 300 [1 2]                                               time passes for everybody; timers fire at all, or at these
+ *   > stabilize [1 2] [lose=FROM>TO,TYPE,...]                      until idle; messages to others wait; `*` matches any member
+ *   > tick 300 [1 2]                                               time passes foreverybody; timers fire at all, or at these
  *   > run 600 [lose=...]                                           time passes for all in small steps; only decisions are shown
  *   > hold-disk 1 · persist 1 · release-disk 1                     writes wait; the oldest completes; they complete by themselves again
- *   > crash 1 [steps=2] · restart 1                                `steps` of the writes under way survive
+ *   > crash 1 [steps=2] · restart 1                                `steps` of the pending writes survive
  *   > compact 1 5 [keep=2]                                         a snapshot of everything up to 5, two entries before it are kept
  *   > log 1 · status
  */
@@ -107,14 +107,14 @@ function run(cluster: GoldenCluster, line: string): readonly string[] {
   try {
     action(cluster, Number(command.words[0]), command)
   } catch (error) {
-    // A member that stops itself is a result; anything else is a mistake in the script.
+    // A BalsaError is the member's output. Any other error is a mistake in the script.
     if (!(error instanceof BalsaError)) throw error
     cluster.say(`stops: ${error.code}, ${error.message}`)
   }
   return cluster.lines.length === 0 ? ['ok'] : [...cluster.lines]
 }
 
-/** The script with the output that its commands have now. */
+/** Runs a script, and returns it with the current output of its commands. */
 export function runScript(script: string): string {
   const cluster = new GoldenCluster()
   const result: string[] = []

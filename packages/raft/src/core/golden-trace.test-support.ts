@@ -4,14 +4,14 @@ import { EntryType } from '../types.js'
 import type { CoreEvent, PersistEffect } from './effects.js'
 import type { Message } from './messages.js'
 
-/** How the golden scripts write down what happens. Every number that a reader needs, nothing else. */
+/** Formats the trace lines of the golden scripts. */
 
 export const showConfiguration = ({ voters, votersOutgoing, learners }: Configuration): string => {
   const outgoing = votersOutgoing.length > 0 ? ` outgoing=${votersOutgoing.join(',')}` : ''
   return `voters=${voters.join(',')}${outgoing}${learners.length > 0 ? ` learners=${learners.join(',')}` : ''}`
 }
 
-/** `index/term` and what the entry holds. */
+/** Formats an entry as `index/term` and its content. */
 export function showEntry(entry: Entry): string {
   const place = `${entry.index}/${entry.term}`
   if (entry.type === EntryType.noop) return `${place} noop`

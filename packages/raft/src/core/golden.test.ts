@@ -1,7 +1,6 @@
 /**
- * The scripts in testdata/, each with the complete trace of what its commands cause. After a wanted change of behaviour:
- * `BALSA_REWRITE=1 npx vitest run packages/raft/src/core/golden.test.ts`, then read the difference like code. The command language is
- * described in golden-script.test-support.ts.
+ * Runs the scripts in testdata/ and compares their traces. After an intended change of behaviour, run `BALSA_REWRITE=1 npx vitest run
+ * packages/raft/src/core/golden.test.ts` and review the diff. golden-script.test-support.ts describes the commands.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -27,11 +26,11 @@ describe('golden scripts', () => {
 })
 
 describe('the script runner', () => {
-  it('shows a difference', () => {
+  it('replaces recorded output with the actual output', () => {
     expect(runScript('> found 1 2 3\n  something else')).toBe('> found 1 2 3\n  voters=1,2,3')
   })
 
-  it('refuses commands that do not exist, and messages that are not there', () => {
+  it('refuses an unknown command, and the delivery of a message that is not queued', () => {
     expect(() => runScript('> vote 1')).toThrow('unknown command')
     expect(() => runScript('> found 1\n> deliver to=1')).toThrow('no such message')
   })

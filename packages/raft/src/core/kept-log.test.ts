@@ -3,7 +3,7 @@ import { asIndex, asMemberId, asTerm } from '../types.js'
 import { ackFrom, heartbeatAnswer, heartbeatFrom, LoneCore, snapshotOf } from './lone-core.test-support.js'
 import { DEFAULT_ELECTION_TIMEOUT_MS } from './options.js'
 
-/** The log holds 1 to 5, peer 2 has all of it, 3 has what `third` says. */
+/** Returns a leader with entries 1 to 5. Peer 2 has all of them, and peer 3 has acknowledged `third`. */
 function leading(third: number | null): LoneCore {
   const lone = new LoneCore({ checkQuorum: false, log: [1], absenceMs: 5000 }).lead()
   lone.receive(ackFrom(2, 2, 2))
@@ -17,8 +17,8 @@ function leading(third: number | null): LoneCore {
 const taken = (isLogCostly = false) =>
   ({ type: 'snapshotTaken', meta: snapshotOf(5, 2), firstIndexToKeep: asIndex(6), isLogCostly }) as const
 
-describe('7 what a peer lacks of the log is kept behind a snapshot [C15]', () => {
-  it('for one that was away for a moment, and is needed no longer', () => {
+describe('7 after a snapshot, the log keeps what a peer lacks', () => {
+  it('until the peer has been silent for absenceMs', () => {
     const lone = leading(2)
     lone.tick(4999)
     lone.step(taken())
@@ -30,7 +30,7 @@ describe('7 what a peer lacks of the log is kept behind a snapshot [C15]', () =>
     expect(lone.core.firstIndex).toBe(6)
   })
 
-  it('for one that this leader has not heard yet: it may have led before, and be restarting', () => {
+  it('even if this leader has not heard from the peer, which may be restarting', () => {
     const lone = leading(null)
     lone.tick(4999)
     lone.step(taken())
@@ -39,13 +39,13 @@ describe('7 what a peer lacks of the log is kept behind a snapshot [C15]', () =>
     expect(lone.core.firstIndex).toBe(6)
   })
 
-  it('not when the log costs more than the state', () => {
+  it('unless sending the log costs more than sending the state', () => {
     const lone = leading(2)
     lone.step(taken(true))
     expect(lone.core.firstIndex).toBe(6)
   })
 
-  it('for one that is being sent a snapshot, as long as that moves', () => {
+  it('while a snapshot transfer to the peer makes progress', () => {
     const lone = leading(null)
     lone.step({ ...taken(true), meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
     lone.receive(heartbeatAnswer(3, 2))
@@ -65,7 +65,7 @@ describe('7 what a peer lacks of the log is kept behind a snapshot [C15]', () =>
     expect(lone.core.firstIndex).toBe(6)
   })
 
-  it('by followers, too, as long as their leader does', () => {
+  it('on followers too, for as long as the leader keeps it', () => {
     const lone = new LoneCore({ log: [1, 1, 1, 1, 1] })
     lone.receive({ ...heartbeatFrom(2, 2, 5), keepFrom: asIndex(3) })
     lone.step(taken())
@@ -74,7 +74,7 @@ describe('7 what a peer lacks of the log is kept behind a snapshot [C15]', () =>
     expect(lone.core.firstIndex).toBe(6)
   })
 
-  it('but not by followers whose log costs more than the state', () => {
+  it('but not on a follower whose log costs more than its state', () => {
     const lone = new LoneCore({ log: [1, 1, 1, 1, 1] })
     lone.receive({ ...heartbeatFrom(2, 2, 5), keepFrom: asIndex(3) })
     lone.step(taken(true))

@@ -1,4 +1,4 @@
-/** What a broken connection to the leader sets off: an early pre-vote, and nothing that a leader which is alive would notice. */
+/** A broken connection to the leader triggers an early pre-vote, which does not disturb a live leader. */
 import { describe, expect, it } from 'vitest'
 import { asMemberId } from '../types.js'
 import { heartbeatFrom, LoneCore, voteRequest } from './lone-core.test-support.js'
@@ -8,7 +8,7 @@ const lost = (peer: number) => ({ type: 'peerLost', peer: asMemberId(peer) }) as
 const leases = { leaseReads: { maxClockDrift: 0.25 } }
 
 describe('a lost connection to the leader', () => {
-  it('both survivors know: a new leader within three heart-beats, without waiting for the time-out', () => {
+  it('leads to a new leader within three heartbeats if both followers notice it', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.advance(50)
@@ -23,12 +23,12 @@ describe('a lost connection to the leader', () => {
     expect(cluster.core(2).term).toBe(2)
   })
 
-  it('only one of them lost it: the others keep to the leader, and no term moves', () => {
+  it('changes neither leader nor term if only one follower notices it', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     for (let round = 0; round < 20; round++) {
       cluster.step(2, lost(1))
-      // Nothing comes from the leader for longer than it takes to ask.
+      // Blocks the leader's messages for long enough that member 2 starts a pre-vote.
       for (let ms = 0; ms < 120; ms += 10) {
         cluster.advance(10)
         cluster.settle(({ from, to }) => from !== 1 || to !== 2)
@@ -45,7 +45,7 @@ describe('a lost connection to the leader', () => {
     expect(cluster.core(2).leaderId).toBe(1)
   })
 
-  it('a heart-beat that comes after all takes it back', () => {
+  it('is forgotten when a heartbeat arrives', () => {
     const lone = new LoneCore({ term: 1 })
     lone.receive(heartbeatFrom(2, 1))
     lone.step(lost(2))
@@ -58,7 +58,7 @@ describe('a lost connection to the leader', () => {
     expect(lone.sentTypes(), 'its promise holds again').toEqual([])
   })
 
-  it('with leases the promise is kept to its end: neither votes nor a campaign before', () => {
+  it('causes no vote and no campaign until the lease has expired', () => {
     const lone = new LoneCore({ term: 1, ...leases })
     lone.nowMs = 300
     lone.receive(heartbeatFrom(2, 1))
@@ -71,19 +71,16 @@ describe('a lost connection to the leader', () => {
     expect(lone.sentTypes()).toEqual(['requestVote', 'requestVote'])
   })
 
-  it.each([{ preVote: false }, { checkQuorum: false }])(
-    'is nothing with %j, where a false alarm would cost a living leader its term',
-    (options) => {
-      const lone = new LoneCore({ term: 1, ...options })
-      lone.receive(heartbeatFrom(2, 1))
-      lone.step(lost(2))
-      lone.outbox()
-      lone.tick(240)
-      expect(lone.sentTypes()).toEqual([])
-    },
-  )
+  it.each([{ preVote: false }, { checkQuorum: false }])('is ignored with %j, where a false alarm would depose a live leader', (options) => {
+    const lone = new LoneCore({ term: 1, ...options })
+    lone.receive(heartbeatFrom(2, 1))
+    lone.step(lost(2))
+    lone.outbox()
+    lone.tick(240)
+    expect(lone.sentTypes()).toEqual([])
+  })
 
-  it('of anybody else is nothing', () => {
+  it('is not assumed when the connection to another peer breaks', () => {
     const lone = new LoneCore({ term: 1 })
     lone.receive(heartbeatFrom(2, 1))
     lone.step(lost(3))
@@ -93,8 +90,8 @@ describe('a lost connection to the leader', () => {
   })
 })
 
-describe('a member that has lost the leader and lacks entries asks to be elected', () => {
-  /** Follows member 2 and holds two entries; when it would campaign by itself is 375 ms away. */
+describe('after a pre-vote request from a member that lacks entries', () => {
+  /** Returns a follower of member 2 with two entries, whose election timeout is 375 ms away. */
   const follower = (options = {}): LoneCore => {
     const lone = new LoneCore({ log: [1, 1], heartbeatIntervalMs: 50, ...options })
     lone.receive(heartbeatFrom(2, 1))
@@ -103,7 +100,7 @@ describe('a member that has lost the leader and lacks entries asks to be elected
   }
   const lacking = voteRequest(3, 2, { preVote: true, last: [1, 1] })
 
-  it('who holds them steps in within a heart-beat, and need not wait for its own time-out', () => {
+  it('a member that has the entries campaigns within a heartbeat interval', () => {
     const lone = follower()
     lone.nowMs += 260
     lone.receive(lacking)
@@ -113,14 +110,14 @@ describe('a member that has lost the leader and lacks entries asks to be elected
     expect(lone.core.role).toBe('preCandidate')
   })
 
-  it.each([{}, { checkQuorum: false }])('not while the leader is heard (%j)', (options) => {
+  it.each([{}, { checkQuorum: false }])('a member that still hears its leader does not campaign early (%j)', (options) => {
     const lone = follower(options)
     lone.nowMs += 240
     lone.receive(lacking)
     expect(lone.core.deadlineMs()).toBe(375)
   })
 
-  it('nor when the other one can be elected', () => {
+  it('a member does not campaign early if the candidate is up to date after all', () => {
     const lone = follower()
     lone.nowMs += 260
     lone.receive(voteRequest(3, 2, { preVote: true, last: [2, 1] }))
@@ -136,7 +133,7 @@ describe('a member that never campaigns', () => {
   it.each([
     ['a learner', { ...four, voters: ids, learners: [asMemberId(1)] }],
     ['a witness', { ...four, witnesses: [asMemberId(1)] }],
-  ])('%s forgets a leader that has gone silent, and asks nobody for votes', (_who, configuration) => {
+  ])('%s forgets a silent leader, and requests no votes', (_who, configuration) => {
     const lone = new LoneCore({ term: 1, configuration, electionTimeoutMs: 250 })
     lone.receive(heartbeatFrom(2, 1))
     lone.outbox()

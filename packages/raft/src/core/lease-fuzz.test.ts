@@ -1,5 +1,6 @@
 /**
- * Leases and known ages in random runs. BALSA_SEED=7 runs one seed, BALSA_SEEDS=5000 that many, BALSA_STEPS changes their length.
+ * Checks leases and state ages in random runs. BALSA_SEED=7 runs one seed, BALSA_SEEDS=5000 sets the number of seeds, and BALSA_STEPS the
+ * length of a run.
  */
 import { expect, it } from 'vitest'
 import { LeaseWorld } from './lease-world.test-support.js'
@@ -11,7 +12,7 @@ const first = only === undefined ? setting('BALSA_FIRST_SEED', 1) : Number(only)
 const seeds = only === undefined ? setting('BALSA_SEEDS', 60) : 1
 const steps = setting('BALSA_STEPS', 2000)
 
-it(`no read by a lease is stale, nobody thinks his state younger than it is: seeds ${first} to ${first + seeds - 1}`, {
+it(`no lease read is stale, and no member underestimates the age of its state: seeds ${first} to ${first + seeds - 1}`, {
   timeout: 3_600_000,
 }, () => {
   const counts = new Map<string, number>()

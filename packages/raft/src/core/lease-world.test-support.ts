@@ -24,9 +24,8 @@ const SLOWEST = 0.8
 const FASTEST = 1.25
 
 /**
- * A small cluster whose members are replaced as early as the protocol allows: what a lease, and what members know about the age of their
- * state, rests on is used up to its end. Clocks run differently; leaders are cut off while they are read from; members restart at once;
- * transfers fail, and their messages come when they are over.
+ * A small cluster that replaces leaders as early as the protocol allows, to test leases and state ages at their limits. Clocks drift,
+ * leaders are partitioned while they serve reads, members restart immediately, and messages of failed transfers arrive late.
  */
 export class LeaseWorld {
   readonly counts = new Map<string, number>()
@@ -41,7 +40,7 @@ export class LeaseWorld {
   #refs = 0
   #committed = 0
   readonly #commits: { readonly atMs: number; readonly index: number }[] = []
-  /** Reads under way at a member: what each must at least show. */
+  /** The minimum valid index for each pending read. */
   readonly #reads = new Map<number, number>()
   #asking = 0
 
@@ -70,7 +69,7 @@ export class LeaseWorld {
     const random = this.#random.fork()
     const options = {
       id: asMemberId(node.id),
-      // Elections come as early as they may.
+      // Elections start almost as early as the timeout allows.
       random: { next: () => random.next() * 0.1 },
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       leaseReads: { maxClockDrift: FASTEST / SLOWEST - 1 },
@@ -116,7 +115,7 @@ export class LeaseWorld {
 
   #send(message: Message): void {
     const { type } = message
-    // What a transfer is made of comes late more often: by then it is over.
+    // Transfer messages are delayed more often, so that they arrive after the transfer has ended.
     const late = this.#random.bool(type === 'timeoutNow' || (type === 'requestVote' && message.transfer !== null) ? 0.5 : 0.03)
     const delayMs = late ? this.#random.int(900) : this.#random.int(this.#latencyMs)
     this.#network.push({ message, atMs: this.#nowMs + delayMs })
@@ -132,7 +131,7 @@ export class LeaseWorld {
     }
   }
 
-  /** Nobody may know his state to be younger than it is. */
+  /** Fails if a member underestimates the age of its state. */
   #checkAges(): void {
     for (const node of this.#nodes) {
       const { core } = node
@@ -161,7 +160,7 @@ export class LeaseWorld {
     this.#asking = 0
   }
 
-  /** Some time passes, and perhaps something goes wrong. */
+  /** Advances time a little, and may inject a fault. */
   step(): void {
     const random = this.#random
     this.#nowMs += 1 + random.int(4)
@@ -183,8 +182,8 @@ export class LeaseWorld {
   }
 
   /**
-   * One member does not hear the leader, and would campaign if the others let it; a little later the leader hears nobody any more, or is
-   * not heard, and what the others promised it is put to the test.
+   * Separates one member from the leader, so that it wants to campaign. Half of the time, also separates the leader from most other
+   * members, which tests their promise not to vote.
    */
   #cutOff(leader: Node): void {
     const { id } = this.#random.pick(this.#nodes)
@@ -193,7 +192,7 @@ export class LeaseWorld {
     if (full) for (const other of this.#nodes) if (!this.#random.bool(0.15)) this.#block(leader, other.id)
     if (!full || this.#random.bool(0.3)) return
     this.#count('cut off')
-    // The moment for everything that could take effect behind its back: late messages of a transfer, members that have forgotten it.
+    // Adds what could elect another leader during the lease: late transfer messages, and restarts that erase the voters' promises.
     this.#network = this.#network.map((underway) => {
       const { type } = underway.message
       return type === 'timeoutNow' || type === 'requestVote' ? { ...underway, atMs: this.#nowMs + this.#random.int(40) } : underway

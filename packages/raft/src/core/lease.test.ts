@@ -15,7 +15,7 @@ const read = (lone: LoneCore): number => {
 const answered = (lone: LoneCore, ref: number): boolean => lone.reads.some((outcome) => outcome.ref === ref && 'index' in outcome)
 const isLeased = (lone: LoneCore): boolean => answered(lone, read(lone))
 
-/** A leader whose no-op is committed, and the round of its newest heart-beat. */
+/** Returns a leader whose no-op is committed. */
 function leader(options: ConstructorParameters<typeof LoneCore>[0] = leases): LoneCore {
   const lone = new LoneCore(options).lead()
   lone.receive(ackFrom(2, 1, 1))
@@ -29,13 +29,13 @@ const beat = (lone: LoneCore, ms = 50): number => {
 }
 
 describe('lease reads (thesis, section 6.4.1)', () => {
-  it('are answered at once while a majority confirmed a round, counted from when it began [E7]', () => {
+  it('are answered immediately while the lease lasts, counted from the start of the confirmed round', () => {
     const lone = leader()
     expect(isLeased(lone), 'nothing is confirmed yet').toBe(false)
     const round = beat(lone)
     const began = lone.nowMs
     lone.nowMs += 150
-    // The answer comes late: the lease began with the question.
+    // The response is late, but the lease started when the heartbeat was sent.
     lone.receive(heartbeatAnswer(2, 1, round))
     lone.nowMs = began + LEASE_MS - 1
     expect(isLeased(lone)).toBe(true)
@@ -43,7 +43,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(isLeased(lone)).toBe(false)
   })
 
-  it('are off unless asked for, and refused without check-quorum [E10]', () => {
+  it('are off by default, and require check-quorum', () => {
     const lone = leader({ commitNotifyMs: 0 })
     lone.receive(heartbeatAnswer(2, 1, beat(lone)))
     expect(isLeased(lone)).toBe(false)
@@ -52,7 +52,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(() => new LoneCore({ leaseReads: { maxClockDrift: -1 } })).toThrowError(refused)
   })
 
-  it('wait until an entry of the own term is committed [E2]', () => {
+  it('wait until an entry of the own term is committed', () => {
     const lone = new LoneCore(leases).lead()
     lone.receive(heartbeatAnswer(2, 1, beat(lone)))
     expect(isLeased(lone)).toBe(false)
@@ -60,7 +60,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(isLeased(lone)).toBe(true)
   })
 
-  it('stop with a transfer, and come back only with a round that began after it failed [E9]', () => {
+  it('stop during a transfer, and resume only with a round that began after it failed', () => {
     const lone = leader()
     const early = beat(lone)
     lone.receive(heartbeatAnswer(2, 1, early))
@@ -74,7 +74,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     lone.receive(heartbeatAnswer(3, 1, during))
     for (let i = 0; i < 5; i++) {
       beat(lone)
-      // Answers to what was sent while it ran.
+      // Responses to heartbeats sent during the transfer.
       for (const peer of [2, 3]) lone.receive(heartbeatAnswer(peer, 1, during))
     }
     expect(lone.transfers).toMatchObject([{ refused: 'TRANSFER_FAILED' }])
@@ -102,8 +102,8 @@ describe('lease reads (thesis, section 6.4.1)', () => {
   })
 })
 
-describe('a follower’s question', () => {
-  it('is answered by a lease, and its refusal says why: OVERLOADED is not NOT_LEADER', () => {
+describe('a ReadIndex request from a follower', () => {
+  it('is answered from the lease, and an overloaded leader refuses it with OVERLOADED', () => {
     const question = (request: number) =>
       ({ type: 'readIndexRequest', from: asMemberId(4), to: asMemberId(1), term: asTerm(1), request }) as const
     // From a learner, whose request confirms nothing.
@@ -123,8 +123,8 @@ describe('a follower’s question', () => {
   })
 })
 
-describe('reads cost', () => {
-  it('at most one round, however many come at once, and never wait for a disk', () => {
+describe('concurrent reads', () => {
+  it('share one round, and never wait for a disk', () => {
     const lone = leader({ commitNotifyMs: 0 })
     lone.outbox()
     lone.diskHeld = true
@@ -136,15 +136,15 @@ describe('reads cost', () => {
     expect(lone.outbox().filter((message) => message.type === 'heartbeat')).toHaveLength(2)
     lone.receive(heartbeatAnswer(2, 1, round))
     expect(answered(lone, first)).toBe(true)
-    // The thousand that came meanwhile share the next one.
+    // The 1,000 reads that arrived meanwhile share the next round.
     expect(lone.outbox().filter((message) => message.type === 'heartbeat')).toHaveLength(2)
     lone.receive(heartbeatAnswer(2, 1, round + 1))
     expect(lone.reads.filter((outcome) => 'index' in outcome)).toHaveLength(1001)
   })
 })
 
-describe('what leases rest on', () => {
-  it('a restarted member helps nobody for an election time-out, only with leases [E11]', () => {
+describe('the voting rules that make leases safe', () => {
+  it('with leases, a restarted member grants no vote for an election timeout', () => {
     for (const [options, granted] of [
       [leases, false],
       [{}, true],
@@ -160,10 +160,10 @@ describe('what leases rest on', () => {
     expect(later.last('requestVoteResponse').granted).toBe(true)
   })
 
-  it('a promise outlives a change of term', () => {
+  it('a promise not to vote survives a change of term', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1))
-    // A late refusal of somebody who is in term 5 moves this member there.
+    // A delayed rejection from term 5 moves this member to that term.
     lone.receive(voteFrom(3, 5, { granted: false, preVote: true }))
     expect(lone.core.term).toBe(5)
     lone.outbox()
@@ -174,7 +174,7 @@ describe('what leases rest on', () => {
     expect(lone.last('requestVoteResponse').granted).toBe(true)
   })
 
-  it('a transfer that was given up is void, for the target and for voters', () => {
+  it('the target and the voters ignore an abandoned transfer', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1, 0, 20))
     lone.receive({ type: 'timeoutNow', from: asMemberId(2), to: asMemberId(1), term: asTerm(1), untilRound: 19 })
@@ -202,12 +202,12 @@ describe('the age of a leader’s state', () => {
     expect(lone.core.freshAsOfMs(asIndex(0), lone.nowMs)).toBe(-Infinity)
   })
 
-  it('is told to a follower by a mark that it sent before the round began', () => {
+  it('reaches a follower with a timestamp that the follower sent before the round began', () => {
     const lone = leader({ commitNotifyMs: 0 })
     lone.receive(heartbeatAnswer(2, 1, beat(lone), 77))
     expect(lone.last('heartbeat').fresh).toBeNull()
     const round = beat(lone)
-    // A later mark proves nothing: it may have been made when the round was over.
+    // A later timestamp proves nothing, because it may postdate the round.
     lone.receive(heartbeatAnswer(2, 1, round, 78))
     beat(lone)
     const told = lone.sent.filter((message) => message.type === 'heartbeat' && message.to === 2)

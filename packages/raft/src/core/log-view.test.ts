@@ -18,12 +18,12 @@ const entriesFrom = (first: number, terms: readonly number[], size = 1): readonl
 
 const emptyView = (): LogView => new LogView(emptyState(emptyConfiguration))
 
-/** A log as a plain list of terms and identities, in which everything is looked up by walking. */
+/** A reference model of the log: a plain list with linear searches. */
 class NaiveLog {
   first = 1
   previousTerm = 0
   entries: Entry[] = []
-  /** What the disk holds. */
+  /** The entries on disk. */
   disk: Entry[] = []
   writes: { readonly sequence: number; readonly entries: readonly Entry[] }[] = []
   unwritten: Entry[] = []
@@ -46,7 +46,7 @@ class NaiveLog {
     this.unwritten = [...this.unwritten.filter((entry) => entry.index < from), ...entries]
   }
 
-  /** Highest index up to which the disk, as far as it is known to be complete, holds the very entries of the log. */
+  /** The highest index up to which completed writes match the current log. */
   get stable(): number {
     let index = this.first - 1
     while (this.at(index + 1) !== undefined && this.disk.includes(this.at(index + 1) as Entry)) index++
@@ -82,7 +82,7 @@ const steps = fc.array(
   { maxLength: 40 },
 )
 
-/** Runs the steps on both and compares every getter after each. */
+/** Applies each step to the view and the model, and compares every getter. */
 class Comparison {
   readonly view = emptyView()
   readonly naive = new NaiveLog()
@@ -135,7 +135,7 @@ class Comparison {
     naive.previousTerm = term ?? 0
     naive.entries = naive.entries.filter((entry) => entry.index >= below)
     naive.first = below
-    // What was compacted is committed, and can never be cut off again.
+    // Compacted entries are committed, so they are never truncated.
     this.#cut = below - 1
   }
 
@@ -185,7 +185,7 @@ class Comparison {
 }
 
 describe('LogView', () => {
-  it('agrees with a plain list in every getter, whatever is appended, cut, written, compacted, evicted or replaced', () => {
+  it('agrees with a plain list after any appends, truncations, writes, compactions, evictions and resets', () => {
     fc.assert(
       fc.property(steps, (list) => {
         const comparison = new Comparison()
@@ -195,7 +195,7 @@ describe('LogView', () => {
     )
   })
 
-  it('does not trust the completion of a write whose entries were cut off since', () => {
+  it('does not count a completed write for entries that were truncated since', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1, 1]))
     view.takeUnpersisted(1)
@@ -207,7 +207,7 @@ describe('LogView', () => {
     expect(view.stableIndex).toBe(3)
   })
 
-  it('not even when the same index and term come back', () => {
+  it('does not count it after the same index was overwritten twice', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1]))
     view.takeUnpersisted(1)
@@ -218,7 +218,7 @@ describe('LogView', () => {
     expect(view.stableIndex).toBe(1)
   })
 
-  it('hands rewritten entries to storage again', () => {
+  it('persists overwritten entries again', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1, 1]))
     expect(view.takeUnpersisted(1)).toHaveLength(3)
@@ -227,14 +227,14 @@ describe('LogView', () => {
     expect(view.hasUnpersisted).toBe(false)
   })
 
-  it('cuts a slice by bytes and by count, but gives at least one entry', () => {
+  it('limits a slice by bytes and by count, but returns at least one entry', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1, 1, 1], 10))
     const length = (bytes: number, count: number): number => view.slice(asIndex(1), asIndex(4), bytes, count)?.length ?? -1
     expect([length(0, 9), length(10, 9), length(20, 9), length(29, 9), length(999, 9), length(999, 2)]).toEqual([1, 1, 2, 2, 4, 2])
   })
 
-  it('refuses entries that leave a gap, and terms that fall', () => {
+  it('refuses a gap in the indexes, and decreasing terms', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [2]))
     expect(() => view.append(entriesFrom(3, [2]))).toThrow(/connect/)

@@ -30,7 +30,7 @@ export const commands = (first: number, terms: readonly number[]): readonly Entr
   terms.map((term, position) => command(first + position, term))
 
 /**
- * Member 1 alone on the table: the test plays all others. Writes complete at once unless `diskHeld`; what leaves is kept in `sent`.
+ * The core of member 1, with the test acting as all its peers. Writes complete immediately unless `diskHeld`. `sent` collects its messages.
  */
 export class LoneCore {
   readonly disk: TestDisk
@@ -99,7 +99,7 @@ export class LoneCore {
     this.step({ type: 'tick' })
   }
 
-  /** What was sent since the last call. */
+  /** Returns the messages sent since the last call. */
   outbox(): readonly Message[] {
     const { sent } = this
     this.sent = []
@@ -118,7 +118,7 @@ export class LoneCore {
     return this.sent.map(({ type }) => type)
   }
 
-  /** Becomes leader of the next term with the votes of 2 and 3 (and of everybody else). */
+  /** Wins the election for the next term, with votes from the other voters. */
   lead(): this {
     this.core.campaign(this.nowMs)
     this.take()
@@ -145,7 +145,7 @@ export class LoneCore {
 interface VoteRequestFields {
   readonly last?: readonly [index: number, term: number]
   readonly preVote?: boolean
-  /** Until which round of its leader the transfer holds. */
+  /** The last round of the leader in which the transfer is valid. */
   readonly transfer?: number | null
 }
 
@@ -172,7 +172,7 @@ export const voteFrom = (
 
 interface AppendFields {
   readonly prev?: readonly [index: number, term: number]
-  /** Terms of the entries behind prev. */
+  /** Terms of the entries after `prev`. */
   readonly terms?: readonly number[]
   readonly entries?: readonly Entry[]
   readonly commit?: number

@@ -23,7 +23,7 @@ const add = (value: number, more: { readonly promote?: boolean; readonly witness
   ...more,
 })
 
-/** Three voters, one of them a witness; a learner; a learner that joins in place of 2; two that were removed. */
+/** Three voters, including a witness; two learners, of which one replaces member 2; and two removed members. */
 const active: Configuration = {
   ...foundingConfiguration([1, 2, 3, 4, 5].map((value) => member(value))),
   voters: ids(1, 2, 3),
@@ -37,7 +37,7 @@ const three = foundingConfiguration([1, 2, 3].map((value) => member(value)))
 function accepted(from: Configuration, ...changes: MembershipChange[]): Configuration {
   const next = nextConfiguration(from, changes)
   if ('refused' in next) throw new Error(`${next.refused}: ${next.reason}`)
-  // What is proposed must be readable, and what the core itself checks before it appends.
+  // The result must round-trip through the codec, and pass the check that the core makes before it appends.
   expect(decodeConfiguration(encodeConfiguration(next.configuration))).toEqual(next.configuration)
   expect(mayFollow(from, next.configuration)).toBe(true)
   return next.configuration
@@ -51,12 +51,12 @@ describe('the next configuration', () => {
     expect(next).toEqual({ ...three, members: [...three.members, member(4)], learners: ids(4) })
   })
 
-  it('notes who becomes a voter by itself, and who is a witness', () => {
+  it('records automatic promotion and witness status', () => {
     const next = accepted(three, add(4, { promote: true, witness: true }))
     expect(next).toMatchObject({ voters: ids(1, 2, 3), learners: ids(4), joining: [{ id: 4, replaces: null }], witnesses: ids(4) })
   })
 
-  it('promotes through a joint configuration; who is replaced goes out in the same step', () => {
+  it('promotes through a joint configuration, and removes the replaced member in the same step', () => {
     const next = accepted(active, { type: 'promote', id: id(5) })
     expect(next).toMatchObject({ voters: ids(1, 3, 5), votersOutgoing: ids(1, 2, 3), learners: ids(4), joining: [], removed: ids(8, 9) })
     expect(memberIds(next)).toEqual([1, 2, 3, 4, 5])
@@ -78,18 +78,18 @@ describe('the next configuration', () => {
     expect(leaveJoint(next)).toMatchObject({ removed: ids(1, 8, 9) })
   })
 
-  it('keeps a witness one while it is on its way out', () => {
+  it('keeps a departing witness marked as a witness', () => {
     const next = accepted(active, { type: 'remove', id: id(3) })
     expect(next.witnesses).toEqual(ids(3))
     expect(leaveJoint(next).witnesses).toEqual([])
   })
 
-  it('lets somebody join who replaced one that is removed meanwhile', () => {
+  it('keeps a replacement joining after the member that it replaces is removed', () => {
     const next = accepted(active, { type: 'remove', id: id(2) })
     expect(next.joining).toEqual([{ id: 5, replaces: null }])
   })
 
-  it('replaces: a learner that joins, a witness in place of a witness, also under the same address and name', () => {
+  it('adds a replacement as a learner of the same kind, which may reuse the address and name', () => {
     const replacement = member(6, { address: 'n1', name: 'm1' })
     expect(accepted(active, { type: 'replace', id: id(1), member: replacement })).toMatchObject({
       learners: ids(4, 5, 6),
@@ -108,7 +108,7 @@ describe('the next configuration', () => {
     expect({ ...next, members: three.members }).toEqual(three)
   })
 
-  it('makes several changes one step', () => {
+  it('combines several changes in one step', () => {
     const next = accepted(active, add(6), { type: 'promote', id: id(4) }, { type: 'promote', id: id(5) }, { type: 'remove', id: id(1) })
     expect(leaveJoint(next)).toMatchObject({ voters: ids(3, 4, 5), learners: ids(6), removed: ids(1, 2, 8, 9) })
   })
@@ -187,7 +187,7 @@ const subsets = (all: readonly MemberId[]): MemberId[][] =>
 const isMajority = (subset: readonly MemberId[], of: readonly MemberId[]): boolean =>
   of.length === 0 || of.filter((one) => subset.includes(one)).length * 2 > of.length
 
-/** By brute force: is there no way to decide in both at once without anybody in common? Whoever is no quorum leaves the rest to be one. */
+/** Checks by brute force that every quorum of `a` intersects every quorum of `b`: no quorum's complement is a quorum of the other. */
 function quorumsOverlap(a: Configuration, b: Configuration): boolean {
   const isQuorum = (subset: readonly MemberId[], of: Configuration): boolean =>
     isMajority(subset, of.voters) && isMajority(subset, of.votersOutgoing)
@@ -216,7 +216,7 @@ describe('any sequence of accepted changes', () => {
     for (const one of gone) expect(after.removed).toContain(one)
   }
 
-  it('keeps voters with data, overlapping quorums, ids that never come back, and nobody in the list who has no part', () => {
+  it('keeps enough voters with data and overlapping quorums, never reuses an id, and gives every member a role', () => {
     fc.assert(
       fc.property(fc.array(fc.array(anyChange, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (list) => {
         let now = foundingConfiguration(ids(1, 2, 3).map((one) => member(one, { address: '', name: '' })))
@@ -238,7 +238,7 @@ describe('any sequence of accepted changes', () => {
     )
   })
 
-  it('is not the only thing that may follow: mayFollow says yes to exactly what overlaps, for plain changes of voters', () => {
+  it('passes mayFollow only if the old and new quorums overlap', () => {
     const plain = (voters: readonly MemberId[]): Configuration => ({
       ...foundingConfiguration(ids(1, 2, 3, 4, 5).map((one) => member(one))),
       voters,
@@ -247,7 +247,7 @@ describe('any sequence of accepted changes', () => {
     fc.assert(
       fc.property(some, some, some, fc.boolean(), (a, b, c, joint) => {
         const [from, to] = [joint ? { ...plain(a), votersOutgoing: c } : plain(a), plain(b)]
-        // Yes must be right; no may be too careful.
+        // mayFollow may be conservative, but never unsafe.
         if (mayFollow(from, to)) expect(quorumsOverlap(from, to)).toBe(true)
         if (mayFollow(plain(a), { ...plain(b), votersOutgoing: c }))
           expect(quorumsOverlap(plain(a), { ...plain(b), votersOutgoing: c })).toBe(true)

@@ -68,7 +68,7 @@ describe('Membership', () => {
     expect(membership.active).toEqual(numbered(1))
   })
 
-  it('refuses a configuration below the newest one, and to cut off its base', () => {
+  it('refuses to append below the newest configuration, or to truncate its base', () => {
     const membership = new Membership(numbered(1), asIndex(5), [])
     expect(() => membership.append(asIndex(5), numbered(2))).toThrow(/above the newest/)
     expect(() => membership.truncateFrom(asIndex(5))).toThrow(/never cut off/)
@@ -83,7 +83,7 @@ describe('a joint configuration', () => {
     learners: [asMemberId(5)],
   }
 
-  it('is left by dropping the outgoing voters, and members that are nothing else', () => {
+  it('is left by dropping the outgoing voters that have no other role', () => {
     const next = leaveJoint(joint)
     expect([isJoint(joint), isJoint(next)]).toEqual([true, false])
     expect(next).toMatchObject({ voters: [1, 4], votersOutgoing: [], learners: [5] })

@@ -1,7 +1,4 @@
-/**
- * The rules of elections, one test each, named by the section of the Raft paper or the thesis. Letters in brackets (A1, ...) number known
- * bugs of real Raft systems that the rule excludes.
- */
+/** The election rules, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm } from '../types.js'
 import {
@@ -33,7 +30,7 @@ describe('5.1 terms', () => {
     expect(lone.disk.hardState.term).toBe(7)
   })
 
-  it('a request of an earlier term is answered with the own term, and changes nothing [A8, A17]', () => {
+  it('a request of an earlier term gets the current term in response, and changes nothing', () => {
     const lone = new LoneCore({ ...plain, log: [5, 5] })
     for (const message of [appendFrom(2, 4, { prev: [1, 5], terms: [4] }), heartbeatFrom(2, 4), voteRequest(2, 4, { last: [9, 4] })]) {
       lone.receive(message)
@@ -42,19 +39,19 @@ describe('5.1 terms', () => {
     expect([lone.core.term, lone.core.leaderId, lone.core.votedFor, lone.terms()]).toEqual([5, null, null, [5, 5]])
   })
 
-  it('the term never comes from an entry of the log [A6, A7]', () => {
+  it('the current term is never taken from a log entry', () => {
     const lone = new LoneCore({ ...plain, term: 6, log: [1, 2] })
     lone.receive(appendFrom(2, 6, { prev: [1, 1], terms: [3] }))
     expect([lone.core.term, lone.disk.hardState.term]).toEqual([6, 6])
   })
 
-  it('an answer carries the term after, not before the request was understood [A8]', () => {
+  it('a response carries the term that the request has raised', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     lone.receive(voteRequest(2, 9, { last: [0, 0] }))
     expect(lone.outbox()).toMatchObject([{ type: 'requestVoteResponse', term: 9, granted: false }])
   })
 
-  it('nothing is shown of a new term before it is durable', () => {
+  it('no message of a new term is sent before the term is durable', () => {
     const lone = new LoneCore(plain)
     lone.diskHeld = true
     lone.receive(heartbeatFrom(2, 3))
@@ -74,7 +71,7 @@ describe('5.2 leader election', () => {
     expect([lone.core.role, lone.core.term]).toEqual(['follower', 1])
   })
 
-  it('a follower that hears nobody for an election time-out becomes a candidate of the next term and votes for itself', () => {
+  it('after an election timeout a follower becomes a candidate of the next term, and votes for itself', () => {
     const lone = new LoneCore(plain)
     lone.tick(374)
     expect(lone.core.role).toBe('follower')
@@ -86,7 +83,7 @@ describe('5.2 leader election', () => {
     ])
   })
 
-  it('a candidate leads with the votes of a majority, the own one included', () => {
+  it('a candidate leads with the votes of a majority, including its own', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
     lone.tick(1000)
     lone.receive(voteFrom(2, 1))
@@ -102,14 +99,14 @@ describe('5.2 leader election', () => {
     expect(lone.core.role).toBe('candidate')
   })
 
-  it('the same vote twice is one vote [A10]', () => {
+  it('a duplicate vote counts once', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
     lone.tick(1000)
     for (let i = 0; i < 4; i++) lone.receive(voteFrom(2, 1))
     expect(lone.core.role).toBe('candidate')
   })
 
-  it('votes of strangers and learners are not counted [A9, D10]', () => {
+  it('votes of non-members and learners are not counted', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3], [4]) })
     lone.tick(1000)
     for (const stranger of [4, 5, 6]) lone.receive(voteFrom(stranger, 1))
@@ -125,7 +122,7 @@ describe('5.2 leader election', () => {
     expect(lone.core.role).toBe('candidate')
   })
 
-  it('the own vote counts when it is durable, not before [A3]', () => {
+  it('a candidate counts its own vote only when it is durable', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1]) })
     lone.diskHeld = true
     lone.tick(0)
@@ -134,7 +131,7 @@ describe('5.2 leader election', () => {
     expect(lone.core.role).toBe('leader')
   })
 
-  it('a candidate whose vote was not durable knows nothing of it after a crash, and nobody else does [A3]', () => {
+  it('a candidate sends nothing before its vote is durable, so a crash leaves no trace of it', () => {
     const lone = new LoneCore(plain)
     lone.diskHeld = true
     lone.tick(1000)
@@ -143,7 +140,7 @@ describe('5.2 leader election', () => {
     expect([lone.core.term, lone.core.votedFor]).toEqual([0, null])
   })
 
-  it('one vote per term, first come first served; the same candidate is answered again', () => {
+  it('a member votes for the first candidate of a term only, and repeats that vote on request', () => {
     const lone = new LoneCore(plain)
     lone.receive(voteRequest(2, 1))
     lone.receive(voteRequest(3, 1))
@@ -163,8 +160,8 @@ describe('5.2 leader election', () => {
     expect(lone.outbox()).toMatchObject([{ granted: false }])
   })
 
-  it('a vote leaves when it is durable, not before [A2]', () => {
-    // In a term that is known already: only the vote itself is new.
+  it('a vote is sent only when it is durable', () => {
+    // The term is already durable, so only the vote needs a write.
     const lone = new LoneCore({ ...plain, term: 1 })
     lone.diskHeld = true
     lone.receive(voteRequest(2, 1))
@@ -174,7 +171,7 @@ describe('5.2 leader election', () => {
     expect(lone.outbox()).toMatchObject([{ granted: true }])
   })
 
-  it('a vote that became durable in a later term is not sent any more', () => {
+  it('a vote is not sent if the term has changed by the time it is durable', () => {
     const lone = new LoneCore(plain)
     lone.diskHeld = true
     lone.receive(voteRequest(2, 1))
@@ -183,7 +180,7 @@ describe('5.2 leader election', () => {
     expect(lone.sentTypes()).toEqual(['heartbeatResponse'])
   })
 
-  it('who steps down keeps its vote: it does not vote again in that term [A1]', () => {
+  it('a leader that steps down keeps its vote, and does not vote again in that term', () => {
     const lone = new LoneCore({ preVote: false }).lead()
     lone.tick(1000)
     expect([lone.core.role, lone.core.term, lone.core.votedFor]).toEqual(['follower', 1, 1])
@@ -192,7 +189,7 @@ describe('5.2 leader election', () => {
     expect(lone.outbox()).toMatchObject([{ granted: false }])
   })
 
-  it('a later term that was merely seen is not a granted vote [A5]', () => {
+  it('adopting a later term does not use up the vote', () => {
     const lone = new LoneCore({ ...plain, log: [3] })
     lone.receive(voteRequest(2, 4, { last: [0, 0] }))
     expect([lone.core.term, lone.core.votedFor]).toEqual([4, null])
@@ -214,7 +211,7 @@ describe('5.2 leader election', () => {
     }
   })
 
-  it('a candidate stays one when an older leader is heard', () => {
+  it('a candidate ignores a leader of an earlier term', () => {
     const lone = new LoneCore({ ...plain, term: 5 })
     lone.tick(1000)
     lone.receive(appendFrom(2, 5))
@@ -227,7 +224,7 @@ describe('5.2 leader election', () => {
     expect([lone.core.role, lone.core.term]).toEqual(['candidate', 3])
   })
 
-  it('a leader speaks at once, so that no other election begins', () => {
+  it('a new leader sends appends immediately, which prevents another election', () => {
     const lone = new LoneCore(plain)
     lone.tick(1000)
     lone.outbox()
@@ -238,12 +235,12 @@ describe('5.2 leader election', () => {
     ])
   })
 
-  it('two leaders of one term stop the member that sees them', () => {
+  it('a leader stops with an error if it sees another leader of its term', () => {
     const lone = new LoneCore(plain).lead()
     expect(() => lone.receive(heartbeatFrom(2, 1))).toThrow(/one leader per term/)
   })
 
-  it('election time-outs differ from member to member and from one to the next [A22]', () => {
+  it('election timeouts differ from member to member and from one election to the next', () => {
     const cluster = new TestCluster(5, plain)
     const deadlines = new Set<number>()
     for (let round = 0; round < 4; round++) {
@@ -270,10 +267,10 @@ describe('5.2 the election timer is reset only by', () => {
     ['an append of the current leader', appendFrom(2, 3, { prev: [1, 3] }), true],
     ['a refused append of the current leader', appendFrom(2, 3, { prev: [8, 3] }), true],
     ['a granted vote', voteRequest(3, 4, { last: [5, 3] }), true],
-    ['a refused vote [A11]', voteRequest(3, 4, { last: [0, 0] }), false],
-    ['a granted pre-vote [A13]', voteRequest(3, 4, { last: [5, 3], preVote: true }), false],
-    ['a heartbeat of an older leader [A12]', heartbeatFrom(3, 2), false],
-    ['an append of an older leader [A12]', appendFrom(3, 2), false],
+    ['a refused vote', voteRequest(3, 4, { last: [0, 0] }), false],
+    ['a granted pre-vote', voteRequest(3, 4, { last: [5, 3], preVote: true }), false],
+    ['a heartbeat of an older leader', heartbeatFrom(3, 2), false],
+    ['an append of an older leader', appendFrom(3, 2), false],
     ['an answer of a later term', ackFrom(3, 9, 0), false],
   ])('%s', (_name, message, resets) => expect(deadlineAfter(message)).toBe(resets))
 })
@@ -287,7 +284,7 @@ describe('5.4.1 the election restriction', () => {
     [[1, 1, 2], [9, 1], false],
     [[1, 1, 2], [0, 0], false],
     [[], [0, 0], true],
-  ] as const)('a member with the log %j votes for a candidate whose log ends at %j: %s [A4]', (log, last, granted) => {
+  ] as const)('a member with the log %j votes for a candidate whose log ends at %j: %s', (log, last, granted) => {
     for (const preVote of [false, true]) {
       const lone = new LoneCore({ ...plain, log })
       lone.receive(voteRequest(2, 9, { last, preVote }))
@@ -295,7 +292,7 @@ describe('5.4.1 the election restriction', () => {
     }
   })
 
-  it('counts what a snapshot replaced', () => {
+  it('uses the last index and term of the snapshot when the log is empty', () => {
     const lone = new LoneCore({ ...plain, log: [1, 2, 2] })
     lone.receive(heartbeatFrom(2, 2, 3))
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
@@ -311,7 +308,7 @@ describe('5.4.1 the election restriction', () => {
 })
 
 describe('thesis 9.6 pre-vote', () => {
-  it('raises no term, asks no disk, and is followed by a real election only with a majority', () => {
+  it('raises no term, writes nothing, and starts a real election only with a majority', () => {
     const lone = new LoneCore()
     lone.diskHeld = true
     lone.tick(1000)
@@ -324,7 +321,7 @@ describe('thesis 9.6 pre-vote', () => {
     expect([lone.core.role, lone.core.term]).toEqual(['candidate', 1])
   })
 
-  it('its grants are not votes', () => {
+  it('does not count granted pre-votes as votes', () => {
     const lone = new LoneCore({ configuration: configurationOf([1, 2, 3, 4, 5]) })
     lone.tick(1000)
     for (const id of [2, 3]) lone.receive(voteFrom(id, 1, { preVote: true }))
@@ -333,7 +330,7 @@ describe('thesis 9.6 pre-vote', () => {
     expect(lone.core.role).toBe('candidate')
   })
 
-  it('grants bind nobody: two candidates may have them, and the term stays', () => {
+  it('can be granted to two candidates, and changes neither term nor vote', () => {
     const lone = new LoneCore()
     lone.receive(voteRequest(2, 1, { preVote: true }))
     lone.receive(voteRequest(3, 1, { preVote: true }))
@@ -344,7 +341,7 @@ describe('thesis 9.6 pre-vote', () => {
     expect([lone.core.term, lone.core.votedFor, lone.core.role]).toEqual([0, null, 'follower'])
   })
 
-  it('who asks from behind is told the newer term, or would ask for ever [A15]', () => {
+  it('tells a pre-candidate with an old term the current one, so that it does not retry forever', () => {
     const lone = new LoneCore({ term: 8 })
     lone.receive(voteRequest(2, 3, { preVote: true }))
     lone.receive(voteRequest(3, 8, { preVote: true }))
@@ -354,14 +351,14 @@ describe('thesis 9.6 pre-vote', () => {
     ])
   })
 
-  it('a refusal of a later term moves the asker there', () => {
+  it('moves the pre-candidate to the later term of a rejection', () => {
     const lone = new LoneCore()
     lone.tick(1000)
     lone.receive(voteFrom(2, 8, { preVote: true, granted: false }))
     expect([lone.core.role, lone.core.term]).toEqual(['follower', 8])
   })
 
-  it('a pre-candidate has no leader that would make it refuse others [A16]', () => {
+  it('is granted by a pre-candidate, which has forgotten its leader', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(3, 1))
     lone.tick(1000)
@@ -370,11 +367,11 @@ describe('thesis 9.6 pre-vote', () => {
     expect(lone.outbox()).toMatchObject([{ granted: true }])
   })
 
-  it('two of three members elect a leader again after the third is gone [A14]', () => {
+  it('two of three members elect a leader again after the third is gone', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.crash(3)
-    // The leader loses its leadership while it hears nobody.
+    // The leader steps down because no peer responds.
     cluster.advance(1000)
     cluster.queue = []
     expect(cluster.core(1).role).toBe('follower')
@@ -387,7 +384,7 @@ describe('thesis 9.6 pre-vote', () => {
 })
 
 describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
-  it('a leader that hears no majority for an election time-out steps down [A18]', () => {
+  it('a leader that hears no majority for an election timeout steps down', () => {
     const lone = new LoneCore({ configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
     for (let i = 0; i < 10; i++) {
       lone.tick(100)
@@ -405,7 +402,7 @@ describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
     expect(lone.core.role).toBe('leader')
   })
 
-  it('answers of learners and strangers keep no leader in office', () => {
+  it('responses of learners and non-members do not count towards check-quorum', () => {
     const lone = new LoneCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
     for (let i = 0; i < 10; i++) {
       lone.tick(100)
@@ -414,7 +411,7 @@ describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
     expect(lone.core.role).toBe('follower')
   })
 
-  it('who hears a leader does not answer a candidate of a later term, and refuses a pre-vote [D8]', () => {
+  it('a follower that hears its leader does not answer a candidate of a later term, and refuses a pre-vote', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1))
     lone.outbox()
@@ -428,7 +425,7 @@ describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
     expect(lone.outbox()).toMatchObject([{ granted: true, term: 5 }])
   })
 
-  it('a leader is not deposed by a candidate that came back with a later term, but by the answer to its own message [A17]', () => {
+  it('a leader ignores a vote request of a later term, but steps down for a response of that term', () => {
     const lone = new LoneCore().lead()
     lone.receive(voteRequest(3, 5, { last: [9, 9] }))
     expect([lone.core.role, lone.core.term, lone.sent]).toEqual(['leader', 1, []])
@@ -436,7 +433,7 @@ describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
     expect([lone.core.role, lone.core.term]).toEqual(['follower', 5])
   })
 
-  it('who was asked to take over is not hindered', () => {
+  it('stickiness does not apply to the target of a transfer', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1))
     lone.outbox()
@@ -449,7 +446,7 @@ describe('thesis 3.10 leadership transfer', () => {
   const timeoutNow = (from: number, term: number, untilRound = 9) =>
     ({ type: 'timeoutNow', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), untilRound }) as const
 
-  it('the target campaigns at once, without a pre-vote, and says why', () => {
+  it('the target campaigns immediately, without a pre-vote, and marks its requests as a transfer', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 1))
     lone.outbox()
@@ -461,7 +458,7 @@ describe('thesis 3.10 leadership transfer', () => {
     ])
   })
 
-  it('nobody campaigns for an old leader, a stranger, or as a learner [A21]', () => {
+  it('TimeoutNow is ignored by a learner, and from any sender but the current leader', () => {
     const lone = new LoneCore()
     lone.receive(heartbeatFrom(2, 2))
     lone.receive(timeoutNow(2, 1))
@@ -473,7 +470,7 @@ describe('thesis 3.10 leadership transfer', () => {
     expect(learner.core.role).toBe('follower')
   })
 
-  it('the leader takes no proposals meanwhile, and goes on after an election time-out [A21]', () => {
+  it('the leader refuses proposals during a transfer, and gives up after an election timeout', () => {
     const lone = new LoneCore({ checkQuorum: false }).lead()
     lone.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
     lone.propose('x')
@@ -484,7 +481,7 @@ describe('thesis 3.10 leadership transfer', () => {
     expect(lone.proposals[1]).toMatchObject({ index: 2 })
   })
 
-  it('the target is told when it holds the whole log, not before', () => {
+  it('the leader sends TimeoutNow only when the target has the whole log', () => {
     const lone = new LoneCore().lead()
     lone.propose('x')
     lone.receive(ackFrom(2, 1, 1))
@@ -494,7 +491,7 @@ describe('thesis 3.10 leadership transfer', () => {
     expect(lone.last('timeoutNow')).toMatchObject({ to: 2, term: 1 })
   })
 
-  it('only one at a time, only to a voter; to itself it is done', () => {
+  it('allows one transfer at a time, only to a voter, and completes a transfer to the leader itself immediately', () => {
     const lone = new LoneCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
     lone.step({ type: 'transfer', ref: 1, target: asMemberId(1) })
     lone.step({ type: 'transfer', ref: 2, target: asMemberId(4) })
@@ -509,7 +506,7 @@ describe('thesis 3.10 leadership transfer', () => {
     ])
   })
 
-  it('is settled for the old leader when a leader is known: the target, or another one', () => {
+  it('succeeds if the target becomes the next leader, and fails if another member does', () => {
     for (const [winner, outcome] of [
       [2, { target: 2 }],
       [3, { refused: 'TRANSFER_FAILED' }],

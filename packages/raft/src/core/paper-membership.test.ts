@@ -1,7 +1,4 @@
-/**
- * The rules of membership changes and of reads, one test each, named by the section of the Raft paper or the thesis. Letters in brackets
- * (D1, E1, ...) number known bugs of real Raft systems that the rule excludes.
- */
+/** The rules for membership changes and reads, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
 import { encodeConfiguration } from '../log/configuration-codec.js'
 import type { Configuration, Entry } from '../types.js'
@@ -40,7 +37,7 @@ const configure = (lone: LoneCore, configuration: Configuration): void => {
   lone.step({ type: 'propose', proposals: [proposal] })
 }
 
-/** A leader of term 1 that has committed its blank entry. */
+/** Returns the leader of term 1, with its no-op committed. */
 const settledLeader = (voters: readonly number[] = [1, 2, 3], learners: readonly number[] = []): LoneCore => {
   const lone = new LoneCore({ ...plain, configuration: configurationOf(voters, learners) }).lead()
   for (const id of voters.slice(1)) lone.receive(ackFrom(id, 1, 1))
@@ -49,7 +46,7 @@ const settledLeader = (voters: readonly number[] = [1, 2, 3], learners: readonly
 }
 
 describe('6 and thesis 4.1 configurations', () => {
-  it('hold from the moment their entry is in the log, committed or not; voters and quorum change together [D3]', () => {
+  it('take effect, with their quorum, as soon as their entry is appended', () => {
     const lone = settledLeader()
     configure(lone, configurationOf([1, 2, 3, 4]))
     expect(lone.core.configuration.voters).toEqual([1, 2, 3, 4])
@@ -61,7 +58,7 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(lone.core.commitIndex).toBe(2)
   })
 
-  it('go when their entry is cut off [D4]', () => {
+  it('are reverted when their entry is truncated', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     lone.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))] }))
     expect(lone.core.configuration.voters).toHaveLength(4)
@@ -69,7 +66,7 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(lone.core.configuration.voters).toHaveLength(3)
   })
 
-  it('survive a restart, in the log and in the snapshot [D5]', () => {
+  it('survive a restart, in the log and in the snapshot', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     lone.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))], commit: 2 }))
     lone.crash()
@@ -82,14 +79,14 @@ describe('6 and thesis 4.1 configurations', () => {
     expect([lone.core.firstIndex, lone.core.configuration.voters.length]).toEqual([3, 4])
   })
 
-  it('a snapshot carries the one of its own index, not a newer one [C8]', () => {
+  it('are looked up by index, so a snapshot never gets a newer one', () => {
     const lone = settledLeader()
     configure(lone, configurationOf([1, 2, 3, 4]))
     expect(lone.core.configurationAt(asIndex(1)).voters).toEqual([1, 2, 3])
     expect(lone.core.configurationAt(asIndex(2)).voters).toEqual([1, 2, 3, 4])
   })
 
-  it('one change at a time [D2]', () => {
+  it('change one at a time', () => {
     const lone = settledLeader()
     configure(lone, configurationOf([1, 2, 3, 4]))
     configure(lone, configurationOf([1, 2, 3, 4, 5]))
@@ -99,14 +96,14 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(lone.proposals[2]).toMatchObject({ index: 3 })
   })
 
-  it('not even two in one turn [D2]', () => {
+  it('change one at a time even within one batch of proposals', () => {
     const lone = settledLeader()
     const payload = encodeConfiguration(configurationOf([1, 2, 3, 4]))
     lone.step({ type: 'propose', proposals: [1, 2].map((ref) => ({ ref, type: EntryType.configuration, payload })) })
     expect(lone.proposals.map((outcome) => 'index' in outcome)).toEqual([false, true])
   })
 
-  it('no change before an entry of the own term is committed [D1]', () => {
+  it('do not change before the leader has committed an entry of its term', () => {
     const lone = new LoneCore(plain).lead()
     configure(lone, configurationOf([1, 2, 3, 4]))
     expect(lone.proposals).toMatchObject([{ refused: 'INVALID' }])
@@ -115,7 +112,7 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(lone.proposals[1]).toMatchObject({ index: 2 })
   })
 
-  it('what is known of the other peers is kept through a change [D17]', () => {
+  it('leave the progress of the remaining peers unchanged', () => {
     const lone = settledLeader()
     configure(lone, configurationOf([1, 2, 3, 4]))
     expect(lone.core.peers()).toMatchObject([
@@ -125,7 +122,7 @@ describe('6 and thesis 4.1 configurations', () => {
     ])
   })
 
-  it('answers of removed members are not counted any more [D16]', () => {
+  it('exclude removed members from the quorum', () => {
     const lone = settledLeader([1, 2, 3, 4, 5])
     configure(lone, configurationOf([1, 2, 3, 4]))
     for (let i = 0; i < 3; i++) lone.receive(ackFrom(5, 1, 2))
@@ -137,7 +134,7 @@ describe('6 and thesis 4.1 configurations', () => {
 })
 
 describe('6 joint consensus', () => {
-  it('commits with a majority of each half, not of one, and not of all together [D13]', () => {
+  it('commits only with a majority of each half', () => {
     const lone = settledLeader()
     configure(lone, joint([1, 4, 5], [1, 2, 3]))
     lone.receive(ackFrom(2, 1, 2))
@@ -147,7 +144,7 @@ describe('6 joint consensus', () => {
     expect(lone.core.commitIndex).toBe(2)
   })
 
-  it('elects with a majority of each half [D13]', () => {
+  it('elects with a majority of each half', () => {
     const lone = new LoneCore({ ...plain, configuration: joint([1, 4, 5], [1, 2, 3]) })
     lone.tick(1000)
     expect(lone.outbox().map(({ to }) => to)).toEqual([2, 3, 4, 5])
@@ -166,7 +163,7 @@ describe('6 joint consensus', () => {
     expect(lone.core.peers().map(({ id }) => id)).toEqual([2, 4])
   })
 
-  it('is left by the next leader, when the one that began it is gone [D14]', () => {
+  it('is completed by the next leader if the first one fails', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, joint([1, 4], [1, 2]))] }))
     lone.lead()
@@ -189,7 +186,7 @@ describe('thesis 4.2.1 learners', () => {
     expect([lone.core.role, lone.core.term, lone.core.deadlineMs()]).toEqual(['follower', 0, Infinity])
   })
 
-  it('vote: they may be voters already without knowing [D9]', () => {
+  it('grant votes, because they may have been promoted without knowing it', () => {
     for (const configuration of [configurationOf([2, 3], [1]), configurationOf([2, 3])]) {
       const lone = new LoneCore({ ...plain, configuration })
       lone.receive(voteRequest(2, 1))
@@ -197,7 +194,7 @@ describe('thesis 4.2.1 learners', () => {
     }
   })
 
-  it('ask anew for a read that nobody answered, at a later time and not in a circle', () => {
+  it('retry an unanswered ReadIndex request after a timeout, without spinning', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
     lone.receive(heartbeatFrom(2, 1))
     lone.step({ type: 'read', ref: 1 })
@@ -214,7 +211,7 @@ describe('thesis 4.2.1 learners', () => {
 })
 
 describe('thesis 4.2.2 removing the leader', () => {
-  it('it does not count itself in a configuration without it [D11]', () => {
+  it('the leader does not count itself in a configuration that excludes it', () => {
     const lone = settledLeader()
     configure(lone, configurationOf([2, 3]))
     lone.receive(ackFrom(2, 1, 2))
@@ -223,7 +220,7 @@ describe('thesis 4.2.2 removing the leader', () => {
     expect(lone.core.commitIndex).toBe(2)
   })
 
-  it('it leads until that is committed, then steps down, and tells the others what is committed [D12]', () => {
+  it('the leader steps down once its removal commits, and sends the commit index to its peers', () => {
     const lone = settledLeader()
     configure(lone, configurationOf([2, 3]))
     expect(lone.core.role).toBe('leader')
@@ -250,7 +247,7 @@ describe('thesis 4.2.2 removing the leader', () => {
     expect(lone.core.role).toBe('leader')
   })
 
-  it('also after a restart that forgets that it was ever committed as a voter: the other one needs its log', () => {
+  it('a removed voter also campaigns after a restart loses its commit index, because the remaining voter needs its log', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([2], [1]) })
     const steps = [joint([1, 2], [2]), configurationOf([1, 2]), joint([2], [1, 2]), configurationOf([2])]
     lone.receive(appendFrom(2, 1, { entries: steps.map((step, at) => configurationEntry(at + 1, 1, step)), commit: 3 }))
@@ -259,7 +256,7 @@ describe('thesis 4.2.2 removing the leader', () => {
     expect([lone.core.commitIndex, lone.core.role]).toEqual([0, 'candidate'])
   })
 
-  it('one that a committed configuration leaves out does not', () => {
+  it('a voter whose removal is committed does not campaign', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
     lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))], commit: 2 }))
     lone.tick(10_000)
@@ -273,7 +270,7 @@ describe('8 and thesis 6.4 reads', () => {
     return refs
   }
 
-  it('need a majority that answers after they began [E1]', () => {
+  it('need responses from a majority to a round that began after them', () => {
     const lone = settledLeader([1, 2, 3, 4, 5])
     const ref = read(lone)
     lone.receive(heartbeatAnswer(2, 1, 1))
@@ -284,7 +281,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('an append that carries the round confirms it as well', () => {
+  it('are also confirmed by an append that carries the round', () => {
     const lone = settledLeader()
     const ref = read(lone)
     lone.propose('x')
@@ -293,7 +290,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('answers to an earlier round confirm nothing later, nor do rounds that never were [E3]', () => {
+  it('are not confirmed by responses to an earlier or unknown round', () => {
     const lone = settledLeader()
     read(lone)
     lone.receive(heartbeatAnswer(2, 1, 1))
@@ -307,7 +304,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('wait until an entry of the leader’s term is committed [E2, E6]', () => {
+  it('wait until an entry of the leader’s term is committed', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] }).lead()
     const ref = read(lone)
     expect(lone.sentTypes()).toEqual([])
@@ -316,7 +313,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toEqual([{ ref, index: 3 }])
   })
 
-  it('those that come while a round is under way share the next one, with its own index [E4]', () => {
+  it('that arrive during a round share the next round and its index', () => {
     const lone = settledLeader()
     const first = read(lone)
     lone.propose('x')
@@ -335,20 +332,20 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toMatchObject([{ ref, refused: 'NOT_LEADER' }])
   })
 
-  it('learners and strangers confirm nothing', () => {
+  it('are not confirmed by learners or non-members', () => {
     const lone = settledLeader([1, 2, 3], [4])
     read(lone)
     for (const id of [4, 9]) lone.receive(heartbeatAnswer(id, 1, 1))
     expect(lone.reads).toEqual([])
   })
 
-  it('are limited in number [H5]', () => {
+  it('are limited in number', () => {
     const lone = new LoneCore({ ...plain, maxPendingReads: 2 }).lead()
     for (let i = 0; i < 3; i++) read(lone)
     expect(lone.reads).toMatchObject([{ refused: 'OVERLOADED' }])
   })
 
-  it('go on when the configuration shrinks to those who have answered', () => {
+  it('complete when the configuration shrinks so that the responses form a quorum', () => {
     const lone = settledLeader([1, 2, 3, 4])
     const ref = read(lone)
     lone.receive(heartbeatAnswer(2, 1, 1))
@@ -357,7 +354,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('of a follower: only the leader’s answer to the open question counts [E13]', () => {
+  it('on a follower accept only the response of the leader to the pending request', () => {
     const lone = new LoneCore(plain)
     lone.receive(heartbeatFrom(2, 2))
     const ref = read(lone)
@@ -380,7 +377,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(lone.reads).toEqual([{ ref, index: 8 }])
   })
 
-  it('of a follower: questions of an earlier life differ from those of this one', () => {
+  it('on a follower use different request numbers after a restart', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     const ask = (): number => {
@@ -397,7 +394,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(ask()).not.toBe(before)
   })
 
-  it('of a follower without a leader are refused at once', () => {
+  it('on a follower without a leader are refused immediately', () => {
     const lone = new LoneCore(plain)
     const ref = read(lone)
     expect(lone.reads).toEqual([{ ref, refused: 'NO_LEADER', leaderId: null }])

@@ -1,7 +1,4 @@
-/**
- * The rules of replication, commitment and durability, one test each, named by the section of the Raft paper or the thesis. Letters in
- * brackets (B1, ...) number known bugs of real Raft systems that the rule excludes.
- */
+/** The rules for replication, commitment and durability, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId } from '../types.js'
 import type { Message } from './messages.js'
@@ -34,14 +31,14 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     ['too short a log', [1], [3, 1], { conflictTerm: 0, conflictIndex: 2, lastIndex: 1 }],
     ['another term at prevLogIndex', [1, 2, 2, 2], [4, 3], { conflictTerm: 2, conflictIndex: 2, lastIndex: 4 }],
     ['an empty log', [], [3, 1], { conflictTerm: 0, conflictIndex: 1, lastIndex: 0 }],
-  ] as const)('2. refuses with %s, saying how far to go back, and cuts off nothing [B5, B8]', (_name, log, prev, conflict) => {
+  ] as const)('2. refuses with %s, returns a conflict hint, and truncates nothing', (_name, log, prev, conflict) => {
     const lone = new LoneCore({ ...plain, log })
     lone.receive(appendFrom(2, 3, { prev, terms: [3] }))
     expect(lone.last('appendEntriesResponse').rejected).toEqual({ prevLogIndex: prev[0], ...conflict })
     expect(lone.terms()).toEqual(log)
   })
 
-  it('3. cuts off an entry that conflicts, and all that follow it', () => {
+  it('3. truncates a conflicting entry and all that follow it', () => {
     const lone = new LoneCore({ ...plain, log: [1, 2, 2, 2] })
     lone.receive(appendFrom(2, 3, { prev: [1, 1], terms: [3] }))
     expect(lone.terms()).toEqual([1, 3])
@@ -53,21 +50,21 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     ['an empty append', [1, 1], []],
     ['an append that is here already', [1, 1], [1, 1]],
     ['an append from the very beginning', [0, 0], [1, 1]],
-  ] as const)('3. keeps what follows %s [B7]', (_name, prev, terms) => {
+  ] as const)('3. keeps later entries after %s', (_name, prev, terms) => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1] })
     lone.receive(appendFrom(2, 1, { prev, terms }))
     expect([lone.terms(), lone.last('appendEntriesResponse').matchIndex]).toEqual([[1, 1, 1, 1], prev[0] + terms.length])
   })
 
-  it('4. appends what is not there yet, behind what is', () => {
+  it('4. appends only the entries that it lacks', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] })
     lone.receive(appendFrom(2, 3, { prev: [1, 1], terms: [1, 2, 3] }))
     expect(lone.terms()).toEqual([1, 1, 2, 3])
     expect(lone.disk.log.entries).toHaveLength(4)
   })
 
-  it('5. commits up to the leader, but never beyond the last entry that the append has shown to agree [B10]', () => {
-    // Entries 3 and 4 of an old term are still here; the leader's are others.
+  it('5. advances its commit index no further than the last entry that the append has matched', () => {
+    // Entries 3 and 4 are of an old term, and differ from the leader's.
     const lone = new LoneCore({ ...plain, log: [1, 1, 2, 2] })
     lone.receive(appendFrom(2, 3, { prev: [1, 1], terms: [1], commit: 4 }))
     expect(lone.core.commitIndex).toBe(2)
@@ -75,20 +72,20 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     expect([lone.core.commitIndex, lone.terms()]).toEqual([3, [1, 1, 3, 3]])
   })
 
-  it('an acknowledgement names what the append has shown, not the own last index [B6]', () => {
+  it('acknowledges the last index of the append, not of its own log', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 2, 2] })
     lone.receive(appendFrom(2, 3, { prev: [1, 1] }))
     expect(lone.last('appendEntriesResponse')).toMatchObject({ matchIndex: 1, rejected: null })
   })
 
-  it('a committed entry is never replaced: a leader that wants that stops the member [B9]', () => {
+  it('stops with CORRUPT instead of replacing a committed entry', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 3))
     expect(lone.core.commitIndex).toBe(3)
     expect(() => lone.receive(appendFrom(3, 2, { prev: [1, 1], terms: [2] }))).toThrow(expect.objectContaining({ code: 'CORRUPT' }))
   })
 
-  it('a consistency check that fails on a committed entry stops the member [B9]', () => {
+  it('a consistency check that fails on a committed entry stops the member', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 3))
     for (const index of [2, 3]) {
@@ -96,7 +93,7 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     }
   })
 
-  it('entries that do not follow prevLogIndex stop the member [B14]', () => {
+  it('entries that do not follow prevLogIndex stop the member', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1] })
     expect(() => lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: commands(4, [1]) }))).toThrow(
       expect.objectContaining({ code: 'INVARIANT' }),
@@ -107,7 +104,7 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     )
   })
 
-  it('a heartbeat commits, and stops a member that does not have what it had acknowledged [C20]', () => {
+  it('commits on a heartbeat, and stops with CORRUPT if it has lost acknowledged entries', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] })
     lone.receive(heartbeatFrom(2, 1, 2))
     expect(lone.core.commitIndex).toBe(2)
@@ -116,7 +113,7 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
 })
 
 describe('5.3 leaders', () => {
-  it('begin with nextIndex behind their own log, and know of nobody what matches [B4]', () => {
+  it('start every peer with nextIndex after their own log and matchIndex 0', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] }).lead()
     expect(lone.core.peers()).toMatchObject([
       { id: 2, matchIndex: 0, nextIndex: 3, state: 'probe' },
@@ -164,14 +161,14 @@ describe('5.3 leaders', () => {
     ['the leader does not know the term: to its first entry', [1, 1, 3, 3], { term: 2, from: 2, last: 4 }, 2],
     ['never forwards, whatever the refusal says', [1, 1, 1, 1], { from: 9, last: 8 }, 4],
     ['never below 1', [2, 2, 2, 2], { term: 1, from: 0, last: 4 }, 1],
-  ] as const)('go back by whole terms: %s [H4]', (_name, log, conflict, next) => {
+  ] as const)('go back by whole terms: %s', (_name, log, conflict, next) => {
     const lone = new LoneCore({ ...plain, log }).lead()
     lone.receive(refusalFrom(2, lone.core.term, 4, conflict))
     expect(lone.core.peers()[0]).toMatchObject({ nextIndex: next, state: 'probe' })
     expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: next - 1 }])
   })
 
-  it('believe no refusal that is late, or below what matches [B12]', () => {
+  it('ignore a rejection that is outdated or below matchIndex', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1] }).lead()
     lone.receive(ackFrom(2, 2, 4))
     lone.outbox()
@@ -184,7 +181,7 @@ describe('5.3 leaders', () => {
     ])
   })
 
-  it('count no acknowledgement of what they do not have', () => {
+  it('ignore an acknowledgement beyond their own log', () => {
     const lone = new LoneCore(plain).lead()
     lone.receive(ackFrom(2, 1, 99))
     expect([lone.core.commitIndex, lone.core.peers()[0]?.matchIndex]).toEqual([0, 0])
@@ -208,7 +205,7 @@ describe('5.3 leaders', () => {
     expect(appends(lone)).toHaveLength(1)
   })
 
-  it('pack entries by bytes; a larger one travels alone, and none is left out [B14]', () => {
+  it('batch entries by size, send an oversized one alone, and skip none', () => {
     const lone = new LoneCore({ ...plain, maxMessageBytes: 10 }).lead()
     lone.receive(ackFrom(2, 1, 1))
     lone.outbox()
@@ -218,7 +215,7 @@ describe('5.3 leaders', () => {
     expect(sent.map(({ prevLogIndex }) => prevLogIndex)).toEqual([1, 3, 4, 6])
   })
 
-  it('repair a peer without a new proposal: the answer to a heartbeat shows what is missing [B18]', () => {
+  it('resume replication on a heartbeat response, without a new proposal', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] }).lead()
     lone.outbox()
     lone.receive(heartbeatAnswer(2, 2))
@@ -227,7 +224,7 @@ describe('5.3 leaders', () => {
     expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [{ index: 3 }] }])
   })
 
-  it('open a window that is full of lost appends [B20]', () => {
+  it('recover when the window is full of lost appends', () => {
     const lone = new LoneCore({ ...plain, maxInflightMessages: 1, maxEntriesPerMessage: 1 }).lead()
     lone.receive(ackFrom(2, 1, 1))
     lone.propose('a', 'b')
@@ -244,7 +241,7 @@ describe('5.3 leaders', () => {
     expect(appends(lone)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [{ index: 3 }] }])
   })
 
-  it('send no more than the window holds to a peer whose disk hangs, however many heart-beats it answers', () => {
+  it('send no more than the window to a peer with a stalled disk, even if it answers heartbeats', () => {
     const lone = new LoneCore({ ...plain, maxInflightMessages: 2, maxEntriesPerMessage: 1 }).lead()
     lone.receive(ackFrom(2, 1, 1))
     for (let beat = 0; beat < 20; beat++) {
@@ -255,7 +252,7 @@ describe('5.3 leaders', () => {
     expect(appends(lone).flatMap(({ to, entries }) => (to === 2 ? entries : []))).toMatchObject([{ index: 2 }, { index: 3 }])
   })
 
-  it('one peer in trouble stops nobody else [B19]', () => {
+  it('commit although one peer rejects appends', () => {
     const lone = new LoneCore(plain).lead()
     lone.receive(ackFrom(3, 1, 1))
     lone.receive(refusalFrom(2, 1, 0, { from: 1, last: 0 }))
@@ -265,7 +262,7 @@ describe('5.3 leaders', () => {
     expect(lone.core.commitIndex).toBe(2)
   })
 
-  it('send heartbeats to idle peers, at their own pace', () => {
+  it('send heartbeats to idle peers at the heartbeat interval', () => {
     const lone = new LoneCore(plain).lead()
     lone.tick(49)
     expect(lone.sent).toEqual([])
@@ -273,7 +270,7 @@ describe('5.3 leaders', () => {
     expect(lone.sentTypes()).toEqual(['heartbeat', 'heartbeat'])
   })
 
-  it('heartbeats commit only what is known to match [B11]', () => {
+  it('heartbeats commit only what is known to match', () => {
     const lone = new LoneCore(plain).lead()
     lone.propose('x')
     lone.receive(ackFrom(2, 1, 2))
@@ -286,13 +283,13 @@ describe('5.3 leaders', () => {
     ])
   })
 
-  it('bring the last commit to an idle cluster', () => {
+  it('send the final commit index when no more proposals arrive', () => {
     const lone = new LoneCore(plain).lead()
     lone.receive(ackFrom(2, 1, 1))
     expect(lone.last('heartbeat')).toMatchObject({ to: 2, commit: 1 })
   })
 
-  it('a tail of foreign terms is repaired in as many round trips as it has terms [H4]', () => {
+  it('repair a divergent suffix in as many round trips as it has terms', () => {
     const foreign = [1, 2, 2, 2, 2, 2, 4, 4, 4, 4, 4, 4, 6, 6, 6, 6]
     const own = [1, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 5]
     const lone = new LoneCore({ ...plain, log: own, term: 7 }).lead()
@@ -321,7 +318,7 @@ describe('5.4.2 commitment', () => {
     expect(lone.core.commitIndex).toBe(commit)
   })
 
-  it('an entry of an older term is not committed by counting, but together with one of this term (figure 8) [B1]', () => {
+  it('an entry of an older term is not committed by counting, but together with one of this term (figure 8)', () => {
     const lone = new LoneCore({ ...plain, noop: false, log: [1, 2], term: 3 }).lead()
     expect(lone.core.term).toBe(4)
     for (const id of [2, 3]) lone.receive(ackFrom(id, 4, 2))
@@ -331,20 +328,20 @@ describe('5.4.2 commitment', () => {
     expect(lone.core.commitIndex).toBe(3)
   })
 
-  it('8. a new leader appends a blank entry of its term, so that older entries need not wait for a client', () => {
+  it('8. a new leader appends a no-op, so older entries commit without waiting for a client', () => {
     const lone = new LoneCore({ ...plain, log: [1, 2] }).lead()
     expect(lone.terms()).toEqual([1, 2, 3])
     lone.receive(ackFrom(2, 3, 3))
     expect(lone.core.commitIndex).toBe(3)
   })
 
-  it('the same acknowledgement twice is one [A10]', () => {
+  it('a duplicate acknowledgement counts once', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
     for (let i = 0; i < 5; i++) lone.receive(ackFrom(2, 1, 1))
     expect(lone.core.commitIndex).toBe(0)
   })
 
-  it('acknowledgements of an earlier leadership are not counted [B4]', () => {
+  it('acknowledgements from an earlier term of the same leader are not counted', () => {
     const lone = new LoneCore({ ...plain, log: [1] }).lead()
     lone.receive(ackFrom(2, 2, 1))
     lone.receive(heartbeatFrom(3, 3))
@@ -357,7 +354,7 @@ describe('5.4.2 commitment', () => {
     expect([lone.core.commitIndex, lone.core.peers().map(({ matchIndex }) => matchIndex)]).toEqual([0, [0, 0]])
   })
 
-  it('the leader counts its own log by what its disk has completed [B17]', () => {
+  it('the leader counts its own entries only when they are durable', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3]) }).lead()
     lone.diskHeld = true
     lone.propose('x')
@@ -367,7 +364,7 @@ describe('5.4.2 commitment', () => {
     expect(lone.core.commitIndex).toBe(2)
   })
 
-  it('and commits without its own disk when the others are a majority', () => {
+  it('the leader commits without its own disk when its peers form a majority', () => {
     const lone = new LoneCore(plain).lead()
     lone.diskHeld = true
     lone.propose('x')
@@ -375,7 +372,7 @@ describe('5.4.2 commitment', () => {
     expect([lone.core.commitIndex, lone.core.stableIndex]).toEqual([2, 1])
   })
 
-  it('a single member commits when its disk is done [B17]', () => {
+  it('a single member commits when its write is durable', () => {
     const lone = new LoneCore({ configuration: configurationOf([1]) }).lead()
     lone.diskHeld = true
     lone.propose('x')
@@ -384,13 +381,13 @@ describe('5.4.2 commitment', () => {
     expect(lone.core.commitIndex).toBe(2)
   })
 
-  it('learners are not counted [D10]', () => {
+  it('learners are not counted', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3], [4, 5]) }).lead()
     for (const id of [4, 5]) lone.receive(ackFrom(id, 1, 1))
     expect(lone.core.commitIndex).toBe(0)
   })
 
-  it('heart-beats leave in time while appends are under way that nobody answers [H1]', () => {
+  it('heartbeats are sent on time while appends are unacknowledged', () => {
     const lone = new LoneCore({ ...plain, heartbeatIntervalMs: 50, electionTimeoutMs: 500 }).lead()
     for (const peer of [2, 3]) lone.receive(ackFrom(peer, 1, 1))
     lone.propose('on its way')
@@ -402,7 +399,7 @@ describe('5.4.2 commitment', () => {
     }
   })
 
-  it('a leader accepts only so much beyond what is committed [H3]', () => {
+  it('a leader limits its uncommitted bytes', () => {
     const lone = new LoneCore({ ...plain, maxUncommittedBytes: 10 }).lead()
     lone.propose('12345678', '123', '12')
     expect([...lone.proposals].sort((a, b) => a.ref - b.ref)).toMatchObject([{ index: 2 }, { refused: 'OVERLOADED' }, { index: 3 }])
@@ -426,7 +423,7 @@ describe('5.3 and 3.8 durability', () => {
     expect(lone.outbox()).toMatchObject([{ type: 'appendEntriesResponse', matchIndex: 2, rejected: null }])
   })
 
-  it('also an append whose entries are here already, but still on their way to the disk', () => {
+  it('a duplicate append is also acknowledged only when its entries are durable', () => {
     const lone = new LoneCore({ ...plain, term: 1 })
     lone.diskHeld = true
     const append = appendFrom(2, 1, { terms: [1] })
@@ -437,7 +434,7 @@ describe('5.3 and 3.8 durability', () => {
     expect(lone.sentTypes()).toEqual(['appendEntriesResponse', 'appendEntriesResponse'])
   })
 
-  it('writes complete one after the other; each releases what relied on it', () => {
+  it('each completed write releases the acknowledgement that depends on it', () => {
     const lone = new LoneCore({ ...plain, term: 1 })
     lone.diskHeld = true
     for (const index of [1, 2, 3]) lone.receive(appendFrom(2, 1, { prev: [index - 1, index - 1 && 1], terms: [1] }))
@@ -449,7 +446,7 @@ describe('5.3 and 3.8 durability', () => {
     expect([complete(), complete(), complete()]).toEqual([1, 2, 3])
   })
 
-  it('a leader of a single term with two disks at work: the late completion of a replaced entry proves nothing [B16]', () => {
+  it('the late completion of an overwritten entry neither advances stableIndex nor sends an acknowledgement', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     lone.diskHeld = true
     lone.receive(appendFrom(2, 2, { prev: [1, 1], terms: [2] }))
@@ -461,7 +458,7 @@ describe('5.3 and 3.8 durability', () => {
     expect(lone.outbox()).toMatchObject([{ term: 3, matchIndex: 2 }])
   })
 
-  it('a crash brings back exactly what is on the disk; the commit index is learned anew [E6]', () => {
+  it('a restart recovers only the durable log, and resets the commit index', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1] })
     lone.receive(heartbeatFrom(2, 1, 2))
     lone.diskHeld = true
@@ -471,7 +468,7 @@ describe('5.3 and 3.8 durability', () => {
     expect([lone.core.commitIndex, lone.core.lastIndex]).toEqual([0, 2])
   })
 
-  it('entries in memory are dropped with their log, never handed out again [B15]', () => {
+  it('an overwritten entry is never returned from the cache', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     lone.receive(appendFrom(2, 2, { prev: [1, 1], entries: [command(2, 2, 'old')] }))
     lone.receive(appendFrom(3, 3, { prev: [1, 1], entries: [command(2, 3, 'new')], commit: 2 }))
@@ -479,7 +476,7 @@ describe('5.3 and 3.8 durability', () => {
     expect(new TextDecoder().decode(entry?.payload)).toBe('new')
   })
 
-  it('an entry of the log keeps the term and the time it was given', () => {
+  it('an entry has the same term and timestamp on every member', () => {
     const cluster = new TestCluster(3, plain)
     cluster.elect(1)
     cluster.advance(40)

@@ -1,7 +1,4 @@
-/**
- * The rules of snapshots and log compaction, one test each, named by the section of the Raft paper or the thesis. Letters in brackets
- * (C1, ...) number known bugs of real Raft systems that the rule excludes.
- */
+/** The rules for snapshots and log compaction, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
 import { encodeConfiguration } from '../log/configuration-codec.js'
 import { asIndex, asMemberId, asTerm, EntryType } from '../types.js'
@@ -32,7 +29,7 @@ const installResponse = (from: number, term: number, index: number, next: number
   installed: next === 'installed',
 })
 
-/** A leader of term 2 whose log begins behind a snapshot of entries 1 to 4 and ends with its blank entry 6. */
+/** Returns the leader of term 2, with a snapshot of entries 1 to 4 and a log that ends with its no-op at 6. */
 const compactedLeader = (snapshotWindowBytes = 4): LoneCore => {
   const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1, 1], snapshotChunkBytes: 4, snapshotWindowBytes }).lead()
   lone.receive(ackFrom(3, 2, 6))
@@ -43,7 +40,7 @@ const compactedLeader = (snapshotWindowBytes = 4): LoneCore => {
   return lone
 }
 
-/** Answers the open question for a chunk. */
+/** Completes the latest pending chunk read. */
 const readChunk = (lone: LoneCore): void => {
   const read = lone.snapshotReads.pop()
   if (read === undefined) throw new Error('no chunk was asked for')
@@ -59,7 +56,7 @@ const readChunk = (lone: LoneCore): void => {
 }
 
 describe('7 the receiver of InstallSnapshot (figure 13)', () => {
-  it('1. refuses an earlier term with its own, and a later one makes it a follower of it', () => {
+  it('1. rejects an earlier term, and becomes a follower for a later one', () => {
     const lone = new LoneCore({ ...plain, term: 5 })
     lone.receive(chunkFrom(2, 4, snapshotOf(3, 3)))
     expect([lone.last('heartbeatResponse').term, lone.chunks]).toEqual([5, []])
@@ -68,7 +65,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([lone.core.role, lone.core.leaderId, lone.core.term]).toEqual(['follower', 2, 9])
   })
 
-  it('2. to 4. stores the pieces and says where it wants to go on', () => {
+  it('2. to 4. stores each chunk and responds with the next offset', () => {
     const lone = new LoneCore(plain)
     const meta = snapshotOf(3, 1)
     lone.receive(chunkFrom(2, 1, meta, 0, 4))
@@ -77,7 +74,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(lone.last('installSnapshotResponse')).toMatchObject({ snapshotIndex: 3, nextOffset: 4, installed: false })
   })
 
-  it('6. keeps what follows the snapshot when the log holds its last entry; nothing is installed [C10]', () => {
+  it('6. keeps what follows the snapshot when the log holds its last entry; nothing is installed', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1))
     lone.step({ type: 'snapshotReceived', meta: snapshotOf(3, 1) })
@@ -85,7 +82,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(lone.last('installSnapshotResponse')).toMatchObject({ snapshotIndex: 3, installed: true })
   })
 
-  it('7. discards the whole log when it does not, also what lies above [C12]', () => {
+  it('7. discards the whole log otherwise, including entries after the snapshot', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 2, 2, 2] })
     lone.receive(heartbeatFrom(2, 3))
     lone.step({ type: 'snapshotReceived', meta: snapshotOf(4, 3) })
@@ -93,7 +90,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(lone.disk.log.entries).toEqual([])
   })
 
-  it('8. resets the state, and takes over the configuration [C7]', () => {
+  it('8. restores the state and the configuration from the snapshot', () => {
     const lone = new LoneCore(plain)
     lone.receive(heartbeatFrom(2, 1))
     const meta = snapshotOf(4, 1, configurationOf([1, 2, 3, 4, 5]))
@@ -104,7 +101,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(lone.core.configuration.voters).toEqual([1, 2, 3, 4, 5])
   })
 
-  it('is ignored when it is older than what is committed, and acknowledged [C11]', () => {
+  it('acknowledges a snapshot of committed entries without installing it', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 4))
     for (const index of [2, 4]) {
@@ -114,7 +111,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([lone.chunks, lone.core.commitIndex, lone.terms()]).toEqual([[], 4, [1, 1, 1, 1]])
   })
 
-  it('a file that was complete only after the log had caught up is not installed [C11]', () => {
+  it('does not install a snapshot that the log has overtaken during the transfer', () => {
     const lone = new LoneCore(plain)
     const meta = snapshotOf(2, 1)
     lone.receive(chunkFrom(2, 1, meta))
@@ -123,7 +120,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([lone.restored, lone.terms(), lone.core.commitIndex]).toEqual([[], [1, 1, 1], 3])
   })
 
-  it('is acknowledged when it is durable', () => {
+  it('acknowledges a snapshot only when it is durable', () => {
     const lone = new LoneCore({ ...plain, term: 1 })
     lone.receive(heartbeatFrom(2, 1))
     lone.outbox()
@@ -134,7 +131,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(lone.outbox()).toMatchObject([{ type: 'installSnapshotResponse', installed: true }])
   })
 
-  it('two in a short time: the newer one counts, and neither goes back [C17]', () => {
+  it('keeps the newest of several snapshots that arrive in quick succession', () => {
     const lone = new LoneCore({ ...plain, term: 1 })
     lone.receive(heartbeatFrom(2, 1))
     lone.diskHeld = true
@@ -145,7 +142,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([lone.core.commitIndex, lone.core.firstIndex, lone.disk.snapshot?.index]).toEqual([8, 9, 8])
   })
 
-  it('an uncommitted configuration of the replaced log is forgotten, not kept because it is newer than that in the snapshot [C9]', () => {
+  it('discards an uncommitted configuration together with the replaced log', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
     const uncommitted = {
       ...command(2, 2),
@@ -162,7 +159,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(lone.core.configuration.voters).toEqual([1, 2, 3])
   })
 
-  it('a candidate whose log is replaced gives up [A20]', () => {
+  it('abandons its candidacy when a snapshot replaces its log', () => {
     const lone = new LoneCore(plain)
     lone.tick(1000)
     expect(lone.core.role).toBe('candidate')
@@ -172,7 +169,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
 })
 
 describe('7 the leader', () => {
-  it('sends the snapshot to a peer that needs what is compacted, chunk by chunk, then the log behind it', () => {
+  it('sends a peer that needs compacted entries the snapshot, chunk by chunk, and then the log', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     expect(lone.core.peers()[0]).toMatchObject({ id: 2, state: 'snapshot' })
@@ -191,7 +188,7 @@ describe('7 the leader', () => {
     expect(lone.last('appendEntries')).toMatchObject({ to: 2, prevLogIndex: 4, entries: [{ index: 5 }, { index: 6 }] })
   })
 
-  it('goes on where the receiver wants: resumed, or from the beginning [C14]', () => {
+  it('continues at the offset that the receiver requests, including 0', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(lone)
@@ -201,7 +198,7 @@ describe('7 the leader', () => {
     expect(lone.snapshotReads.at(-1)).toMatchObject({ offset: 0 })
   })
 
-  it('the same answer twice does not double the stream [C14]', () => {
+  it('sends no extra chunk for a duplicate response', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(lone)
@@ -210,7 +207,7 @@ describe('7 the leader', () => {
     expect(lone.snapshotReads).toHaveLength(1)
   })
 
-  it('keeps as many chunks under way as the window has room for', () => {
+  it('keeps as many chunks in flight as the window allows', () => {
     const lone = compactedLeader(8)
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     expect(lone.snapshotReads.map(({ offset, maxBytes }) => [offset, maxBytes])).toEqual([
@@ -219,13 +216,13 @@ describe('7 the leader', () => {
     ])
     lone.receive(installResponse(2, 2, 4, 4))
     expect(lone.snapshotReads.at(-1)).toMatchObject({ offset: 8, maxBytes: 2 })
-    // What the peer has already said to have is not sent to it any more, whenever it is read.
+    // A chunk that the peer has acknowledged is not sent, even if its read completes later.
     lone.snapshotReads.splice(1)
     readChunk(lone)
     expect(lone.sentTypes()).not.toContain('installSnapshot')
   })
 
-  it('goes back to where chunks were lost when nothing moves any more, once', () => {
+  it('resends from the first lost chunk once when the transfer stalls', () => {
     const lone = compactedLeader(12)
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     lone.receive(installResponse(2, 2, 4, 4))
@@ -243,7 +240,7 @@ describe('7 the leader', () => {
 
   it.each([
     ['a hiccup', 80, 2500],
-    ['chunks that take longer than the time-out', 2200, 0],
+    ['chunks that take longer than the timeout', 2200, 0],
   ])('over a slow link %s costs a few windows, not one for each repeated chunk', (_what, chunkMs, pauseMs) => {
     const lone = compactedLeader(64)
     const chunks = 200
@@ -262,7 +259,7 @@ describe('7 the leader', () => {
     expect(carried).toBeLessThanOrEqual(chunks + 3 * 16)
   })
 
-  it('a receiver that begins anew, however often it says so, costs one window in a heart-beat', () => {
+  it('resends at most one window per heartbeat, however often the receiver restarts at 0', () => {
     const lone = compactedLeader(8)
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     lone.receive(installResponse(2, 2, 4, 8))
@@ -274,7 +271,7 @@ describe('7 the leader', () => {
     expect(lone.snapshotReads.filter(({ offset }) => offset === 0)).toHaveLength(1)
   })
 
-  it('sends the state itself in place of a snapshot that refers to it, when it is offered', () => {
+  it('switches to a state transfer when one is offered in place of a reference snapshot', () => {
     const lone = compactedLeader(8)
     const state = { ...snapshotOf(6, 2), sizeBytes: 20, checksum: 77, form: 'state' as const }
     lone.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: state })
@@ -287,14 +284,14 @@ describe('7 the leader', () => {
       { offset: 0, meta: state },
       { offset: 4, meta: state },
     ])
-    // The log behind it stays, not that behind the snapshot which it stands for.
+    // The leader keeps the log after the offered state, not after the snapshot that it replaces.
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
     expect(lone.core.firstIndex).toBe(7)
     lone.receive(installResponse(2, 2, 6, 'installed'))
     expect(lone.core.peers()[0]).toMatchObject({ state: 'replicate', matchIndex: 6 })
   })
 
-  it('answers about another snapshot, or of an older term, move nothing', () => {
+  it('ignores responses for another snapshot or an earlier term', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(lone)
@@ -305,7 +302,7 @@ describe('7 the leader', () => {
     expect(lone.core.peers()[0]).toMatchObject({ state: 'snapshot', matchIndex: 0 })
   })
 
-  it('asks again after a while when a chunk or its answer is lost', () => {
+  it('retries after a timeout when a chunk or its response is lost', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(lone)
@@ -317,7 +314,7 @@ describe('7 the leader', () => {
     expect(lone.snapshotReads).toHaveLength(1)
   })
 
-  it('a file that can not be read is not asked for again at once; a newer one is', () => {
+  it('waits before it retries an unreadable snapshot, unless there is a newer one', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     lone.snapshotReads = []
@@ -333,7 +330,7 @@ describe('7 the leader', () => {
     expect(lone.snapshotReads).toMatchObject([{ meta: { index: 6 } }])
   })
 
-  it('keeps the log behind a snapshot that a living peer is being sent [C15]', () => {
+  it('keeps the entries after a snapshot that a live peer is receiving', () => {
     const lone = compactedLeader()
     lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
@@ -345,13 +342,13 @@ describe('7 the leader', () => {
     expect(dead.core.firstIndex).toBe(7)
   })
 
-  it('keeps it also while the peer goes through the log behind its snapshot, but not for ever [C15]', () => {
+  it('keeps those entries for a limited time while the peer catches up after the snapshot', () => {
     const sent = (awayMs = 0): LoneCore => {
       const lone = compactedLeader()
       lone.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
       lone.nowMs += awayMs
       lone.receive(heartbeatAnswer(2, 2))
-      // Larger than the log may become while it is sent: the leader has gone on.
+      // The leader takes a newer snapshot during the transfer.
       lone.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
       lone.receive(installResponse(2, 2, 4, 'installed'))
       return lone
@@ -363,7 +360,7 @@ describe('7 the leader', () => {
     lone.step({ type: 'tick' })
     expect(lone.core.firstIndex).toBe(7)
 
-    // The time for which it was away while the snapshot was sent does not count.
+    // Time in which the peer was unreachable during the transfer does not count.
     for (const slow of [sent(), sent(60_000)]) {
       for (let past = 0; past < 2500; past += 500) {
         expect(slow.core.firstIndex).toBe(5)
@@ -375,13 +372,13 @@ describe('7 the leader', () => {
     }
   })
 
-  it('a conflict right above the snapshot needs no snapshot: the term at its end is known', () => {
+  it('resolves a conflict just after the snapshot from the log, because it knows the last term of the snapshot', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1, 1, 2, 2] }).lead()
     lone.receive(ackFrom(3, 3, 8))
     lone.step({ type: 'applied', index: asIndex(8) })
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(5, 1), firstIndexToKeep: asIndex(6) })
     lone.outbox()
-    // The peer holds entries of term 1 where the leader has others; term 1 ended here at 5, which the snapshot has replaced.
+    // The peer's entries 6 and 7 are of term 1. On the leader, term 1 ends at index 5, inside the snapshot.
     lone.receive(refusalFrom(2, 3, 7, { term: 1, from: 1, last: 7 }))
     expect(lone.core.peers()[0]).toMatchObject({ state: 'probe', nextIndex: 6 })
     expect(lone.last('appendEntries')).toMatchObject({ to: 2, prevLogIndex: 5, prevLogTerm: 1 })
@@ -395,7 +392,7 @@ describe('7 the leader', () => {
     expect(lone.sentTypes()).toEqual([])
     lone.step({ type: 'loaded', peer: asMemberId(2), from: asIndex(1), entries: lone.disk.log.entries.slice(0, 2) })
     expect(lone.last('appendEntries')).toMatchObject({ prevLogIndex: 0, entries: [{ index: 1 }, { index: 2 }] })
-    // The same answer again belongs to no question.
+    // A duplicate result matches no pending load.
     lone.outbox()
     lone.step({ type: 'loaded', peer: asMemberId(2), from: asIndex(1), entries: lone.disk.log.entries.slice(0, 2) })
     expect(lone.sent).toEqual([])
@@ -403,7 +400,7 @@ describe('7 the leader', () => {
 })
 
 describe('7 local snapshots', () => {
-  it('the log below goes, except what is to be kept and what is not durable yet', () => {
+  it('compact the log, except for trailing entries and those that are not yet durable', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 4))
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(3) })
@@ -414,7 +411,7 @@ describe('7 local snapshots', () => {
     expect(lone.core.firstIndex).toBe(5)
   })
 
-  it('an older one than is known changes nothing', () => {
+  it('are ignored if they are older than the current snapshot', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 4))
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(4) })
@@ -422,7 +419,7 @@ describe('7 local snapshots', () => {
     expect([lone.core.firstIndex, lone.core.snapshotMeta?.index]).toEqual([4, 4])
   })
 
-  it('an append from below is accepted: what is committed agrees [C13]', () => {
+  it('do not prevent an append that starts inside the snapshot', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1] })
     lone.receive(heartbeatFrom(2, 1, 4))
     lone.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })
@@ -431,7 +428,7 @@ describe('7 local snapshots', () => {
     expect([lone.core.firstIndex, lone.terms(), lone.core.commitIndex]).toEqual([5, [1], 5])
   })
 
-  it('a restart begins at the snapshot, with its term and configuration [C4, C18]', () => {
+  it('a restart begins at the snapshot, with its term and configuration', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 2] })
     lone.receive(heartbeatFrom(2, 2, 3))
     lone.disk.writeSnapshot(snapshotOf(3, 2))
@@ -444,22 +441,22 @@ describe('7 local snapshots', () => {
     expect(lone.last('requestVoteResponse').granted).toBe(false)
   })
 
-  it('a snapshot that became durable before the term of its last entry brings that term back', () => {
+  it('restore their last term after a crash, if the term was not yet durable', () => {
     const lone = new LoneCore({ ...plain, log: [1] })
-    // Committed by the disks of others, applied and written to a snapshot, while the own log still waits for its disk.
+    // The entry is committed by other disks, applied and snapshotted while the local log write is still pending.
     lone.diskHeld = true
     lone.receive(appendFrom(2, 4, { prev: [1, 1], terms: [4], commit: 2 }))
     lone.step({ type: 'applied', index: asIndex(2) })
     lone.disk.writeSnapshot(snapshotOf(2, 4))
     lone.crash()
     expect([lone.core.term, lone.core.votedFor, lone.core.lastIndex]).toEqual([4, null, 2])
-    // It has shown no vote of that term to anybody, so it is free to vote.
+    // The member has sent no vote in that term, so it may still vote.
     lone.diskHeld = false
     lone.receive(voteRequest(3, 4, { last: [2, 4] }))
     expect(lone.last('requestVoteResponse').granted).toBe(true)
   })
 
-  it('a log that does not connect to its snapshot does not start [C4]', () => {
+  it('prevent a start if there is a gap between snapshot and log', () => {
     const lone = new LoneCore({ ...plain, log: [1, 1, 1, 1] })
     lone.disk.log.compactBelow(4)
     lone.disk.snapshot = snapshotOf(1, 1)

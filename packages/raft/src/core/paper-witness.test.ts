@@ -8,7 +8,7 @@ import { memberOf } from './core-simulation-membership.test-support.js'
 import type { MembershipChange } from './membership-change.js'
 import { configurationOf } from './test-cluster.test-support.js'
 
-/** Witnesses, and changes of membership through the input of their own: thesis, chapter 4. */
+/** Witnesses, and membership changes through the `change` input (thesis, chapter 4). */
 
 const plain = { preVote: false, checkQuorum: false } as const
 const withWitness = (id: number, voters = [1, 2, 3]): Configuration => ({ ...configurationOf(voters), witnesses: [asMemberId(id)] })
@@ -23,7 +23,7 @@ const configured = (index: number, term: number, configuration: Configuration): 
   payload: encodeConfiguration(configuration),
 })
 
-/** A leader of term 1 whose blank entry is committed. */
+/** Returns the leader of term 1, with its no-op committed. */
 function settled(configuration: Configuration): LoneCore {
   const lone = new LoneCore({ ...plain, configuration }).lead()
   for (const id of configuration.voters.slice(1)) lone.receive(ackFrom(id, 1, 1))
@@ -43,7 +43,7 @@ function change(lone: LoneCore, changes: readonly MembershipChange[], force = fa
 const add = (id: number): MembershipChange => ({ type: 'add', member: memberOf(id), promote: true, witness: false })
 
 describe('a leader with a witness', () => {
-  it('strips commands, and gives it nothing before a voter with data holds it', () => {
+  it('sends it commands without payload, and only once they are durable on a voter with data', () => {
     const lone = settled(withWitness(3))
     lone.diskHeld = true
     lone.propose('secret')
@@ -55,7 +55,7 @@ describe('a leader with a witness', () => {
     expect(sentTo(3).map(({ type, payload }) => [type, payload.length])).toEqual([[EntryType.stripped, 0]])
   })
 
-  it('sends it a snapshot without state, also when its own refers to a state that travels as it is', () => {
+  it('sends it a snapshot without state, even if other peers get a state transfer', () => {
     const lone = settled(withWitness(3))
     lone.propose('a')
     lone.receive(ackFrom(2, 1, 2))
@@ -68,7 +68,7 @@ describe('a leader with a witness', () => {
     expect([snapshot, done]).toEqual([{ ...meta, sizeBytes: 0, checksum: 0 }, true])
   })
 
-  it('gives it nothing more once it has left: before anybody with data holds that, its vote may still be needed', () => {
+  it('does not send it the configuration that removes it, because its vote may still be needed', () => {
     const lone = settled(withWitness(2, [1, 2]))
     change(lone, [{ type: 'remove', id: asMemberId(2) }])
     const joint = lone.core.lastIndex
@@ -76,12 +76,12 @@ describe('a leader with a witness', () => {
     lone.outbox()
     lone.diskHeld = true
     lone.receive(ackFrom(2, 1, joint))
-    // The joint configuration is committed, and the one without the witness stands in the log, on no disk yet.
+    // The joint configuration is committed. The final one is appended, but not yet durable anywhere.
     expect([lone.core.commitIndex, lone.core.lastIndex, lone.core.configuration.voters]).toEqual([joint, joint + 1, [1]])
     expect(lone.outbox().filter(({ type, to }) => type === 'appendEntries' && to === 2)).toEqual([])
   })
 
-  it('never makes it its successor', () => {
+  it('never transfers leadership to it', () => {
     const lone = settled(withWitness(3))
     lone.step({ type: 'transfer', ref: 5, target: asMemberId(3) })
     expect(lone.transfers).toEqual([{ ref: 5, refused: 'INVALID' }])
@@ -89,7 +89,7 @@ describe('a leader with a witness', () => {
 })
 
 describe('a witness', () => {
-  it('votes and never campaigns, also when it is told to take over', () => {
+  it('votes but never campaigns, even after TimeoutNow', () => {
     const lone = new LoneCore({ ...plain, configuration: withWitness(1) })
     lone.tick(5000)
     expect(lone.sent).toEqual([])
@@ -100,7 +100,7 @@ describe('a witness', () => {
     expect([lone.core.role, lone.core.isWitness]).toEqual(['follower', true])
   })
 
-  it('is one for ever: it stops when it is counted on for data, before it acknowledges anything', () => {
+  it('stops with CORRUPT, before acknowledging, if a configuration lists it as a member with data', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([2, 3]) })
     lone.receive(appendFrom(2, 1, { prev: [0, 0], entries: [stripped(1, 1)] }))
     lone.crash()
@@ -112,14 +112,14 @@ describe('a witness', () => {
     expect(lone.sent).toEqual([])
   })
 
-  it('forgets that it was to be one when the stripped entries are cut off', () => {
+  it('becomes a normal member again when its stripped entries are truncated', () => {
     const lone = new LoneCore({ ...plain, configuration: configurationOf([2, 3]) })
     lone.receive(appendFrom(2, 1, { prev: [0, 0], entries: [stripped(1, 1)] }))
     lone.receive(appendFrom(3, 2, { prev: [0, 0], entries: [command(1, 2), configured(2, 2, configurationOf([2, 3], [1]))] }))
     expect(lone.core.isWitness).toBe(false)
   })
 
-  it('takes a snapshot without state, and holds no data from then on', () => {
+  it('installs a snapshot without state, and remains a witness', () => {
     const lone = new LoneCore({ ...plain, configuration: withWitness(1) })
     const meta = { ...snapshotOf(5, 1, withWitness(1)), sizeBytes: 0, checksum: 0 }
     lone.receive(chunkFrom(2, 1, meta, 0, 0))
@@ -141,7 +141,7 @@ describe('a configuration that cannot be read', () => {
 })
 
 describe('a change of membership', () => {
-  it('is refused with the reason: no leader, too new, another one pending, a quorum at risk', () => {
+  it('is refused without a leader, on a new leader, during another change, or if it risks the quorum', () => {
     expect(change(new LoneCore(plain), [add(4)])).toMatchObject([{ refused: 'NO_LEADER', leaderId: null }])
     expect(change(new LoneCore(plain).lead(), [add(4)])).toMatchObject([{ refused: 'UNAVAILABLE' }])
     const lone = settled(configurationOf([1, 2, 3]))
@@ -153,7 +153,7 @@ describe('a change of membership', () => {
     expect(change(lone, [add(4)])).toMatchObject([{ refused: 'MEMBERSHIP_PENDING' }])
   })
 
-  it('promotes a learner by itself once it keeps up, and not before', () => {
+  it('promotes a learner automatically once it has caught up', () => {
     const lone = settled(configurationOf([1, 2, 3]))
     change(lone, [add(4)])
     for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 2))

@@ -9,7 +9,7 @@ const replicating = (): Progress => {
 }
 
 describe('Progress', () => {
-  it('counts what is under way, by messages and by bytes', () => {
+  it('counts in-flight messages and bytes', () => {
     const progress = replicating()
     progress.sent(asIndex(3), 10)
     progress.sent(asIndex(4), 20)
@@ -22,7 +22,7 @@ describe('Progress', () => {
     expect(progress.inflight.isFull(2, 21)).toBe(false)
   })
 
-  it('takes an acknowledgement for all messages before it, and an older one for nothing new', () => {
+  it('treats acknowledgements as cumulative, and ignores older ones', () => {
     const progress = replicating()
     for (const last of [1, 2, 3]) progress.sent(asIndex(last), 1)
     expect(progress.acknowledged(asIndex(3), ZERO_INDEX)).toBe(true)
@@ -31,7 +31,7 @@ describe('Progress', () => {
     expect(progress.matchIndex).toBe(3)
   })
 
-  it('never probes below what matches', () => {
+  it('never probes at or below matchIndex', () => {
     const progress = replicating()
     progress.sent(asIndex(5), 1)
     progress.acknowledged(asIndex(5), ZERO_INDEX)
@@ -39,7 +39,7 @@ describe('Progress', () => {
     expect([progress.state, progress.nextIndex, progress.inflight.count]).toEqual(['probe', 6, 0])
   })
 
-  it('pipelines forwards only', () => {
+  it('refuses to pipeline the same index twice', () => {
     const progress = replicating()
     progress.sent(asIndex(3), 1)
     expect(() => progress.sent(asIndex(3), 1)).toThrow(/go forward/)

@@ -4,14 +4,14 @@ import type { Configuration, MemberId } from '../types.js'
 import { asMemberId, foundingConfiguration } from '../types.js'
 import { isVoter, majorityValue, quorumValue, voteResult } from './quorum.js'
 
-/** Every subset of `ids`: brute force needs no cleverness. */
+/** Returns every subset of `ids`. */
 const subsets = (ids: readonly MemberId[]): readonly (readonly MemberId[])[] =>
   ids.reduce<readonly (readonly MemberId[])[]>((all, id) => [...all, ...all.map((subset) => [...subset, id])], [[]])
 
 const isMajority = (subset: readonly MemberId[], ids: readonly MemberId[]): boolean =>
   ids.filter((id) => subset.includes(id)).length * 2 > ids.length
 
-/** A decision needs a majority of each half that has anybody. */
+/** A quorum is a majority of each non-empty half. */
 const isQuorum = (subset: readonly MemberId[], { voters, votersOutgoing }: Configuration): boolean =>
   [voters, votersOutgoing].every((half) => half.length === 0 || isMajority(subset, half))
 
@@ -78,9 +78,9 @@ describe('majorityValue', () => {
     expect(majorityValue(ids, (id) => values[id - 1] ?? 0)).toBe(expected)
   })
 
-  it('of nobody binds nothing', () => expect(majorityValue([], () => 0)).toBe(Infinity))
+  it('is Infinity without members', () => expect(majorityValue([], () => 0)).toBe(Infinity))
 
-  it('copes with members that were never heard', () => {
+  it('accepts -Infinity for members that have never responded', () => {
     expect(majorityValue(everybody.slice(0, 3), (id) => (id === 1 ? 7 : -Infinity))).toBe(-Infinity)
   })
 })
@@ -104,13 +104,13 @@ describe('voteResult', () => {
     )
   })
 
-  it('counts no strangers and no learners', () => {
+  it('ignores non-members and learners', () => {
     const configuration: Configuration = { ...foundingConfiguration([]), voters: [1, 2, 3].map(asMemberId), learners: [asMemberId(4)] }
     const votes = new Map([1, 4, 5, 6].map((id) => [asMemberId(id), true]))
     expect(voteResult(configuration, votes)).toBe('pending')
   })
 
-  it('can not be won where nobody votes', () => {
+  it('is lost in a configuration without voters', () => {
     const configuration: Configuration = foundingConfiguration([])
     expect(voteResult(configuration, new Map([[asMemberId(1), true]]))).toBe('lost')
   })

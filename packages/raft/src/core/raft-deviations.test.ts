@@ -1,4 +1,4 @@
-/** One test per section of docs/raft-deviations.md that concerns the core: what the text promises there happens here. */
+/** One test for each section of docs/raft-deviations.md that concerns the core. */
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm } from '../types.js'
 import { appendFrom, command, heartbeatFrom, LoneCore, snapshotOf } from './lone-core.test-support.js'
@@ -14,8 +14,8 @@ const proposeMany = (cluster: TestCluster, id: number, count: number): void => {
   for (let i = 0; i < count; i++) cluster.propose(id, `${i}`)
 }
 
-describe('heartbeats are a message of their own', () => {
-  it('and tell a follower to commit only what it has acknowledged', () => {
+describe('heartbeats are a separate message type', () => {
+  it('commit only what the follower has acknowledged', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.settle()
@@ -35,7 +35,7 @@ describe('heartbeats are a message of their own', () => {
     expect(cluster.core(3).commitIndex).toBe(1)
   })
 
-  it('and stop a member that lost what it had acknowledged', () => {
+  it('stop a member that has lost acknowledged entries', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     const heartbeat: Message = {
@@ -52,12 +52,12 @@ describe('heartbeats are a message of their own', () => {
   })
 })
 
-describe('a refused append says how far to go back', () => {
-  it('by whole terms: a long foreign tail costs one refusal, not one per entry', () => {
+describe('a rejected append carries a conflict hint', () => {
+  it('skips whole terms, so a long divergent suffix costs at most two rejections', () => {
     const cluster = new TestCluster(3, { checkQuorum: false, preVote: false })
     cluster.elect(1)
     cluster.settle()
-    // Member 1 writes fifty entries that nobody gets, then is cut off while the others go on in a new term.
+    // Member 1 appends 50 entries that reach no peer, and is partitioned while the others continue in a new term.
     proposeMany(cluster, 1, 50)
     cluster.queue = []
     cluster.campaign(2)
@@ -82,7 +82,7 @@ describe('a refused append says how far to go back', () => {
 })
 
 describe('appends are pipelined', () => {
-  it('up to a window, and a repeated or reordered one does no harm', () => {
+  it('fills a window, and tolerates duplicated and reordered appends', () => {
     const cluster = new TestCluster(2, { maxEntriesPerMessage: 1, maxInflightMessages: 4 })
     cluster.elect(1)
     cluster.settle()
@@ -99,8 +99,8 @@ describe('appends are pipelined', () => {
   })
 })
 
-describe('the blank entry of a new term can be switched off', () => {
-  it('the first command is then at index 1; by default the blank entry is', () => {
+describe('the no-op of a new term can be disabled', () => {
+  it('puts the first command at index 1 instead of 2', () => {
     const lastIndexAfterOne = (noop: boolean): number => {
       const cluster = new TestCluster(3, { noop })
       cluster.elect(1)
@@ -133,7 +133,7 @@ describe('the blank entry of a new term can be switched off', () => {
 })
 
 describe('the core holds messages back until their data is durable', () => {
-  it('a vote', () => {
+  it('delays a vote', () => {
     const cluster = new TestCluster(3, { preVote: false })
     cluster.campaign(1)
     cluster.flush(1)
@@ -146,7 +146,7 @@ describe('the core holds messages back until their data is durable', () => {
     expect(cluster.queue).toMatchObject([{ type: 'requestVoteResponse', from: 2, granted: true }])
   })
 
-  it('an acknowledgement of an append; while the leader sends before its own disk is done', () => {
+  it('delays an acknowledgement, but not the append that the leader sends', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.settle()
@@ -163,7 +163,7 @@ describe('the core holds messages back until their data is durable', () => {
 })
 
 describe('entries carry cluster time', () => {
-  it('that never goes back, from leader to leader', () => {
+  it('never decreases across leaders', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     for (let i = 0; i < 5; i++) {
@@ -185,7 +185,7 @@ describe('entries carry cluster time', () => {
     expect(times[6]).toBeGreaterThanOrEqual(200)
   })
 
-  it.each(['entries', 'a snapshot'])('that does not jump to the time of an entry which %s replaced', (by) => {
+  it.each(['entries', 'a snapshot'])('ignores the time of an entry that %s replaced', (by) => {
     const lone = new LoneCore({ log: [1] })
     lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [{ ...command(2, 1), timeMs: 60_000 }] }))
     if (by === 'entries') lone.receive(appendFrom(3, 2, { prev: [1, 1], entries: [{ ...command(2, 2), timeMs: 7 }] }))

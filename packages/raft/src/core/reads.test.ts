@@ -36,7 +36,7 @@ const followerSteps: fc.Arbitrary<FollowerStep[]> = fc.array(
 )
 
 describe('reads on a leader', () => {
-  it('get, once each, an index of a round that began after they arrived', () => {
+  it('each complete once, with the index of a round that began after they arrived', () => {
     fc.assert(
       fc.property(leaderSteps, (steps) => {
         const reads = new Reads(0)
@@ -69,7 +69,7 @@ describe('reads on a leader', () => {
     )
   })
 
-  it('keep the order and the questioner of remote ones', () => {
+  it('keep their order, and the sender of a remote request', () => {
     const reads = new Reads(0)
     reads.add({ kind: 'local', ref: 1 })
     reads.add({ kind: 'remote', from: asMemberId(2), request: 7 })
@@ -81,7 +81,7 @@ describe('reads on a leader', () => {
 })
 
 describe('reads on a follower', () => {
-  it('are answered once each, and never by a question that was asked before they arrived', () => {
+  it('each complete once, and never through a request that was sent before they arrived', () => {
     fc.assert(
       fc.property(followerSteps, (steps) => {
         const reads = new Reads(1000)
@@ -89,7 +89,7 @@ describe('reads on a follower', () => {
         let nowMs = 0
         let refs = 0
         const open = new Set<number>()
-        /** Every question ever asked, and which reads had arrived by then. */
+        /** Every request sent, with the number of reads that had arrived by then. */
         const asked: { readonly request: number; readonly arrived: number }[] = []
         for (const step of steps) {
           if (step.kind === 'add') {
@@ -122,7 +122,7 @@ describe('reads on a follower', () => {
     )
   })
 
-  it('are answered where every answer takes longer than the time after which the leader is asked anew', () => {
+  it('complete even if every response takes longer than the retry interval', () => {
     const reads = new Reads(1)
     reads.addForwarded(1)
     const first = reads.nextRequest(0, 100) ?? 0
@@ -135,8 +135,8 @@ describe('reads on a follower', () => {
     expect(reads.retryAtMs(100)).toBe(Infinity)
   })
 
-  // Found by the lab (OnePartition4B, seed 1): the difference of two times was rounded, and the core ticked for ever at its own deadline.
-  it('asks anew exactly at the time that it names', () => {
+  // A rounding error in the difference of two times would make the core tick forever at its own deadline.
+  it('are retried exactly at retryAtMs', () => {
     const retryAfterMs = 300
     for (let sentMs = 0; sentMs < 1000; sentMs += 0.0826811891052) {
       const reads = new Reads(1)

@@ -8,7 +8,7 @@ function cluster(size: number): TestCluster {
   return new TestCluster(size, { retryMs: RETRY_MS, heartbeatIntervalMs: 1000, electionTimeoutMs: 2000 })
 }
 
-/** What waits to be delivered, as text; the queue is emptied. */
+/** Empties the message queue, and returns its messages as text. */
 function taken(c: TestCluster): string[] {
   const messages = c.queue.map((message) => `${message.from}->${message.to} ${message.type}`)
   c.queue = []
@@ -17,8 +17,8 @@ function taken(c: TestCluster): string[] {
 
 const lose = (): boolean => false
 
-describe('repeating what was not answered', () => {
-  it('asks silent voters again, twice, and not those that have answered', () => {
+describe('retransmission', () => {
+  it('repeats a vote request twice, and only to voters that have not responded', () => {
     const c = cluster(5)
     c.campaign(1)
     c.settle((message: Message) => message.to === 2 || message.from === 2)
@@ -31,7 +31,7 @@ describe('repeating what was not answered', () => {
     expect(taken(c)).toEqual([])
   })
 
-  it('does not ask a second time while it is cut off', () => {
+  it('does not repeat the requests of a later campaign while the member is partitioned', () => {
     const c = cluster(3)
     c.campaign(1)
     c.settle(lose)
@@ -50,7 +50,7 @@ describe('repeating what was not answered', () => {
     expect(c.core(1).role).toBe('leader')
   })
 
-  it('sends a lost append again, with everything that came since, and one at a time', () => {
+  it('resends lost entries in one append, together with newer ones', () => {
     const c = cluster(2)
     c.elect(1)
     c.propose(1, 'a')
@@ -67,7 +67,7 @@ describe('repeating what was not answered', () => {
     expect(c.core(1).commitIndex).toBe(c.core(1).lastIndex)
   })
 
-  it('leaves a peer that stays silent to the heart-beats', () => {
+  it('stops after two retries, and leaves a silent peer to the heartbeats', () => {
     const c = cluster(2)
     c.elect(1)
     c.propose(1, 'a')
@@ -92,7 +92,7 @@ describe('repeating what was not answered', () => {
 })
 
 describe('pacing', () => {
-  it('sends at once after a pause, and what comes within the interval together', () => {
+  it('sends immediately after an idle period, and batches entries within the interval', () => {
     const c = new TestCluster(2, { appendIntervalMs: 15, heartbeatIntervalMs: 1000, electionTimeoutMs: 2000 })
     c.elect(1)
     c.advance(15)

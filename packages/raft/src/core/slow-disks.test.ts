@@ -1,12 +1,12 @@
-/** Votes wait for disks, and disks may need longer than an election time-out: elections end all the same. */
+/** Votes wait for a disk write, which can take longer than an election timeout. Elections must still finish. */
 import { describe, expect, it } from 'vitest'
 import { LoneCore, voteFrom, voteRequest } from './lone-core.test-support.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
-/** More than any draw of the election time-out. */
+/** Longer than any randomized election timeout. */
 const LONG_MS = 600
 
-/** A candidate of term 1 that nobody has answered yet. */
+/** Returns a candidate of term 1 that has received no vote yet. */
 function candidate(size: number): LoneCore {
   const lone = new LoneCore({ configuration: configurationOf(Array.from({ length: size }, (_, at) => at + 1)) })
   lone.core.campaign(0)
@@ -17,7 +17,7 @@ function candidate(size: number): LoneCore {
 }
 
 describe('an election on slow disks', () => {
-  it.each([1, 2, 3, 5])('%i members elect a leader though every write takes three time-outs', (size) => {
+  it.each([1, 2, 3, 5])('%i members elect a leader though every write takes three timeouts', (size) => {
     const cluster = new TestCluster(size)
     for (let ms = 1; ms < 10_000; ms++) {
       cluster.advance(1)
@@ -28,7 +28,7 @@ describe('an election on slow disks', () => {
     expect(roles.filter((role) => role === 'leader')).toHaveLength(1)
   })
 
-  it('a member alone waits for its own vote, and begins no other election meanwhile', () => {
+  it('a single member waits for its own vote without starting another election', () => {
     const lone = new LoneCore({ configuration: configurationOf([1]) })
     lone.diskHeld = true
     for (let times = 0; times < 10; times++) lone.tick(LONG_MS)
@@ -37,7 +37,7 @@ describe('an election on slow disks', () => {
     expect([lone.core.role, lone.core.term]).toEqual(['leader', 1])
   })
 
-  it('voters that are silent are asked again in the same term, and a late vote counts', () => {
+  it('a candidate asks silent voters again in the same term, and counts a late vote', () => {
     const lone = candidate(3)
     lone.tick(LONG_MS)
     expect(lone.outbox().map(({ type, to, term }) => [type, to, term])).toEqual([
@@ -48,14 +48,14 @@ describe('an election on slow disks', () => {
     expect([lone.core.role, lone.core.term]).toEqual(['leader', 1])
   })
 
-  it('once somebody has refused, the votes may be split: the next election is another one', () => {
+  it('a candidate starts a new election after a rejection, because the vote may be split', () => {
     const lone = candidate(5)
     lone.receive(voteFrom(2, 1, { granted: false }))
     lone.tick(LONG_MS)
     expect(lone.core.role).toBe('preCandidate')
   })
 
-  it('a write that took an hour, as on a suspended machine, is no measure', () => {
+  it('a write that took an hour, as on a suspended machine, does not delay the next election that long', () => {
     const lone = candidate(3)
     lone.diskHeld = true
     lone.receive(voteRequest(2, 2))

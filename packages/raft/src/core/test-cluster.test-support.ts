@@ -6,7 +6,7 @@ import type { Message } from './messages.js'
 import type { CoreOptions } from './options.js'
 import { TestDisk } from './test-disk.test-support.js'
 
-/** Founding configuration of members 1..size. */
+/** Returns an initial configuration with these voters and learners. */
 export function configurationOf(ids: readonly number[], learners: readonly number[] = []): Configuration {
   const members = [...ids, ...learners].map((id) => ({ id: asMemberId(id), address: `n${id}`, clientAddress: '', name: `n${id}` }))
   return { ...foundingConfiguration(members), voters: ids.map(asMemberId), learners: learners.map(asMemberId) }
@@ -58,7 +58,7 @@ export class TestCluster {
     return this.member(id).core
   }
 
-  /** Steps without completing writes; messages that may leave join the queue. */
+  /** Steps a core without completing its writes, and queues the messages that it releases. */
   step(id: number, input: Input): Effects {
     const member = this.member(id)
     member.core.step(input, this.nowMs)
@@ -92,7 +92,7 @@ export class TestCluster {
     }
   }
 
-  /** Delivers messages (that `accept` lets through) and completes writes until nothing moves. */
+  /** Delivers the messages that `accept` allows and completes writes, until the cluster is idle. */
   settle(accept: (message: Message) => boolean = () => true): void {
     for (let round = 0; round < 10_000; round++) {
       for (const [id, member] of this.members) if (member.alive) this.flush(id)

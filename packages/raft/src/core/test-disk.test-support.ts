@@ -7,9 +7,9 @@ export const emptyConfiguration: Configuration = foundingConfiguration([])
 
 /** One step of a write. A crash keeps a prefix of these steps, as a log of checksummed records does. */
 type WriteStep =
-  /** The received file gets its final name. */
+  /** Renames the received file to its final name. */
   | { readonly kind: 'renameSnapshot'; readonly meta: SnapshotMeta }
-  /** The log notes that it starts behind the snapshot. */
+  /** Records that the log starts after the snapshot. */
   | { readonly kind: 'baseRecord'; readonly meta: SnapshotMeta }
   | { readonly kind: 'hardState'; readonly hardState: HardState }
   | { readonly kind: 'entry'; readonly entry: Entry }
@@ -26,7 +26,7 @@ const stepsOf = (effect: PersistEffect): readonly WriteStep[] => {
   return steps
 }
 
-/** A log as storage sees it: entries behind a boundary. */
+/** The stored entries, from `firstIndex` on. */
 export class StoredLog {
   firstIndex = 1
   previousTerm: Term = ZERO_TERM
@@ -72,14 +72,14 @@ export class StoredLog {
   }
 }
 
-/** What a member's disk holds, and what is still on its way there: the test's stand-in for storage. */
+/** A fake storage that separates durable data from pending writes. */
 export class TestDisk {
   readonly base: Configuration
   hardState: HardState = { term: ZERO_TERM, votedFor: null }
   snapshot: SnapshotMeta | null = null
-  /** Durable. */
+  /** The durable log. */
   log = new StoredLog()
-  /** With everything that is pending: what a read of the storage gives. */
+  /** The log including pending writes, as a read returns it. */
   view = new StoredLog()
   pending: PersistEffect[] = []
 
@@ -112,7 +112,7 @@ export class TestDisk {
     return effect.sequence
   }
 
-  /** Power fails: of all pending writes the first `steps` steps have reached the disk. */
+  /** Simulates a power loss that only the first `steps` steps of the pending writes survive. */
   crash(steps = 0): void {
     const all = this.pending.flatMap(stepsOf)
     for (const step of all.slice(0, steps)) this.#apply(step)
@@ -125,12 +125,12 @@ export class TestDisk {
     return this.pending.reduce((sum, effect) => sum + stepsOf(effect).length, 0)
   }
 
-  /** A snapshot of the own state is written to its own file, whatever the log's writes are doing. */
+  /** Stores a local snapshot, independently of pending log writes. */
   writeSnapshot(meta: SnapshotMeta): void {
     if (this.snapshot === null || meta.index > this.snapshot.index) this.snapshot = meta
   }
 
-  /** Is the entry (index, term) durable here, in the log or below the snapshot? */
+  /** Whether the entry is durable, in the log or in the snapshot. */
   holds(index: number, term: number): boolean {
     return index <= (this.snapshot?.index ?? 0) || this.log.termAt(index) === term
   }
@@ -181,7 +181,7 @@ function applyToLog(log: StoredLog, step: WriteStep): void {
   else if (step.kind === 'compact') log.compactBelow(step.below)
 }
 
-/** A member that was just created: it knows the configuration and nothing else. */
+/** Returns the state of a new member, which has only a configuration. */
 export const emptyState = (configuration: Configuration): RecoveredState => ({
   hardState: { term: ZERO_TERM, votedFor: null },
   snapshot: null,

@@ -25,7 +25,7 @@ describe('ForwardInbox', () => {
     expect([receive(), inbox.takeResponses()]).toEqual([[], first])
   })
 
-  it('ignores commands below the floor or for another term', () => {
+  it('ignores commands below the sequence floor or for another term', () => {
     const { inbox, receive } = setUp()
     receive()
     receive({ sequence: 2 ** 40, floor: 2 ** 40 })

@@ -47,7 +47,7 @@ const joins = (id: number, replaces: number | null = null) => ({
 const malformed = (text: string) => expect.objectContaining({ code: 'MALFORMED', message: expect.stringContaining(text) })
 
 describe('configuration codec', () => {
-  it('gives back every configuration', () => {
+  it('round-trips every configuration', () => {
     fc.assert(
       fc.property(configurations, (configuration) => {
         expect(decodeConfiguration(encodeConfiguration(configuration))).toEqual(configuration)
@@ -55,7 +55,7 @@ describe('configuration codec', () => {
     )
   })
 
-  it('is a fixed format: logs of today must be readable for ever', () => {
+  it('keeps its byte format, so that existing logs stay readable', () => {
     const bytes = encodeConfiguration({
       ...foundingConfiguration([
         { ...member(300, 'é'), address: 'a' },
@@ -106,7 +106,7 @@ describe('configuration codec', () => {
     }
   })
 
-  it('refuses mutated bytes or reads what encodes to exactly them', () => {
+  it('refuses mutated bytes, or decodes them to a value with exactly that encoding', () => {
     fc.assert(
       fc.property(configurations, fc.nat(), fc.integer({ min: 1, max: 255 }), (configuration, where, change) => {
         const bytes = encodeConfiguration(configuration).slice()

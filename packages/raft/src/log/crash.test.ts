@@ -28,7 +28,7 @@ interface CrashPoint {
   readonly issued: number
 }
 
-/** Everything that a log goes through in its life, in small. */
+/** A short workload that uses every log operation. */
 class Workload {
   readonly disk = new MemoryFileSystem()
   readonly model = new LogModel()
@@ -59,7 +59,7 @@ class Workload {
     await this.#snapshot(storage, 108, 4)
     await this.#persist(storage, { compactBelow: asIndex(109) })
     await this.#persist(storage, { hardState: hardStateOf(5, 3), entries: entriesOf(109, 125, 5, 350) })
-    // Nobody else has them: what replaces them ends far below them, and they fill several segments.
+    // An uncommitted suffix of several segments, which a snapshot with a much lower index then replaces.
     for (const first of [126, 136, 146]) await this.#persist(storage, { entries: entriesOf(first, first + 9, 5, 350) })
     await this.#persist(storage, { hardState: hardStateOf(6) })
     const lower = await foreignSnapshot(112, 6, new Uint8Array(100).fill(4))
@@ -83,7 +83,7 @@ class Workload {
   }
 }
 
-/** Recovers, checks, goes on, loses everything unsynced again, recovers, checks. Returns the state that was found. */
+/** Recovers and checks the log, appends an entry, crashes and checks again. Returns the position of the first recovered state. */
 async function recoverTwice(disk: MemoryFileSystem, model: LogModel, point: CrashPoint): Promise<number> {
   const storage = await openStorage(disk, OPTIONS)
   const found = await recoveredState(storage)
@@ -99,7 +99,7 @@ async function recoverTwice(disk: MemoryFileSystem, model: LogModel, point: Cras
   return position
 }
 
-/** By mode: crash points after which more was there than was acknowledged. */
+/** For each crash mode, the number of crash points that recovered more than was acknowledged. */
 const surplus = new Map<string, number>()
 
 describe('a crash at every storage operation', () => {
@@ -124,12 +124,12 @@ describe('a crash at every storage operation', () => {
     surplus.set(mode, unacknowledged)
   })
 
-  it('and the modes do differ: what is not synced is found less often when it is lost than when it is kept', () => {
+  it('recovers unsynced data most often in mode kept, and least often in mode lost', () => {
     expect(surplus.get('lost')).toBeLessThan(surplus.get('torn') ?? 0)
     expect(surplus.get('torn')).toBeLessThan(surplus.get('kept') ?? 0)
   })
 
-  it('recovers also when recovery itself is cut off at every operation', async () => {
+  it('recovers after a second crash at every operation of the recovery', async () => {
     const workload = new Workload()
     await workload.run()
     const random = new SeededRandom(SEED)

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crc32 } from './crc32.js'
 
-/** Bit by bit, straight from the definition. */
+/** A bitwise reference implementation. */
 function slow(data: Uint8Array): number {
   let crc = 0xffffffff
   for (const byte of data) {
@@ -13,12 +13,12 @@ function slow(data: Uint8Array): number {
 }
 
 describe('crc32', () => {
-  it('gives the check value of the standard', () => {
+  it('returns the standard check value', () => {
     expect(crc32(new TextEncoder().encode('123456789'))).toBe(0xcbf43926)
     expect(crc32(new Uint8Array(0))).toBe(0)
   })
 
-  it('agrees with the definition, at once and in pieces', () => {
+  it('agrees with the reference implementation, in one call and incrementally', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(), (data, cut) => {
         const at = data.length === 0 ? 0 : cut % data.length

@@ -23,7 +23,7 @@ const OPTIONS = { segmentBytes: 4096, cacheBytes: 500 }
 const SEED = Number(process.env['BALSA_SEED'] ?? '1')
 const REPLAY = `replay: BALSA_SEED=${SEED} npx vitest run packages/raft/src/log/damage.test.ts`
 
-/** Two segments and a snapshot that covers the beginning. The process died without closing anything; nothing is torn. */
+/** Two segments and a snapshot of the first entries, left by a killed process. No write is torn. */
 async function smallLog(): Promise<MemoryFileSystem> {
   const disk = new MemoryFileSystem()
   const storage = await openStorage(disk, OPTIONS)
@@ -36,7 +36,7 @@ async function smallLog(): Promise<MemoryFileSystem> {
   return disk
 }
 
-/** `null` when the damage was detected: a fatal code, and for damage the file and the offset in the text. */
+/** Returns null if the corruption is detected. The error must have a hint, and CORRUPT must name the file and offset. */
 async function openDamaged(disk: MemoryFileSystem): Promise<ModelState | null> {
   try {
     return await recoveredState(await openStorage(disk, OPTIONS))
@@ -53,7 +53,7 @@ async function filesOf(disk: MemoryFileSystem): Promise<string[]> {
   return (await disk.list(DIRECTORY)).filter((name) => !name.startsWith('spare')).map((name) => `${DIRECTORY}/${name}`)
 }
 
-describe('damage at rest', () => {
+describe('corruption at rest', () => {
   it('is detected or changes nothing, for every byte of every file', async () => {
     const disk = await smallLog()
     const sound = await recoveredState(await openStorage(disk.fork(), OPTIONS))
@@ -70,11 +70,11 @@ describe('damage at rest', () => {
         else if (textOf(found) !== soundText) expect(found, `${path} byte ${offset}, ${REPLAY}`).toEqual(sound)
       }
     }
-    // All bytes of records, headers, snapshot and identity; not the empty rest of the segments.
+    // Covers records, headers, the snapshot and the identity, but not the unused ends of the segments.
     expect(detected).toBeGreaterThan(5000)
   })
 
-  it('a file that is cut anywhere is detected', async () => {
+  it('is detected for a file truncated at any length', async () => {
     const disk = await smallLog()
     for (const path of await filesOf(disk)) {
       const { length } = disk.contents(path)
@@ -86,7 +86,7 @@ describe('damage at rest', () => {
     }
   })
 
-  it('several random bytes anywhere: detected, or the same state; without the last batch only if the mark behind it was hit, too', async () => {
+  it('of random bytes is detected or harmless, and loses the last batch only if its sync marker is also hit', async () => {
     const disk = await smallLog()
     const sound = await recoveredState(await openStorage(disk.fork(), OPTIONS))
     const withoutLast = { ...sound, hardState: hardStateOf(2), entries: sound.entries.filter(({ index }) => index <= 20) }
@@ -141,7 +141,7 @@ describe('damage at rest', () => {
     await handle.close()
   })
 
-  it('of the unacknowledged end: detected, or a prefix of what was written', async () => {
+  it('with an unacknowledged last batch is detected, or leaves a prefix of the writes', async () => {
     const disk = await smallLog()
     const model = new LogModel()
     const base = effectOf({ hardState: hardStateOf(3, 1) })
@@ -172,7 +172,7 @@ describe('damage at rest', () => {
   })
 
   it.each(['lost', 'prefix', 'subset', 'torn'] as const)(
-    'with random damage in a batch that was being written (%s) nothing acknowledged is lost',
+    'in a batch that was being written (%s) loses nothing acknowledged',
     async (mode) => {
       const random = new SeededRandom(SEED)
       for (let round = 0; round < 60; round++) {
@@ -198,14 +198,14 @@ describe('damage at rest', () => {
 })
 
 describe('missing files', () => {
-  it.each([1, 2])('segment %i', async (number) => {
+  it.each([1, 2])('reports a missing segment %i', async (number) => {
     const disk = await smallLog()
     const name = `wal-000000000000000${number}.log`
     await disk.remove(`${DIRECTORY}/${name}`)
     await expect(openStorage(disk, OPTIONS)).rejects.toMatchObject({ code: 'MISSING_SEGMENT', message: expect.stringContaining(name) })
   })
 
-  it('all segments, or the whole log beside a snapshot', async () => {
+  it('reports that all segments are missing, with or without the identity file', async () => {
     const disk = await smallLog()
     for (const name of await disk.list(DIRECTORY)) if (name.startsWith('wal')) await disk.remove(`${DIRECTORY}/${name}`)
     await expect(openStorage(disk, OPTIONS)).rejects.toMatchObject({ code: 'MISSING_SEGMENT' })
@@ -213,7 +213,7 @@ describe('missing files', () => {
     await expect(openStorage(disk, OPTIONS)).rejects.toMatchObject({ code: 'MISSING_SEGMENT' })
   })
 
-  it('the snapshot, when the log below it is gone', async () => {
+  it('reports a missing snapshot if the log is compacted', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 60, 1, 200) }))
@@ -228,7 +228,7 @@ describe('missing files', () => {
     })
   })
 
-  it('a gap below what the snapshot covers is only rubbish, and goes', async () => {
+  it('tolerates a missing segment that the snapshot covers, and deletes the older ones', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 80, 1, 200) }))
@@ -241,7 +241,7 @@ describe('missing files', () => {
     expect(await disk.list(DIRECTORY)).not.toContain('wal-0000000000000001.log')
   })
 
-  it('a compaction that was killed may leave a segment that begins behind the snapshot, with entries that were cut', async () => {
+  it('recovers from an interrupted compaction that leaves a first segment with truncated entries after the snapshot', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 20, 1, 200) }))
@@ -253,13 +253,13 @@ describe('missing files', () => {
     expect((await recoveredState(await openStorage(disk, OPTIONS))).entries).toEqual(entriesOf(5, 5, 2, 1400))
   })
 
-  it('a value that imitates a mark, left behind the end of the log in a recycled segment, is no damage', async () => {
+  it('does not report corruption for a value that imitates a sync marker in a recycled segment', async () => {
     const disk = new MemoryFileSystem()
     const options = { ...OPTIONS, incarnation: 0x1234_5678 }
     const storage = await openStorage(disk, options)
     const FIRST_PAYLOAD_AT = 1024 + 56 + 32 + 41
     const payload = new Uint8Array(2400)
-    // One guess of the segment that this file will be in each sector.
+    // Each sector guesses a different future segment number for this file.
     for (const [guess, offset] of [2048, 2560, 3072].entries()) {
       const mark = encodeMark(crc32, BatchKind.synced, { segment: 3 + guess, salt: 0, number: 1e9, offset, nextSequence: 1 })
       payload.set(mark.subarray(0, 56), offset - FIRST_PAYLOAD_AT)
@@ -283,7 +283,7 @@ describe('missing files', () => {
   })
 })
 
-/** Whether the newest entry of the log can be seen in its file. */
+/** Whether the entry at `index` is in the newest segment file. */
 async function written(disk: MemoryFileSystem, index: number): Promise<boolean> {
   const wanted = entryOf(index, 1).index
   const names = (await disk.list(DIRECTORY)).filter((name) => name.startsWith('wal-'))

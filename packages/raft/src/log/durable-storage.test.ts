@@ -20,7 +20,7 @@ import {
 } from './storage-support.test-support.js'
 
 describe('DurableStorage', () => {
-  it('founds an empty directory with the initial configuration and finds it again', async () => {
+  it('initializes an empty directory with the initial configuration, and recovers it', async () => {
     const disk = new MemoryFileSystem()
     await (await openStorage(disk)).close()
     disk.crash('lost')
@@ -39,7 +39,7 @@ describe('DurableStorage', () => {
     })
   })
 
-  it('gives back hard state, entries, term runs and configurations after the loss of everything unsynced', async () => {
+  it('recovers hard state, entries, term runs and configurations after all unsynced data is lost', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const configuration = configurationOf(1, 2)
@@ -65,12 +65,12 @@ describe('DurableStorage', () => {
     expect(await allEntries(again, 1, 5)).toHaveLength(5)
   })
 
-  it.each([0, 200])('knows the time of its last entry, not of one that was replaced (%i changes of term later)', async (terms) => {
+  it.each([0, 200])('recovers the time of its last entry, not of an overwritten one (after %i term changes)', async (terms) => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: [entryOf(1, 1), { ...entryOf(2, 1), timeMs: 60_000 }] }))
     await storage.persist(effectOf({ hardState: hardStateOf(2), entries: [entryOf(2, 2)] }))
-    // They fill segments, whose heads say what came before.
+    // The term changes fill further segments, whose head records summarize the earlier log.
     for (let term = 3; term < 3 + terms; term++) await storage.persist(effectOf({ hardState: hardStateOf(term) }))
     await storage.snapshots.write(describeSnapshot(2, 2), chunksOf())
     await storage.persist(effectOf({ compactBelow: asIndex(3) }))
@@ -78,7 +78,7 @@ describe('DurableStorage', () => {
     expect((await openStorage(disk)).recovered.timeMs).toBe(20)
   })
 
-  it('an entry voids everything from its index on, also what was read from disk before', async () => {
+  it('truncates the log from the index of an overwriting entry, for reads from disk too', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, { cacheBytes: 0 })
     const configuration = { ...entryOf(8, 1), type: EntryType.configuration, payload: encodeConfiguration(configurationOf(1)) }
@@ -99,7 +99,7 @@ describe('DurableStorage', () => {
     expect(await allEntries(again, 1, 30)).toEqual(expected)
   })
 
-  it('effects that arrive during a sync leave together in one write and one sync', async () => {
+  it('combines effects that arrive during a sync into one write and one sync', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1) }))
@@ -120,11 +120,11 @@ describe('DurableStorage', () => {
     disk.beforeSync = null
     await Promise.all([first, ...rest])
     expect(done).toEqual([1, 2, 3, 4, 5])
-    // One effect, then four in one; the last write is the mark.
+    // One batch of one effect, one of four, and then the sync marker.
     expect(log).toEqual(['write', 'datasync', 'write', 'datasync', 'write'])
   })
 
-  it('goes through many segments, entries larger than a segment and batches larger than the room left', async () => {
+  it('handles many segments, entries larger than a segment, and batches larger than the remaining space', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, { cacheBytes: 1000 })
     const entries = Array.from({ length: 200 }, (_, at) => entryOf(at + 1, 1, at === 77 ? 50_000 : (at * 37) % 900))
@@ -198,7 +198,7 @@ describe('DurableStorage', () => {
     await expect(openStorage(disk, { identity: IDENTITY })).resolves.toBeDefined()
   })
 
-  it('stops for good after a failed sync, although the next sync would say ok', async () => {
+  it('fails permanently after a failed sync, although the next sync would succeed', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: [entryOf(1, 1)] }))
@@ -278,7 +278,7 @@ describe('DurableStorage', () => {
     expect(dump.at(-1)).toMatchObject({ reason: 'synced' })
   })
 
-  it('closes after what was accepted, and refuses more', async () => {
+  it('finishes accepted writes on close, and refuses new ones', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const last = storage.persist(effectOf({ hardState: hardStateOf(asTerm(1)), entries: [entryOf(1, 1)] }))

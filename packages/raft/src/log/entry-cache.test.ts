@@ -6,7 +6,7 @@ import { EntryCache } from './entry-cache.js'
 import { entriesOf, entryOf } from './storage-support.test-support.js'
 
 describe('EntryCache', () => {
-  it('reads contiguous entries, at least one, about as many bytes as wanted', () => {
+  it('reads contiguous entries up to a byte limit, but at least one', () => {
     const cache = new EntryCache()
     for (const entry of entriesOf(5, 14, 1, 100)) cache.push(entry, 141)
     expect(cache.read(5, 14, 250)).toEqual(entriesOf(5, 6, 1, 100))
@@ -15,7 +15,7 @@ describe('EntryCache', () => {
     expect([cache.read(4, 9, 100), cache.read(15, 20, 100)]).toEqual([null, null])
   })
 
-  it('forgets at both ends and counts its bytes', () => {
+  it('drops entries at both ends, and tracks its size', () => {
     const cache = new EntryCache()
     for (const entry of entriesOf(1, 3000, 1, 1)) cache.push(entry, 10)
     cache.dropBelow(2500)
@@ -31,7 +31,7 @@ describe('EntryCache', () => {
     expect(() => cache.push(entryOf(9, 1), 81)).toThrow(expect.objectContaining({ code: 'INVARIANT' }))
   })
 
-  it('lets go of an entry that it has dropped, also while others stay', async () => {
+  it('releases an evicted entry for garbage collection while others remain', async () => {
     const cache = new EntryCache()
     const dropped = [1, 2, 3].map((index) => {
       const entry = entryOf(index, 1, 100)
@@ -40,7 +40,7 @@ describe('EntryCache', () => {
     })
     cache.push(entryOf(4, 1, 100), 141)
     expect(cache.evict(0, 4)).toBe(3 * 141)
-    // What a WeakRef was made for lives until the end of the turn.
+    // The target of a new WeakRef stays alive until the current job ends.
     await new Promise((resolve) => setImmediate(resolve))
     setFlagsFromString('--expose-gc')
     runInNewContext('gc')()

@@ -72,26 +72,26 @@ describe('a storage operation that fails', () => {
     },
   )
 
-  it('what a failed sync left visible is durable once a restarted process has recovered it', async () => {
+  it('makes data that a failed sync left in the page cache durable during recovery', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 3, 1) }))
     disk.failNext({ operation: 'datasync', code: 'EIO' })
     await expect(storage.persist(effectOf({ entries: entriesOf(4, 6, 1) }))).rejects.toMatchObject({ code: 'SYNC_FAILED' })
-    // The process starts again, the machine does not: the page cache still shows entries 4 to 6, and takes them for clean.
+    // Only the process restarts. The page cache still holds entries 4 to 6, marked as clean.
     expect((await openStorage(disk, OPTIONS)).recovered.lastIndex).toBe(6)
     disk.crash('lost')
     expect((await openStorage(disk, OPTIONS)).recovered.lastIndex).toBe(6)
   })
 
-  it('what a failed sync left visible of a received snapshot is durable once another process has received the rest', async () => {
+  it('makes a received snapshot durable after a failed sync and a process restart', async () => {
     const disk = new MemoryFileSystem()
     const { meta, file } = await foreignSnapshot(50, 3, new Uint8Array(3000).fill(7))
     const storage = await openStorage(disk, OPTIONS)
     await storage.snapshots.receive(meta, 0, file.subarray(0, 1000), false)
     disk.failNext({ operation: 'datasync', code: 'EIO' })
     await expect(storage.snapshots.receive(meta, 1000, file.subarray(1000), true)).rejects.toMatchObject({ code: 'SYNC_FAILED' })
-    // As above: all of it can be read, and counts as clean.
+    // The page cache still holds the whole file, marked as clean.
     const again = await openStorage(disk, OPTIONS)
     expect(await again.snapshots.receive(meta, 0, new Uint8Array(0), false)).toBe('complete')
     await again.persist(effectOf({ installSnapshot: meta, hardState: hardStateOf(3) }))
@@ -100,7 +100,7 @@ describe('a storage operation that fails', () => {
     expect(await stateOf(last, meta)).toEqual(new Uint8Array(3000).fill(7))
   })
 
-  it('an unreadable file at the start is an error, not an empty log', async () => {
+  it('reports an unreadable file at startup as an error, not as an empty log', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 30, 1, 200) }))
@@ -117,7 +117,7 @@ describe('a storage operation that fails', () => {
     }
   })
 
-  it('a read error or damage while entries are read is an error of that read, with file and offset', async () => {
+  it('fails only the affected read, and names the file and offset of corruption', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 60, 1, 200) }))

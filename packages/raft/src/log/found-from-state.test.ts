@@ -20,8 +20,8 @@ const found = (disk: MemoryFileSystem) =>
     segmentBytes: 4096,
   })
 
-describe('a founding member with a state', () => {
-  it('starts behind it, with the founding configuration and nothing in its log', async () => {
+describe('bootstrapping a member from an existing state', () => {
+  it('starts after that state, with the initial configuration and an empty log', async () => {
     const disk = new MemoryFileSystem()
     await found(disk)
     const storage = await openStorage(disk, { identity: IDENTITY, incarnation: 9, segmentBytes: 4096 })
@@ -31,7 +31,7 @@ describe('a founding member with a state', () => {
     await storage.close()
   })
 
-  it('is made only where nobody is yet; an attempt that failed is no obstacle', async () => {
+  it('succeeds after a failed attempt, but refuses a directory that is in use', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory(`${DIRECTORY}/store-1`)
     const left = await disk.open(`${DIRECTORY}/store-1/snapshot-local.tmp`, 'create')

@@ -7,7 +7,7 @@ import { findIdentity, homeOf, readIdentity, writeIdentity } from './identity-fi
 const IDENTITY = { clusterId: 2 ** 52 + 3, memberId: asMemberId(9), incarnation: 2 ** 51 + 1, home: 3 }
 
 describe('the identity file', () => {
-  it('is durable when it was written, also over a half-written one', async () => {
+  it('is durable once written, even over a leftover temporary file', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')
     await (await disk.open('/d/identity.tmp', 'create')).close()
@@ -17,7 +17,7 @@ describe('the identity file', () => {
     expect(await disk.list('/d')).toEqual(['identity'])
   })
 
-  it("tells a directory that is nobody's from one that has an owner, and where the log is", async () => {
+  it('is null for an unused directory, and otherwise gives the owner and the location of the log', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')
     expect(await findIdentity(disk, '/d', crc32)).toBeNull()
@@ -26,7 +26,7 @@ describe('the identity file', () => {
     expect([homeOf('/d', 0), homeOf('/d', 3)]).toEqual(['/d', '/d/store-3'])
   })
 
-  it('is CORRUPT with any byte changed, cut or added', async () => {
+  it('is CORRUPT after a changed byte, a truncation or an extension', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')
     await writeIdentity(disk, '/d', IDENTITY, crc32)

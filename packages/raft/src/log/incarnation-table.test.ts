@@ -19,7 +19,7 @@ async function disk(): Promise<MemoryFileSystem> {
 const open = (fileSystem: MemoryFileSystem, clusterId = 7) => IncarnationTable.open({ fileSystem, directory: '/d', clusterId, crc32 })
 
 describe('IncarnationTable', () => {
-  it('remembers the first meeting, whatever comes later', async () => {
+  it('keeps the first incarnation that it sees of each peer', async () => {
     const table = await open(await disk())
     expect(table.known(one)).toBeNull()
     expect(await table.meet(one, 2 ** 50)).toBe(2 ** 50)
@@ -27,14 +27,14 @@ describe('IncarnationTable', () => {
     expect(table.known(one)).toBe(2 ** 50)
   })
 
-  it('knows whether it has met others than these', async () => {
+  it('reports whether it has seen peers outside a given list', async () => {
     const table = await open(await disk())
     expect(table.hasOthersThan([])).toBe(false)
     await table.meet(one, 11)
     expect([table.hasOthersThan([]), table.hasOthersThan([two, one])]).toEqual([true, false])
   })
 
-  it('answers the first meeting only when it is durable: to everybody who asks', async () => {
+  it('resolves every call for a new peer only when the record is durable', async () => {
     const fileSystem = await disk()
     const table = await open(fileSystem)
     let answers = 0
@@ -47,7 +47,7 @@ describe('IncarnationTable', () => {
     expect([again.known(one), again.known(two), again.known(three)]).toEqual([11, 22, null])
   })
 
-  it('forgets members that are gone, and everybody when the cluster is another one', async () => {
+  it('drops removed members, and ignores the records of another cluster', async () => {
     const fileSystem = await disk()
     const table = await open(fileSystem)
     await table.meet(one, 11)
@@ -59,7 +59,7 @@ describe('IncarnationTable', () => {
     expect((await open(fileSystem, 8)).known(two)).toBeNull()
   })
 
-  it('remembers members for good, and of callers that are none the last ones', async () => {
+  it('keeps all members, but only the most recent non-members', async () => {
     const fileSystem = await disk()
     const table = await open(fileSystem)
     await table.meet(one, 11)
@@ -67,7 +67,7 @@ describe('IncarnationTable', () => {
     await table.setMembers([one], [])
     for (let id = 1000; id < 2024; id++) await table.meet(asMemberId(id), id)
     expect([table.known(one), table.known(two), table.known(asMemberId(2023))]).toEqual([11, null, 2023])
-    // In the same order after a restart.
+    // The eviction order survives a restart.
     const again = await open(fileSystem)
     await again.setMembers([one], [])
     await again.meet(three, 33)
@@ -75,7 +75,7 @@ describe('IncarnationTable', () => {
     expect(fileSystem.contents('/d/peers').length).toBe(24 + 16 * 1025)
   })
 
-  it('remembers nothing that it could not write, and goes on', async () => {
+  it('records nothing after a failed write, and remains usable', async () => {
     const fileSystem = await disk()
     const table = await open(fileSystem)
     fileSystem.failNext({ operation: 'rename', code: 'EIO', pathContains: 'peers' })
@@ -84,7 +84,7 @@ describe('IncarnationTable', () => {
     expect(await table.meet(two, 22)).toBe(22)
   })
 
-  it.each(CRASH_MODES)('is the old one or the new one after a crash at any operation (mode %s)', async (mode) => {
+  it.each(CRASH_MODES)('has the old or the new content after a crash at any operation (mode %s)', async (mode) => {
     const fileSystem = await disk()
     await (await open(fileSystem)).meet(one, 11)
     const forks: MemoryFileSystem[] = []

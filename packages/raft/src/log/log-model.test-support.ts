@@ -4,7 +4,7 @@ import { crc32 } from './crc32.js'
 import type { DurableStorage } from './durable-storage.js'
 import { allEntries, hardStateOf, stateOf } from './storage-support.test-support.js'
 
-/** What must be recovered: a naive log. Entries at or below the snapshot are left out of comparisons. */
+/** A reference model of the recovered state. Comparisons omit entries that the snapshot covers. */
 export interface ModelState {
   readonly hardState: HardState
   readonly snapshotIndex: number
@@ -17,7 +17,7 @@ function above(state: ModelState, index: number): ModelState {
   return { ...state, snapshotIndex: Math.max(index, state.snapshotIndex), entries: state.entries.filter((entry) => entry.index > index) }
 }
 
-/** The states that a log goes through, one for each smallest step. What is acknowledged may not be lost; what was issued may be there. */
+/** The sequence of log states, one per atomic step. Recovery must keep acknowledged steps, and may keep issued ones. */
 export class LogModel {
   readonly states: ModelState[] = [NEW]
   readonly #texts: string[] = []
@@ -71,14 +71,14 @@ export class LogModel {
 const entryText = ({ index, term, type, timeMs, payload }: Entry): string =>
   `${index} ${term} ${type} ${timeMs} ${payload.length} ${crc32(payload)}`
 
-/** Equal texts mean equal states; much faster than a deep comparison of thousands of states. */
+/** Returns a text that identifies a state. Comparing texts is much faster than a deep comparison of thousands of states. */
 export const textOf = ({ hardState, snapshotIndex, entries }: ModelState): string =>
   `${hardState.term} ${hardState.votedFor} ${snapshotIndex}: ${entries.map(entryText).join(', ')}`
 
 const summary = (key: string, value: unknown): unknown =>
   key === 'entries' && Array.isArray(value) ? value.map((entry: Entry) => `${entry.index}@${entry.term}`).join(' ') : value
 
-/** What a storage holds, everything read back through its interface. */
+/** Reads the whole content of a storage through its interface. */
 export async function recoveredState(storage: DurableStorage, meta: SnapshotMeta | null = storage.recovered.snapshot): Promise<ModelState> {
   const { hardState, firstIndex, lastIndex, snapshot } = storage.recovered
   const snapshotIndex = snapshot?.index ?? 0

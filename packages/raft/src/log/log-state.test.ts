@@ -31,7 +31,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ type: fc.constant('evict' as const) }),
 )
 
-/** The log as a plain array of all entries, and the first index that is still there. */
+/** A reference model: an array of all entries, and the first index that is not compacted. */
 class NaiveLog {
   entries: Entry[] = []
   first = 1
@@ -53,13 +53,13 @@ class NaiveLog {
 }
 
 describe('LogState and PositionIndex', () => {
-  it('agree with a naive array through appending, cutting, compacting and forgetting', () => {
+  it('agree with a plain array after appends, truncations, compactions and evictions', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const state = new LogState(EMPTY)
         const positions = new PositionIndex()
         const naive = new NaiveLog()
-        /** What stands at which place of an endless file: 50 bytes for each record. */
+        /** Models an unbounded file of 50-byte records. */
         const file: Entry[] = []
         let term = 1
         for (const item of steps) {

@@ -40,7 +40,7 @@ const configurationEntry = (index: number, term: number, ...ids: readonly number
   payload: encodeConfiguration(configurationOf(...ids)),
 })
 
-/** A member of three with a snapshot (or not), entries behind it in two terms over several segments, and a change of membership. */
+/** One member of three, with an optional snapshot, entries of two terms in several segments, and a membership change. */
 async function survivor(withSnapshot: boolean): Promise<MemoryFileSystem> {
   const disk = new MemoryFileSystem()
   const storage = await openStorage(disk, { ...OPTIONS, incarnation: 4 })
@@ -64,7 +64,7 @@ async function contents(storage: DurableStorage) {
   return { snapshot, hardState, timeMs, baseConfiguration, configurations, entries, state }
 }
 
-describe('a store as the beginning of a new cluster', () => {
+describe('forcing a new cluster from an existing store', () => {
   it.each([true, false])('keeps every entry at its index, and the snapshot (%s), without the old configurations', async (withSnapshot) => {
     const disk = await survivor(withSnapshot)
     const before = await contents(await openStorage(disk.fork(), OPTIONS))
@@ -87,14 +87,14 @@ describe('a store as the beginning of a new cluster', () => {
     await storage.persist(effectOf({ entries: [entryOf(LAST + 1, 4)] }))
   })
 
-  it('removes the old store at the next start, and refuses to be the old member', async () => {
+  it('removes the old store at the next start, and refuses the old identity', async () => {
     const disk = await survivor(true)
     await refound(disk)
     await expect(openStorage(disk, OPTIONS)).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
     const storage = await openNew(disk)
     await storage.close()
     expect(await disk.list(DIRECTORY)).toEqual(['identity'])
-    // And once more: the folder of the first time is the old store now.
+    // In a second run, the folder that the first run created is the old store.
     await refound(disk, { ...NEW_IDENTITY, clusterId: 79 })
     const again = await openStorage(disk, { ...OPTIONS, identity: { ...NEW_IDENTITY, clusterId: 79 } })
     expect(again.recovered.lastIndex).toBe(LAST)
@@ -102,7 +102,7 @@ describe('a store as the beginning of a new cluster', () => {
     expect(await disk.list(`${DIRECTORY}/store-1`)).toEqual([])
   })
 
-  it('takes a snapshot that the log does not go with, and a log of nothing', async () => {
+  it('accepts an empty log, and a snapshot that is ahead of the log', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.close()
@@ -133,7 +133,7 @@ describe('a store as the beginning of a new cluster', () => {
     expect((await disk.list(DIRECTORY)).filter((name) => !name.startsWith('snapshot'))).toEqual(names)
   })
 
-  it('refuses damage anywhere in the old store, and leaves it as it is', async () => {
+  it('refuses corruption in the old store, and leaves it unchanged', async () => {
     const disk = await survivor(true)
     const [snapshot = ''] = (await disk.list(DIRECTORY)).filter((name) => name.endsWith('.snap'))
     const logs = (await disk.list(DIRECTORY)).filter((name) => name.startsWith('wal'))
@@ -146,7 +146,7 @@ describe('a store as the beginning of a new cluster', () => {
     }
   })
 
-  it('shows what a store holds without changing it', async () => {
+  it('surveys a store without changing it', async () => {
     const disk = await survivor(true)
     const operations: string[] = []
     disk.beforeOperation = ({ operation }) => void operations.push(operation)
@@ -169,8 +169,8 @@ describe('a store as the beginning of a new cluster', () => {
   })
 })
 
-describe('a crash at every storage operation of it', () => {
-  it.each(CRASH_MODES)('leaves the old store or the new one, whole (mode %s)', async (mode) => {
+describe('a fault at each storage operation while forcing a new cluster', () => {
+  it.each(CRASH_MODES)('leaves the complete old or new store after a crash (mode %s)', async (mode) => {
     const start = await survivor(true)
     start.crash('kept')
     const wanted = await recoveredState(await openStorage(start.fork(), OPTIONS))
@@ -188,7 +188,7 @@ describe('a crash at every storage operation of it', () => {
         if (identity.clusterId === IDENTITY.clusterId) {
           old += 1
           expect(await recoveredState(await openStorage(disk.fork(), OPTIONS))).toEqual(wanted)
-          // The second attempt succeeds, whatever the first has left.
+          // A second attempt succeeds, whatever the first one left.
           await refound(disk)
         } else young += 1
         const storage = await openNew(disk)
@@ -206,7 +206,7 @@ describe('a crash at every storage operation of it', () => {
     expect(young).toBeGreaterThan(0)
   })
 
-  it('and a fault of the disk at any of them is an error that changes nothing', async () => {
+  it('leaves a usable store after an I/O error', async () => {
     const start = await survivor(true)
     const count = start.fork()
     await refound(count)
@@ -224,7 +224,7 @@ describe('a crash at every storage operation of it', () => {
       disk.beforeOperation = null
       const { identity } = await survey(disk)
       if (failed) failures += 1
-      // Only what follows the rename can fail with the new store in place.
+      // Only a failure after the rename leaves the new store in place.
       if (identity.clusterId === IDENTITY.clusterId) await refound(disk)
       expect((await openNew(disk)).recovered.lastIndex).toBe(LAST)
     }

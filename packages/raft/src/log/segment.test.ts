@@ -27,7 +27,7 @@ const HEADER: SegmentHeader = {
 }
 
 describe('segment names and headers', () => {
-  it('come back as they were; foreign names are not segments', () => {
+  it('round-trip, and other file names are not taken for segments', () => {
     const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
     const header = fc.record({
       identity: fc.record({ clusterId: number, memberId: number.map(asMemberId) }),
@@ -48,7 +48,7 @@ describe('segment names and headers', () => {
     expect([spareName(4), 'spare-x.tmp', segmentName(1)].map(isSpareName)).toEqual([true, false, false])
   })
 
-  it('with any bit flipped, too short or of another version are CORRUPT with the file in the text', () => {
+  it('are refused after a bit flip, a truncation or a version change, with the file or format in the error', () => {
     const bytes = encodeSegmentHeader(HEADER, crc32)
     for (let bit = 0; bit < 64 * 8; bit++) {
       const damaged = bytes.slice()
@@ -67,7 +67,7 @@ describe('segment names and headers', () => {
   })
 })
 
-/** A segment with `count` batches of three entries each; returns where each batch stands, and where they end. */
+/** Writes a segment with `count` batches of three entries. Returns their offsets and the end offset. */
 async function segmentWith(count: number) {
   const disk = new MemoryFileSystem()
   await disk.makeDirectory('/d')
@@ -96,7 +96,7 @@ async function scanAll(scanner: SegmentScanner): Promise<number[]> {
 }
 
 describe('SegmentScanner', () => {
-  it('stops at a mark, at the end of the batches, and at the first batch of the next segment', async () => {
+  it('stops at a marker, at the end of the batches, and at the first batch of the next segment', async () => {
     const { handle, end, sequence } = await segmentWith(4)
     const open = new SegmentScanner(handle, HEADER, crc32)
     expect(await scanAll(open)).toEqual([10, 11, 12, 13])
@@ -115,7 +115,7 @@ describe('SegmentScanner', () => {
     expect([bounded.stoppedAt, bounded.nextBatch]).toEqual(['end', 12])
   })
 
-  it('does not take batches of another segment, number or place for its own', async () => {
+  it('rejects a batch with the wrong segment, salt, number or offset', async () => {
     const { handle, offsets } = await segmentWith(4)
     const first = offsets[0] ?? 0
     const second = offsets[1] ?? 0
@@ -131,7 +131,7 @@ describe('SegmentScanner', () => {
     expect(await scanAll(new SegmentScanner(handle, HEADER, crc32))).toEqual([10])
   })
 
-  it('finds later batches behind a bad one, but not inside it and not older ones', async () => {
+  it('finds later batches after a corrupt one, and ignores older ones', async () => {
     const { handle, offsets, end } = await segmentWith(4)
     const third = offsets[2] ?? 0
     expect(await findLaterBatch(handle, HEADER, 12, third + 512, crc32)).toMatchObject({ number: 13, offset: offsets[3] })

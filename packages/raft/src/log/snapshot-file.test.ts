@@ -33,7 +33,7 @@ async function readBack(disk: MemoryFileSystem): Promise<string> {
 }
 
 describe('a snapshot file', () => {
-  it('says by its two ends what it is, with the checksum of the whole', async () => {
+  it('yields its metadata and whole-file checksum from its header and footer', async () => {
     const { disk, meta } = await written(Uint8Array.of(1, 2), Uint8Array.of(3))
     const handle = await disk.open(PATH, 'read')
     expect(await readSnapshotMeta(handle, crc32, CLUSTER)).toEqual(meta)
@@ -41,13 +41,13 @@ describe('a snapshot file', () => {
     expect(await readBack(disk)).toBe(JSON.stringify([meta, [1, 2, 3]]))
     await expect(readSnapshotMeta(handle, crc32, 0xabc)).rejects.toMatchObject({
       code: 'IDENTITY_MISMATCH',
-      // As people see ids everywhere else.
+      // The id has the same format as in other messages.
       message: expect.stringMatching(/this is cluster 000000000abc$/),
     })
     await expect(fileChecksum(handle, meta.sizeBytes + 1, crc32)).rejects.toMatchObject({ code: 'CORRUPT' })
   })
 
-  it('with any byte changed or cut off is CORRUPT, or the bytes are the same', async () => {
+  it('is refused after any changed byte or truncation', async () => {
     const { disk, meta } = await written(new Uint8Array(40).fill(1), new Uint8Array(30).fill(2))
     for (let offset = 0; offset < meta.sizeBytes; offset++) {
       const flipped = disk.fork()
@@ -59,7 +59,7 @@ describe('a snapshot file', () => {
     }
   })
 
-  it('with chunks exchanged or one left out is CORRUPT', async () => {
+  it('is CORRUPT if two chunks are swapped', async () => {
     const { disk, meta } = await written(new Uint8Array(20).fill(1), new Uint8Array(20).fill(2), new Uint8Array(20).fill(3))
     const bytes = disk.contents(PATH)
     const chunk = 32

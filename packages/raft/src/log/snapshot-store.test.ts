@@ -68,7 +68,7 @@ describe('local snapshots', () => {
     expect(await stateOf(await openStorage(disk), meta)).toEqual(BYTES)
   })
 
-  it('split what is larger than a megabyte, and may be empty', async () => {
+  it('split chunks larger than a megabyte, and may be empty', async () => {
     const storage = await openStorage()
     const large = new Uint8Array(2_500_000).fill(3)
     const meta = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(large))
@@ -82,14 +82,14 @@ describe('local snapshots', () => {
     expect(await stateOf(storage, empty)).toEqual(new Uint8Array(0))
   })
 
-  it('never go backwards: an older one gives back the newest instead', async () => {
+  it('return the newest snapshot when an older one is written', async () => {
     const storage = await openStorage()
     const newest = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
     expect(await storage.snapshots.write(describeSnapshot(5, 1), chunksOf())).toEqual(newest)
     expect(storage.snapshots.latest).toEqual(newest)
   })
 
-  it('a source that fails leaves the one before in force', async () => {
+  it('keep the previous snapshot if the source fails', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const before = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -103,7 +103,7 @@ describe('local snapshots', () => {
     expect(await snapshotFiles(disk)).toEqual(['snapshot-0000000000000009-0000000000000002.snap'])
   })
 
-  it('the older file stays while somebody reads it or a transfer goes on, and goes afterwards', async () => {
+  it('keep an older file during a read or a transfer, and delete it afterwards', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const first = await storage.snapshots.write(describeSnapshot(1, 1), chunksOf(BYTES, BYTES))
@@ -125,7 +125,7 @@ describe('local snapshots', () => {
     expect(await snapshotFiles(disk)).toHaveLength(1)
   })
 
-  it('damage in the middle shows when the state is read and before a transfer, with file and offset', async () => {
+  it('report corruption on a read and before a transfer, with file and offset', async () => {
     const disk = new MemoryFileSystem()
     const first = await openStorage(disk)
     const meta = await first.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -137,7 +137,7 @@ describe('local snapshots', () => {
     await expect(storage.snapshots.readFile(meta, 0, 10)).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining(path) })
   })
 
-  it('damage that comes after it was written shows when a receiver that has refused it begins anew', async () => {
+  it('detect later corruption when a receiver restarts the transfer', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const meta = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -147,7 +147,7 @@ describe('local snapshots', () => {
     await expect(storage.snapshots.readFile(meta, 0, 1000)).rejects.toMatchObject({ code: 'CORRUPT' })
   })
 
-  it('a damaged newest one stops the start: an older one or the bare log never stand in for it', async () => {
+  it('refuse to open with a corrupt newest snapshot, instead of falling back to older data', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 9, 1) }))
@@ -186,7 +186,7 @@ describe('received snapshots', () => {
   const pieces = (file: Uint8Array, size: number): [number, Uint8Array][] =>
     Array.from({ length: Math.ceil(file.length / size) }, (_, at) => [at * size, file.subarray(at * size, (at + 1) * size)])
 
-  it('go on after duplicates, gaps and a restart, and are installed only by persist', async () => {
+  it('resume after duplicates, gaps and a restart, and are installed only by persist', async () => {
     const disk = new MemoryFileSystem()
     let storage = await openStorage(disk)
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
@@ -220,7 +220,7 @@ describe('received snapshots', () => {
     expect(await stateOf(again, meta)).toEqual(BYTES)
   })
 
-  it('a state that travelled as it is: what refers to it is installed in its place, and by persist alone', async () => {
+  it('install a reference in place of a transferred state, and only through persist', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const meta: SnapshotMeta = { ...describeSnapshot(9, 3), sizeBytes: 5_000_000, checksum: 12_345, form: 'state' }
@@ -239,7 +239,7 @@ describe('received snapshots', () => {
     await expect(again.persist(effectOf({ installSnapshot: { ...meta, index: asIndex(12) } }))).rejects.toMatchObject({ code: 'INVARIANT' })
   })
 
-  it('with a wrong checksum, a wrong length or another content than announced start again at 0', async () => {
+  it('restart at offset 0 after a wrong checksum, length or metadata', async () => {
     const storage = await openStorage()
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
     const damaged = file.slice()
@@ -252,7 +252,7 @@ describe('received snapshots', () => {
     expect(await storage.snapshots.receive(meta, 0, file, true)).toBe('complete')
   })
 
-  it('after a loss of power with garbage in the file end up right all the same', async () => {
+  it('complete correctly after a power loss leaves garbage in the partial file', async () => {
     const disk = new MemoryFileSystem()
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
     const storage = await openStorage(disk)
@@ -265,7 +265,7 @@ describe('received snapshots', () => {
     expect(offset).toBe('complete')
   })
 
-  it('wait for their installation, whatever comes of another snapshot meanwhile', async () => {
+  it('can still be installed after chunks of another snapshot arrive', async () => {
     const storage = await openStorage()
     const chosen = await foreignSnapshot(50, 3, BYTES)
     const newer = await foreignSnapshot(70, 3, BYTES)
@@ -278,7 +278,7 @@ describe('received snapshots', () => {
     expect(await stateOf(storage, newer.meta)).toEqual(BYTES)
   })
 
-  it('of another snapshot replace an unfinished one', async () => {
+  it('discard a partial file when another snapshot starts to arrive', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const old = await foreignSnapshot(50, 3, BYTES)
@@ -289,7 +289,7 @@ describe('received snapshots', () => {
     expect(await storage.snapshots.receive(old.meta, 100, old.file.subarray(100), true)).toBe(0)
   })
 
-  it('go when a newer one is there, whole or half, also those of an earlier run', async () => {
+  it('are deleted once a newer snapshot exists, whether complete, partial or from an earlier run', async () => {
     const disk = new MemoryFileSystem()
     const old = await foreignSnapshot(50, 3, BYTES)
     const other = await foreignSnapshot(60, 3, BYTES)

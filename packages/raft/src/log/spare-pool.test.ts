@@ -12,7 +12,7 @@ async function poolOn(disk: MemoryFileSystem): Promise<SparePool> {
 }
 
 describe('SparePool', () => {
-  it('makes durable files full of zeros, in the background or when they are needed', async () => {
+  it('creates durable zero-filled files, in the background or on demand', async () => {
     const disk = new MemoryFileSystem()
     const pool = await poolOn(disk)
     pool.prepare()
@@ -43,7 +43,7 @@ describe('SparePool', () => {
     expect((await pool.take(BYTES)).path).toBe('/d/spare-8.tmp')
   })
 
-  it('a failure in the background shows only when the file is needed, and leaves nothing behind', async () => {
+  it('reports a background failure only when the file is needed, and leaves no file behind', async () => {
     const disk = new MemoryFileSystem()
     const pool = await poolOn(disk)
     disk.failNext({ operation: 'write', code: 'ENOSPC', times: 2 })
@@ -54,7 +54,7 @@ describe('SparePool', () => {
     expect((await pool.take(BYTES)).capacity).toBe(BYTES)
   })
 
-  it('fills a disk that has no room for a spare once, not with every write', async () => {
+  it('does not retry a spare on every write while the disk is full', async () => {
     const disk = new MemoryFileSystem()
     const pool = await poolOn(disk)
     disk.failNext({ operation: 'write', code: 'ENOSPC', times: 1 })
@@ -69,7 +69,7 @@ describe('SparePool', () => {
     expect(await disk.list('/d')).toHaveLength(2)
   })
 
-  it('syncOrFail says SYNC_FAILED with the reason', async () => {
+  it('syncOrFail throws SYNC_FAILED with the cause', async () => {
     const disk = new MemoryFileSystem()
     const { handle } = await (await poolOn(disk)).take(BYTES)
     disk.failNext({ operation: 'datasync', code: 'EIO' })

@@ -75,7 +75,7 @@ export async function stateOf(storage: Storage, meta: SnapshotMeta): Promise<Uin
   return Uint8Array.from(chunks)
 }
 
-/** Every entry of the log, read in several pieces. */
+/** Reads a range of entries in several calls. */
 export async function allEntries(storage: Storage, first: number, last: number, maxBytes = 500): Promise<Entry[]> {
   const entries: Entry[] = []
   for (let next = first; next <= last; next = first + entries.length) {

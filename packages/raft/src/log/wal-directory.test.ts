@@ -17,7 +17,7 @@ async function filled(options = {}): Promise<MemoryFileSystem> {
 }
 
 describe('a separate WAL directory', () => {
-  it('takes over an existing log, with a power loss at any step', async () => {
+  it('migrates an existing log, and survives a power loss at any step', async () => {
     const disk = await filled()
     const moments: MemoryFileSystem[] = []
     disk.beforeOperation = () => void moments.push(disk.fork())

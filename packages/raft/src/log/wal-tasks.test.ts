@@ -58,7 +58,7 @@ describe.each([DIRECTORY, '/wal'])('a log in %s', (walDirectory) => {
     expect(mixed).toBeGreaterThan(0)
   })
 
-  it.each([0, -1])('replaces the cut segment %i by a snapshot, and never opens without its entries or its vote', async (at) => {
+  it.each([0, -1])('replaces the truncated segment %i by a snapshot, and never opens without its entries or its vote', async (at) => {
     const { disk, storage } = await filled()
     const cut = await disk.open(`${walDirectory}/${(await segmentsOf(disk)).at(at)}`, 'readwrite')
     await cut.truncate(0)

@@ -55,7 +55,7 @@ describe('Wal', () => {
     expect(order).toEqual(Array.from({ length: 30 }, (_, at) => at + 1))
   })
 
-  it('is done at once where the disk is, across segments and with what waits behind a segment that is being made', async () => {
+  it('completes synchronously on a synchronous disk, and keeps the order while a new segment is created', async () => {
     const { disk, wal } = await newWal(new MemoryFileSystem({ syncsAtOnce: true }))
     expect(wal.persist(effectOf({ hardState: hardStateOf(1) }))).toBeNull()
     const order: number[] = []
@@ -63,7 +63,7 @@ describe('Wal', () => {
     for (const entry of entriesOf(1, 30, 1, 400)) {
       const durable = wal.persist(effectOf({ entries: [entry] }))
       if (durable !== null) waited++
-      // Sometimes the next one comes before this one is done.
+      // Every other write is issued before the previous one has completed.
       if (durable === null) order.push(entry.index)
       else if (entry.index % 2 === 0) await durable.then(() => order.push(entry.index))
       else void durable.then(() => order.push(entry.index))
@@ -76,21 +76,21 @@ describe('Wal', () => {
     expect((await recover(disk)).state.lastIndex).toBe(30)
   })
 
-  it('acknowledges nothing that did not fit on a full disk, also when there is room again for the mark behind it', async () => {
+  it('does not acknowledge a batch that hit a full disk, even if there is space for its marker', async () => {
     const { disk, wal } = await newWal()
     await wal.persist(effectOf({ hardState: hardStateOf(1) }))
     disk.failNext({ operation: 'write', code: 'ENOSPC' })
     await expect(wal.persist(effectOf({ entries: entriesOf(1, 3, 1) }))).rejects.toMatchObject({ code: 'DISK_FULL' })
   })
 
-  it('refuses everything after a sync that failed at once', async () => {
+  it('refuses all writes after a synchronous sync failure', async () => {
     const { disk, wal } = await newWal(new MemoryFileSystem({ syncsAtOnce: true }))
     disk.failNext({ operation: 'datasync', code: 'EIO' })
     await expect(wal.persist(effectOf({ hardState: hardStateOf(1) }))).rejects.toMatchObject({ code: 'SYNC_FAILED' })
     await expect(wal.persist(effectOf({ hardState: hardStateOf(2) }))).rejects.toMatchObject({ code: 'SYNC_FAILED' })
   })
 
-  it('rejects everything that waits when one write fails, and nothing that was durable', async () => {
+  it('rejects all pending writes when one fails, but no durable one', async () => {
     const { disk, wal } = await newWal()
     await wal.persist(effectOf({ hardState: hardStateOf(1) }))
     const first = wal.persist(effectOf({ entries: [entryOf(1, 1)] }))
@@ -124,8 +124,8 @@ describe('Wal', () => {
   })
 })
 
-describe('a batch that nothing says was synced', () => {
-  it('is copied into a new segment before it counts, and the old place no longer matters', async () => {
+describe('a last batch without a sync marker', () => {
+  it('is copied to a new segment during recovery, after which the original is not needed', async () => {
     const { disk, writer } = await newWal()
     await writer.addHardState(hardStateOf(1))
     for (const entry of entriesOf(1, 3, 1)) await writer.addEntry(entry)
@@ -158,14 +158,14 @@ describe('a batch that nothing says was synced', () => {
     expect(resumed.positions.find(4)?.checkpoint).toEqual(again.place.positions.find(4)?.checkpoint)
   })
 
-  it('is not copied when the mark behind it is there', async () => {
+  it('is not copied once it has a marker', async () => {
     const { disk, wal } = await newWal()
     await wal.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 3, 1) }))
     const log = await recover(disk)
     expect([log.place.redo, log.tornAt]).toEqual([null, null])
   })
 
-  it('and one that is torn is cut, and reported', async () => {
+  it('is truncated and reported if it is torn', async () => {
     const { disk, writer } = await newWal()
     await writer.addHardState(hardStateOf(1))
     await writer.flush()

@@ -30,14 +30,14 @@ function keeper(advertisePeer: string, advertiseClient: string, failures: number
 }
 
 describe('the address keeper', () => {
-  it('asks for nothing while the log says what is true', async () => {
+  it('requests no change while the log has the right addresses', async () => {
     const { keeper: same, asked, options } = keeper('a:1', 'c:1', 0)
     await same.run()
     expect(addressUpdate(options)).toBe(null)
     expect(asked).toEqual([])
   })
 
-  it('tells the cluster where the member is now, and again after a pause when that fails', async () => {
+  it('announces new addresses, and retries with backoff', async () => {
     const { keeper: moved, asked, clock, options } = keeper('a:2', 'c:2', 2)
     await moved.run()
     expect(asked).toEqual([[{ type: 'update', member: { ...member, address: 'a:2', clientAddress: 'c:2' } }]])
@@ -91,11 +91,11 @@ describe('the address keeper', () => {
       await new Promise((resolve) => setImmediate(resolve))
     }
     expect(members.map(({ address }) => address)).toEqual(listed)
-    // Whoever is told wrong goes on asking: the other one may still move.
+    // A member with a conflicting address keeps retrying, because the other member may still move.
     expect(clock.pending).toBe(now.filter((address, at) => address !== listed[at]).length)
   })
 
-  it('leaves nothing behind when it is stopped', async () => {
+  it('leaves no timer after it is stopped', async () => {
     const { keeper: moved, clock } = keeper('a:2', 'c:1', 1)
     await moved.run()
     moved.stop()

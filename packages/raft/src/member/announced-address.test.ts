@@ -38,7 +38,7 @@ it.each([
   ['is starting', { type: 'starting' } as const, 'a:1'],
 ])('a peer that %s', async (_name, state, address) => expect(await start('d', state)).toEqual({ address, asked: ['a:1', 'b:1', 'c:1'] }))
 
-it('takes the directory for a copy while the member still runs at its old address', async () => {
+it('treats the directory as a copy while the member still runs at its old address', async () => {
   const moved = running('new:1')
   const addressWith = async (atOldAddress: PeerState) => (await start('d', moved, atOldAddress)).address
   expect(await addressWith(moved)).toBe('a:1')

@@ -32,7 +32,7 @@ it('bootstraps at once with all members, and with a majority only after waiting 
   expect(decision(DOWN, DOWN)).toMatchObject(waits('no quorum; missing b (b:1): refused; c (c:1): refused'))
 })
 
-it('prefers to wait for a silent member, also when another one has started alone, and never passes one that is opening', () => {
+it('prefers to wait for a silent member even if another started alone, and always waits for one that is opening its data', () => {
   const patient = { waitForAllMs: 20_000 }
   const alone = running({ established: false })
   expect(decision(EMPTY, DOWN, patient)).toMatchObject({ afterMs: SETTLE_MS, preferredMs: 20_000 })

@@ -41,7 +41,7 @@ it.each([
   expect(await admitted(await directoryWith(command, hasTables))).toBe(expected)
 })
 
-it('keeps a store away from commands that only begin like its own', async () => {
+it('refuses a store for commands that only share its first byte', async () => {
   expect(await admitted({ ...(await directoryWith([10, 3], false)), isStoreCommand: () => false })).toBe('replica')
 })
 

@@ -43,7 +43,7 @@ it('lets a node grow beside members without an election, unless they are a major
   expect(judge(portsOf(grown, SINGLE), growing, [atB, atC])).toMatchObject({ type: 'rival' })
 })
 
-it('tells a second single node from a learner that lags, although all have the same cluster id', () => {
+it('distinguishes a second single node from a lagging learner, although both have the same cluster id', () => {
   const named = (name: string) => at(b, { clusterId: SINGLE, members: listed('voter', false, member(name, 9)) })
   expect(judge(portsOf(grown, SINGLE), growing, [named('b')])).toMatchObject({ type: 'rival' })
   expect(judge(portsOf(grown, SINGLE), growing, [named('default')])).toBeNull()

@@ -14,7 +14,7 @@ import { watchDirectory, watchRemoval } from './watches.js'
 const id = asMemberId(0xabc)
 
 describe('watchDirectory', () => {
-  it('reports a removed directory once although nothing is written, and does not take a read error for that', async () => {
+  it('reports a removed directory once without any write, and ignores read errors', async () => {
     const clock = new ManualClock()
     let exists = () => Promise.resolve(true)
     let reports = 0

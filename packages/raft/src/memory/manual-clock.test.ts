@@ -24,7 +24,7 @@ describe('ManualClock', () => {
     )
   })
 
-  it('runs what callbacks add, at its own time', () => {
+  it('runs timers that callbacks add, each at its due time', () => {
     const clock = new ManualClock()
     const ran: string[] = []
     clock.setTimer(5, () => {
@@ -36,7 +36,7 @@ describe('ManualClock', () => {
     expect(clock.nextDueMs).toBe(11)
   })
 
-  it('defers behind what is due already, at the same time', () => {
+  it('runs a deferred callback after timers that are already due, without advancing time', () => {
     const clock = new ManualClock()
     const ran: string[] = []
     clock.setTimer(0, () => ran.push('arrived'))
@@ -48,7 +48,7 @@ describe('ManualClock', () => {
     expect(clock.now()).toBe(0)
   })
 
-  it('cancels from inside a callback, and twice without harm', () => {
+  it('allows cancelling from a callback, and cancelling twice', () => {
     const clock = new ManualClock()
     const other = clock.setTimer(1, () => expect.unreachable())
     const self = clock.setTimer(0, () => {
@@ -83,7 +83,7 @@ describe('ManualClock', () => {
     expect(ran).toEqual([10, 20, 30])
   })
 
-  it('lets time pass until a promise settles, or a condition holds, and no longer than allowed', async () => {
+  it('advances until a promise settles or a condition holds, up to a limit', async () => {
     const clock = new ManualClock()
     const after = (ms: number): Promise<number> => new Promise((resolve) => clock.setTimer(ms, () => resolve(clock.now())))
     expect(await clock.settled(after(7))).toBe(7)

@@ -25,7 +25,7 @@ function setup(conditions: Partial<StreamConditions> = {}, seed = 1) {
 }
 
 describe('MemoryStreams', () => {
-  it('carries bytes both ways, early ones too, and tells both ends of the close once', () => {
+  it('carries bytes both ways, including those written before the open, and reports the close once to each end', () => {
     const { clock, log, accepted, listen, dial } = setup({ delayMs: 3 })
     const listener = listen()
     const connection = dial()
@@ -38,7 +38,7 @@ describe('MemoryStreams', () => {
     connection.close()
     connection.close()
     clock.advance(10)
-    // The answer arrives after the client closed, so it is lost; what the client wrote before is not.
+    // The response arrives after the client has closed, so it is lost. The client's earlier write is delivered.
     expect(log).toEqual([
       'server open',
       'client open',
@@ -51,7 +51,7 @@ describe('MemoryStreams', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('cuts streams anywhere and loses nothing', () => {
+  it('splits a stream at arbitrary points without losing bytes', () => {
     fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 10 }), fc.array(fc.uint8Array({ maxLength: 50 })), (seed, maxPieceBytes, writes) => {
         const { clock, streams } = setup({ maxPieceBytes }, seed)
@@ -72,7 +72,7 @@ describe('MemoryStreams', () => {
     )
   })
 
-  it('refuses where nobody listens, by onClose', () => {
+  it('reports a refused connection through onClose', () => {
     const { clock, log, dial } = setup()
     dial()
     expect(log).toEqual([])
@@ -80,7 +80,7 @@ describe('MemoryStreams', () => {
     expect(log).toEqual(['client closed: connection to server refused'])
   })
 
-  it('says nothing about a silenced endpoint', () => {
+  it('delivers neither data nor a close across a silenced endpoint', () => {
     const { clock, streams, log, accepted, listen, dial } = setup()
     listen()
     const connection = dial()

@@ -16,7 +16,7 @@ async function diskWith(bytes: Uint8Array): Promise<MemoryFileSystem> {
   return disk
 }
 
-/** What is in the file after a crash with two unsynced writes, for many seeds. */
+/** Returns the possible file contents after a crash with two unsynced writes, over many seeds. */
 async function outcomes(mode: CrashMode): Promise<Set<string>> {
   const seen = new Set<string>()
   for (let seed = 1; seed <= 40; seed++) {
@@ -31,7 +31,7 @@ async function outcomes(mode: CrashMode): Promise<Set<string>> {
 }
 
 describe('MemoryFileSystem', () => {
-  it('loses, keeps, cuts off or reorders unsynced writes as the mode of the crash says', async () => {
+  it('loses, keeps, truncates or reorders unsynced writes according to the crash mode', async () => {
     expect(await outcomes('lost')).toEqual(new Set(['0,0']))
     expect(await outcomes('kept')).toEqual(new Set(['1,2']))
     expect(await outcomes('prefix')).toEqual(new Set(['0,0', '1,0', '1,2']))
@@ -67,7 +67,7 @@ describe('MemoryFileSystem', () => {
     expect(await run()).toBe(await run())
   })
 
-  it('drops what a failed sync should have made durable, and the next sync says ok', async () => {
+  it('drops the data of a failed sync, although the next sync succeeds', async () => {
     const disk = await diskWith(Uint8Array.of(0))
     const handle = await disk.open(PATH, 'readwrite')
     handle.write(0, Uint8Array.of(1))
@@ -110,7 +110,7 @@ describe('MemoryFileSystem', () => {
     expect(disk.contents(PATH)).toEqual(Uint8Array.of(1, 0))
   })
 
-  it('a sync that a crash interrupts never says ok', async () => {
+  it('fails a sync that a crash interrupts', async () => {
     const disk = await diskWith(Uint8Array.of(0))
     const handle = await disk.open(PATH, 'readwrite')
     handle.write(0, Uint8Array.of(1))
@@ -120,7 +120,7 @@ describe('MemoryFileSystem', () => {
     expect(disk.contents(PATH)).toEqual(Uint8Array.of(0))
   })
 
-  it('tells every operation before it happens, with its number', async () => {
+  it('reports each operation and its number before it runs', async () => {
     const disk = new MemoryFileSystem()
     const seen: string[] = []
     disk.beforeOperation = ({ operation, path, number }) => {
@@ -135,7 +135,7 @@ describe('MemoryFileSystem', () => {
     expect(disk.contents(PATH)).toEqual(Uint8Array.of(1))
   })
 
-  it('a fork lives on its own, with what is not synced yet', async () => {
+  it('forks an independent copy that includes unsynced changes', async () => {
     const disk = await diskWith(Uint8Array.of(0))
     const handle = await disk.open(PATH, 'readwrite')
     handle.write(0, Uint8Array.of(1))

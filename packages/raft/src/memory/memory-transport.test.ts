@@ -48,7 +48,7 @@ describe('MemoryNetwork', () => {
     }
   })
 
-  it('loses and duplicates at the asked rates, the same for the same seed', async () => {
+  it('drops and duplicates at the configured rates, deterministically for a seed', async () => {
     const run = async (seed: number) => {
       const { clock, network, received, send } = await threeMembers({ dropRate: 0.2, duplicateRate: 0.1 }, seed)
       for (let turn = 0; turn < 1000; turn++) send(one, two, turn % 256)
@@ -64,7 +64,7 @@ describe('MemoryNetwork', () => {
     expect(first.counters.delivered).toBeGreaterThan(1000 - first.counters.dropped + 50)
   })
 
-  it('cuts one way, also what is under way, and heals', async () => {
+  it('blocks one direction, including messages in flight, and heals', async () => {
     const { clock, network, received, send } = await threeMembers({ minDelayMs: 5, maxDelayMs: 5 })
     send(one, two, 1)
     network.cut(one, two)
@@ -94,7 +94,7 @@ describe('MemoryNetwork', () => {
     expect(everybody()).toEqual(['1>2', '2>3', '3>2'])
   })
 
-  it('lets filters choose', async () => {
+  it('drops messages that a filter rejects', async () => {
     const { clock, network, received, send } = await threeMembers()
     const remove = network.addFilter(({ lane, message }) => lane !== 'append' || message[0] !== 1)
     send(one, two, 1)
@@ -106,7 +106,7 @@ describe('MemoryNetwork', () => {
     expect(received).toEqual(['1>2 1 @0', '1>2 1 @0'])
   })
 
-  it('gives a restarted member nothing that was sent to the one before', async () => {
+  it('delivers nothing to a restarted member that was sent before its restart', async () => {
     const { clock, network, received, send, join, transports } = await threeMembers({ minDelayMs: 5, maxDelayMs: 5 })
     send(one, two, 1)
     const before = transports.get(two)
@@ -127,7 +127,7 @@ describe('MemoryNetwork', () => {
     expect(received.map((line) => line.split(' ')[1])).toEqual(['2', '3', '4', '5'])
   })
 
-  it('hands out copies: the sender keeps its bytes', async () => {
+  it('delivers a copy of the sent bytes', async () => {
     const { clock, transports } = await threeMembers()
     const message = Uint8Array.of(1)
     let got: Uint8Array | null = null

@@ -5,9 +5,9 @@ import { SeededRandom } from './seeded-random.js'
 const draw = (random: SeededRandom, count: number) => Array.from({ length: count }, () => random.next())
 
 describe('SeededRandom', () => {
-  it('gives the same numbers for the same seed, for ever', () => {
+  it('gives the same numbers for the same seed, in every release', () => {
     expect(draw(new SeededRandom(42), 5)).toEqual(draw(new SeededRandom(42), 5))
-    // Frozen: a change would make every recorded seed worthless.
+    // A change to these values would invalidate every recorded seed.
     expect(draw(new SeededRandom(1), 3).map((value) => Math.floor(value * 2 ** 32))).toMatchInlineSnapshot(`
       [
         1671201782,
@@ -59,7 +59,7 @@ describe('SeededRandom', () => {
     expect(draw(fork, 3)).not.toEqual(rest)
   })
 
-  it('refuses what makes no sense', () => {
+  it('refuses invalid arguments', () => {
     const invalid = expect.objectContaining({ code: 'INVALID' })
     expect(() => new SeededRandom(0.5)).toThrowError(invalid)
     expect(() => new SeededRandom(1).int(0)).toThrowError(invalid)

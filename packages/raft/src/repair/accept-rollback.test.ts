@@ -34,7 +34,7 @@ it.each([1, 2])('the older copies wait for the newest, and the cluster continues
   for (const { store, repairs } of cluster.members) expect([(await surveyStore(store)).identity.repair, repairs]).toEqual([undefined, []])
 })
 
-it('works after a start without it, whose error names it', async () => {
+it('accepting a rollback works after a failed start, whose error suggests it', async () => {
   const cluster = await restored(3)
   cluster.start()
   await cluster.clock.advanceAsync(20_000)

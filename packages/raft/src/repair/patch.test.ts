@@ -30,7 +30,7 @@ async function patch(disk: MemoryFileSystem, ...sources: Entry[][]): Promise<boo
 }
 
 describe('a patch', () => {
-  it('restores the exact bytes, whichever byte of a batch is damaged', async () => {
+  it('restores the exact bytes, whichever byte of a batch is corrupt', async () => {
     const original = (await written()).contents(SEGMENT)
     for (let at = 0; at < 56 + 150; at++) {
       const disk = await written(at)

@@ -45,7 +45,7 @@ describe('AppliedRecord', () => {
     expect((await open({}, 10)).recovered).toEqual({ ...POINT, isExact: false })
   })
 
-  it('says nothing when it is corrupt', async () => {
+  it('reports index 0 when it is corrupt', async () => {
     const { fileSystem, open } = await written()
     fileSystem.flipBit('/data/applied', 22, 1)
     expect((await open()).recovered).toMatchObject({ index: 0, isExact: false })

@@ -53,12 +53,12 @@ describe('apply loop', () => {
     loop.commit(asIndex(index))
     loop.pump()
   }
-  /** A received snapshot of these words, installed as soon as `installed` resolves. */
+  /** Puts a snapshot of these words on the disk. */
   const install = (index: number, words: string): void => {
     disk.snapshot = { meta: metaOf(index), chunks: words === '' ? [] : [bytesOf(words)] }
   }
 
-  it('applies in order and in bounded batches, one per turn', async () => {
+  it('applies in order, one bounded batch per event-loop iteration', async () => {
     inMemory('a', 'b', 'c', 'd', 'e')
     commit(5)
     expect(machine.words).toEqual(['a', 'b'])
@@ -70,7 +70,7 @@ describe('apply loop', () => {
   })
 
   describe('with a machine that stops when its time is up', () => {
-    /** A command takes a ms for each of its bytes. */
+    /** A command takes 1 ms per byte. */
     beforeEach(() => {
       let spentMs = 0
       clock.now = () => spentMs
@@ -87,7 +87,7 @@ describe('apply loop', () => {
     })
     const words = ['a', 'b', 'c', 'costly', 'dear', 'd', 'e']
 
-    it('gives it the rest in later turns, and is at rest in between', async () => {
+    it('applies the remainder in later iterations, and is idle in between', async () => {
       inMemory(...words)
       commit(7)
       expect([loop.appliedIndex, loop.isIdle]).toEqual([3, true])
@@ -96,7 +96,7 @@ describe('apply loop', () => {
       expect(machine.words).toEqual(words)
     })
 
-    it('counts what is no command up to the first command that was left', async () => {
+    it('counts non-command entries as applied up to the first remaining command', async () => {
       inMemory('', 'costly', '', 'dear', '')
       core.memory = core.memory.map((entry) => (entry.payload.length === 0 ? { ...entry, type: EntryType.noop } : entry))
       commit(5)
@@ -113,7 +113,7 @@ describe('apply loop', () => {
       expect(storage.readCalls).toBe(1)
     })
 
-    it('drops a rest that a snapshot has overtaken', async () => {
+    it('drops remaining entries that a snapshot covers', async () => {
       inMemory(...words)
       commit(7)
       disk.entries = core.memory.splice(0)
@@ -123,7 +123,7 @@ describe('apply loop', () => {
       expect(machine.words).toEqual(['restored', 'd', 'e'])
     })
 
-    it('stops when it leaves commands without having been told so, in this batch', async () => {
+    it('fails if the machine skips commands before the time of the current batch is up', async () => {
       inMemory(...words)
       commit(7)
       machine.apply = () => [1]
@@ -149,7 +149,7 @@ describe('apply loop', () => {
     expect(storage.readCalls).toBe(1)
   })
 
-  it('counts entries that are not commands without showing them to the machine', async () => {
+  it('counts non-command entries as applied without passing them to the machine', async () => {
     core.memory = [{ ...entryOf(1, ''), type: EntryType.noop }, entryOf(2, 'a')]
     commit(2)
     await settle()
@@ -187,13 +187,13 @@ describe('apply loop', () => {
     expect((await Promise.all(calls)).map(({ result }) => result)).toEqual([1, 2])
   })
 
-  it('makes a throw of the machine fatal', async () => {
+  it('treats an exception from the machine as fatal', async () => {
     machine.failure = new Error('out of order')
     inMemory('a')
     expect(() => commit(1)).toThrow(expect.objectContaining({ code: 'STATE_MACHINE_FAILED', cause: machine.failure }))
   })
 
-  it('makes a rejection of the machine fatal', async () => {
+  it('treats a rejection from the machine as fatal', async () => {
     machine.gate = Promise.reject(new Error('later'))
     inMemory('a')
     commit(1)
@@ -202,13 +202,13 @@ describe('apply loop', () => {
     expect(applied).toEqual([])
   })
 
-  it('wants one result per command', () => {
+  it('requires one result per command', () => {
     machine.apply = () => []
     inMemory('a')
     expect(() => commit(1)).toThrow(/answered 1 commands with 0 results/)
   })
 
-  it('says so when `apply` forgot to return', () => {
+  it('reports an `apply` that returns nothing', () => {
     machine.apply = () => undefined as never
     inMemory('a')
     expect(() => commit(1)).toThrow(
@@ -235,7 +235,7 @@ describe('apply loop', () => {
     expect(failures).toEqual([expect.objectContaining({ code: 'INVARIANT' })])
   })
 
-  it('puts a snapshot into the stream: what it covers is skipped, what follows it is applied', async () => {
+  it('skips the entries that a snapshot covers, and applies those after it', async () => {
     inMemory('a', 'b', 'c', 'd', 'e')
     loop.commit(asIndex(5))
     install(4, 'w x y z')
@@ -283,7 +283,7 @@ describe('apply loop', () => {
     expect(restored).toEqual([])
   })
 
-  it('a second snapshot that comes before the first is installed takes its place', async () => {
+  it('skips a snapshot if a second one arrives before it is installed', async () => {
     let first = (): void => undefined
     loop.restore(metaOf(4), new Promise<void>((resolve) => (first = resolve)))
     loop.pump()
@@ -295,7 +295,7 @@ describe('apply loop', () => {
     expect(machine.words).toEqual(['newer'])
   })
 
-  it('a second snapshot that comes while the first goes in follows it', async () => {
+  it('restores a second snapshot after the restore in progress', async () => {
     let open = (): void => undefined
     machine.restoreGate = new Promise((resolve) => (open = resolve))
     install(4, 'older')
@@ -313,7 +313,7 @@ describe('apply loop', () => {
     expect(loop.readable).toBe(true)
   })
 
-  it('a snapshot that overtakes a read of the log wins over it', async () => {
+  it('prefers a snapshot that arrives during a log read', async () => {
     let open = (): void => undefined
     storage.readGate = new Promise((resolve) => (open = resolve))
     commit(2)
@@ -326,7 +326,7 @@ describe('apply loop', () => {
     expect(machine.words).toEqual(['w', 'x'])
   })
 
-  it('offers cuts between batches only', async () => {
+  it('offers snapshot points only between batches', async () => {
     let open = (): void => undefined
     const cuts: (SnapshotPoint & { readonly words: number })[] = []
     const cut = (at: SnapshotPoint): void => void cuts.push({ ...at, words: machine.words.length })

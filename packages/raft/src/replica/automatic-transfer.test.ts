@@ -1,4 +1,4 @@
-/** Leadership leaves a slow leader once, and stays: whole replicas in virtual time. */
+/** Tests automatic leadership transfer with whole replicas in virtual time. */
 import { describe, expect, it } from 'vitest'
 import type { EventOf } from './events.js'
 import type { TestMember } from './replicas.test-support.js'
@@ -12,7 +12,7 @@ interface Observed {
   readonly leader: TestMember
   readonly moves: Moved[]
   readonly elected: number[]
-  /** Writes ten times a second, through whoever leads. */
+  /** Writes ten times a second through the current leader. */
   readonly work: (ms: number) => Promise<void>
 }
 
@@ -40,7 +40,7 @@ const slowDown = ({ cluster }: Observed, { storage }: TestMember, ms: number): v
 }
 
 describe('automatic transfer', () => {
-  it('a slow disk of the leader: leadership moves once, and stays, also when the first leader is well again', async () => {
+  it('moves leadership once off a slow disk, and not back when that disk recovers', async () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(40_000)
@@ -71,7 +71,7 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('everybody is slow: nothing would be won, nothing moves', async () => {
+  it('does not move leadership when every member is slow', async () => {
     const seen = await observed()
     for (const member of seen.cluster.members) slowDown(seen, member, 150)
     await seen.work(60_000)
@@ -79,7 +79,7 @@ describe('automatic transfer', () => {
     await seen.cluster.close()
   })
 
-  it('slowness comes and goes, on one after the other: never more than one move within the cool-down', async () => {
+  it('moves at most once per cool-down when each new leader becomes slow', async () => {
     const seen = await observed()
     const { cluster, elected, work } = seen
     for (let round = 0; round < 12; round++) {
@@ -92,7 +92,7 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('who was reported unfit loses its leadership, and is not given it while that lasts', async () => {
+  it('moves leadership off a member that is reported unfit, and not back while it is unfit', async () => {
     const { cluster, leader, moves, elected, work } = await observed()
     await work(35_000)
     leader.replica.reportUnfit('its state is wrong')

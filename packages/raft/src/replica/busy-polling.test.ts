@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { TestReplicas } from './replicas.test-support.js'
 import { BusyPolling } from './busy-polling.js'
 
-/** One read from its question to its answer: whether the process stayed awake for it. */
+/** Simulates one read, and returns whether the process polled for its response. */
 function read(polling: BusyPolling, fromMs: number, tookMs: number): boolean {
   const shouldPoll = polling.shouldPoll(1, fromMs)
   polling.shouldPoll(0, fromMs + tookMs)
@@ -10,14 +10,14 @@ function read(polling: BusyPolling, fromMs: number, tookMs: number): boolean {
 }
 
 describe('BusyPolling', () => {
-  it('is kept for a lone read after one that was quick', () => {
+  it('polls for a single read after a fast one', () => {
     const polling = new BusyPolling()
     expect(read(polling, 0, 0.2)).toBe(false)
     expect(read(polling, 1, 0.2)).toBe(true)
     expect(read(polling, 2, 0.2)).toBe(true)
   })
 
-  it('is not kept where peers take long to answer', () => {
+  it('stops polling when peers respond slowly', () => {
     const polling = new BusyPolling()
     read(polling, 0, 0.2)
     expect(read(polling, 1, 2)).toBe(true)
@@ -25,7 +25,7 @@ describe('BusyPolling', () => {
     expect(read(polling, 7, 2)).toBe(false)
   })
 
-  it('ends when the answer does not come soon', () => {
+  it('gives up when the response is late', () => {
     const polling = new BusyPolling()
     read(polling, 0, 0.2)
     expect(polling.shouldPoll(1, 1)).toBe(true)
@@ -33,7 +33,7 @@ describe('BusyPolling', () => {
     expect(polling.shouldPoll(1, 1.6)).toBe(false)
   })
 
-  it('is not kept for several', () => {
+  it('does not poll for concurrent reads', () => {
     const polling = new BusyPolling()
     read(polling, 0, 0.2)
     expect(polling.shouldPoll(2, 1)).toBe(false)

@@ -11,13 +11,13 @@ function setUp(): { clock: ManualClock; guards: CallGuards; ended: CancelReason[
 }
 
 describe('call guards', () => {
-  it('cost nothing without a deadline and a signal', () => {
+  it('allocate nothing without a deadline or a signal', () => {
     const { guards, call } = setUp()
     expect(guards.guard(call, {})).toBeNull()
     expect(guards.refusal({})).toBeNull()
   })
 
-  it('refuse a call that is over before it begins', () => {
+  it('refuse a call that has already expired or been aborted', () => {
     const { guards } = setUp()
     expect(guards.refusal({ untilMs: 1000 })?.code).toBe('DEADLINE')
     expect(guards.refusal({ timeoutMs: 0 })?.code).toBe('DEADLINE')
@@ -27,7 +27,7 @@ describe('call guards', () => {
     expect(refusal?.cause).toBe('enough')
   })
 
-  it('refuse a time limit that is no number: no other call would end at its own', () => {
+  it('refuse a NaN time limit, which would break the deadlines of other calls', () => {
     const { guards } = setUp()
     expect([{ timeoutMs: Number.NaN }, { untilMs: Number.NaN }].map((options) => guards.refusal(options)?.code)).toEqual([
       'INVALID',
@@ -35,7 +35,7 @@ describe('call guards', () => {
     ])
   })
 
-  it('refuse options that they do not know: a misspelt limit would be none', () => {
+  it('refuse unknown options, so that a misspelt limit is not ignored', () => {
     const { guards } = setUp()
     expect(guards.refusal({ timeoutms: 5 } as object)).toMatchObject({
       code: 'INVALID',
@@ -44,7 +44,7 @@ describe('call guards', () => {
     expect(guards.refusal(null as never)).toMatchObject({ code: 'INVALID' })
   })
 
-  it('end a call never before and soon after its deadline', () => {
+  it('cancel a call shortly after its deadline, never before', () => {
     const { clock, guards, ended, call } = setUp()
     guards.guard(call, { timeoutMs: 100 })
     clock.advance(99)
@@ -54,14 +54,14 @@ describe('call guards', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('take the earlier of deadline and time-out', () => {
+  it('take the earlier of deadline and timeout', () => {
     const { clock, guards, ended, call } = setUp()
     guards.guard(call, { untilMs: 1050, timeoutMs: 500 })
     clock.advance(60)
     expect(ended).toEqual(['DEADLINE'])
   })
 
-  it('share one timer, which is left alone when calls end', () => {
+  it('share one timer, which is not reset when calls end', () => {
     const { clock, guards, ended, call } = setUp()
     const watching = Array.from({ length: 100 }, (_, at) => guards.guard(call, { timeoutMs: 500 + at }))
     expect(clock.pending).toBe(1)
@@ -74,7 +74,7 @@ describe('call guards', () => {
     expect(ended).toEqual([])
   })
 
-  it('end each call in its time, in whatever order they come', () => {
+  it('cancel each call at its own deadline, in any order of registration', () => {
     const { clock, guards, ended, call } = setUp()
     for (const timeoutMs of [300, 100, 500, 200]) guards.guard(call, { timeoutMs })
     for (const count of [1, 2, 3, 3, 4]) {
@@ -84,7 +84,7 @@ describe('call guards', () => {
     }
   })
 
-  it('keep no timer after the stop', () => {
+  it('leave no timer after stop', () => {
     const { clock, guards, call } = setUp()
     guards.guard(call, { timeoutMs: 100 })?.release()
     guards.stop()
@@ -100,7 +100,7 @@ describe('call guards', () => {
     expect(ended).toEqual(['ABORTED'])
   })
 
-  it('put one listener on a signal that many calls share, or Node.js speaks of a leak', () => {
+  it('add one listener to a shared signal, which avoids the leak warning of Node.js', () => {
     const { guards, call } = setUp()
     const { signal } = new AbortController()
     const all = Array.from({ length: 20 }, () => guards.guard(call, { signal }))
@@ -109,7 +109,7 @@ describe('call guards', () => {
     expect(getEventListeners(signal, 'abort').length).toBe(0)
   })
 
-  it('hear nothing of a signal after the release', () => {
+  it('ignore a signal after release', () => {
     const { guards, ended, call } = setUp()
     const controller = new AbortController()
     guards.guard(call, { signal: controller.signal })?.release()
@@ -118,7 +118,7 @@ describe('call guards', () => {
   })
 })
 
-it('says whether the command can still be applied', () => {
+it('cancellation errors state whether the command can still be applied', () => {
   expect(cancelled('ABORTED', undefined).outcome).toBe('not-applied')
   expect(cancelledUnknown('DEADLINE', undefined)).toMatchObject({ code: 'OUTCOME_UNKNOWN', outcome: 'unknown' })
   expect(stopped().outcome).toBe('not-applied')

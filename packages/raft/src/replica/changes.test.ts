@@ -13,7 +13,7 @@ function setUp() {
   return { clock, guards, refs, table, add: (options = {}) => table.add(options, (ref) => refs.push(ref)) }
 }
 
-it('resolves to the committed configuration, or says why not and what to do', async () => {
+it('resolves to the committed configuration, or rejects with a reason and a hint', async () => {
   const { table, refs, add } = setUp()
   const [good, bad, elsewhere] = [add(), add(), add()]
   const changed = { index: asIndex(7), configuration: configurationOf(3) }
@@ -30,7 +30,7 @@ it('resolves to the committed configuration, or says why not and what to do', as
   await expect(elsewhere).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: 2, leaderAddress: 'host:1' })
 })
 
-it('is unknown once the caller gives up or the replica stops: it may still be made', async () => {
+it('reports an unknown outcome after a timeout or a stop, because the change may still commit', async () => {
   const { clock, guards, table, refs, add } = setUp()
   const outcome = expect(add({ timeoutMs: 10 })).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown' })
   clock.advance(20)

@@ -1,7 +1,7 @@
 /**
- * Random faults from a seed: power cuts, restarts, partitions, lossy network, snapshots all the time. Then everything heals, and all that
- * was acknowledged must be in every state machine, once and in one order. `REPLICA_SEED=<seed>` replays one seed, `REPLICA_SEEDS=<count>`
- * runs more.
+ * Injects seeded faults: power losses, restarts, partitions, a lossy network and frequent snapshots. After healing, every state machine
+ * must hold each acknowledged command once, in the same order. `REPLICA_SEED=<seed>` replays one seed, and `REPLICA_SEEDS=<count>` runs
+ * more.
  */
 import { describe, expect, it } from 'vitest'
 import type { BalsaError } from '../errors.js'
@@ -22,7 +22,7 @@ import { bytesOf, WordList } from './word-list.test-support.js'
 
 interface Disk {
   open(): Promise<Storage>
-  /** The power goes; returns after which the next `open` sees what survived. */
+  /** Simulates a power loss. The next `open` sees only what survived. */
   crash(): void
 }
 
@@ -59,7 +59,7 @@ function fileDisk(clock: ManualClock, random: SeededRandom, memberId: MemberId):
       })
     },
     crash: () => {
-      // The life that ended goes on writing to the old copy, where nobody looks.
+      // The crashed replica keeps writing to the old copy, which is discarded.
       fileSystem = fileSystem.fork()
       fileSystem.crash(random.pick(['lost', 'kept', 'prefix', 'subset', 'torn', 'mixed'] as const), random)
     },
@@ -84,7 +84,7 @@ class Chaos {
   readonly acknowledged: string[] = []
   readonly refused: string[] = []
   readonly fatal: BalsaError[] = []
-  /** Durable states, which outlive the members; null when states end with them. */
+  /** Durable states, which survive crashes. Null if the state machines are in memory only. */
   readonly platters: Map<MemberId, Platter> | null
   adoptions = 0
   #next = 0
@@ -142,7 +142,7 @@ class Chaos {
     const life = this.lives.get(id)
     this.lives.delete(id)
     this.disks.get(id)?.crash()
-    // The old life is told to stop so that it stays silent; nobody waits for it.
+    // Closes the crashed replica so that it sends nothing more, without waiting.
     life?.replica?.close({ timeoutMs: 0 }).catch(() => undefined)
   }
 
@@ -217,7 +217,7 @@ async function check(seed: number, useFiles: boolean, isDurable: boolean): Promi
   const applied = new Set(first)
   expect(applied.size).toBe(first.length)
   expect(chaos.acknowledged.filter((word) => !applied.has(word))).toEqual([])
-  // Refused means never: not now and not later.
+  // A refused command must never be applied.
   expect(chaos.refused.filter((word) => applied.has(word))).toEqual([])
   const closing = Promise.all([...chaos.lives.values()].map(async ({ replica }) => replica?.close()))
   await chaos.clock.advanceAsync(600)

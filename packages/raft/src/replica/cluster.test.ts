@@ -1,4 +1,4 @@
-/** Whole replicas over the real core: crashes, restarts, snapshots and slow parts, in virtual time. */
+/** Tests whole replicas with the real core in virtual time: crashes, restarts, snapshots and slow components. */
 import { describe, expect, it } from 'vitest'
 import { BalsaError } from '../errors.js'
 import { asIndex } from '../types.js'
@@ -13,7 +13,7 @@ async function write(cluster: TestReplicas, member: TestMember, ...all: readonly
   await cluster.run(Promise.all(all.map((word) => member.replica.propose(bytesOf(word)))))
 }
 
-/** A member that is none of these. */
+/** Returns a member other than these. */
 function another(cluster: TestReplicas, ...members: readonly TestMember[]): TestMember {
   const found = cluster.members.find((member) => !members.includes(member))
   if (found === undefined) throw new Error('everybody is excluded')
@@ -30,7 +30,7 @@ function gate(): { readonly promise: Promise<void>; readonly open: () => void } 
 }
 
 describe('crash and restart', () => {
-  it('a new leader takes over; the old one comes back from its disk and catches up', async () => {
+  it('elects a new leader, and the old one restarts from its disk and catches up', async () => {
     const cluster = await TestReplicas.open(3, {}, { diskMs: 2 })
     const first = await cluster.leader()
     await write(cluster, first, ...words(0, 20))
@@ -44,24 +44,21 @@ describe('crash and restart', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it.each(['the leader', 'a follower'])(
-    '%s is not sent the state when it was away for a moment, however much was compacted',
-    async (who) => {
-      const cluster = await TestReplicas.open(3, { core: { absenceMs: 10_000 }, snapshots: { maxLogBytes: 200, trailingEntries: 0 } })
-      const leader = await cluster.leader()
-      const away = who === 'the leader' ? leader : another(cluster, leader)
-      await write(cluster, leader, ...words(0, 20))
-      await cluster.crash(away)
-      const next = await cluster.leader()
-      for (let at = 20; at < 100; at += 10) await write(cluster, next, ...words(at, at + 10))
-      expect(next.disk.snapshot?.meta.index).toBeGreaterThan(80)
-      await cluster.restart(away)
-      const { restores } = away.machine
-      await sameWords(cluster, words(0, 100))
-      expect(away.machine.restores).toBe(restores)
-      await cluster.close()
-    },
-  )
+  it.each(['the leader', 'a follower'])('%s needs no snapshot after a short outage, however many snapshots were taken', async (who) => {
+    const cluster = await TestReplicas.open(3, { core: { absenceMs: 10_000 }, snapshots: { maxLogBytes: 200, trailingEntries: 0 } })
+    const leader = await cluster.leader()
+    const away = who === 'the leader' ? leader : another(cluster, leader)
+    await write(cluster, leader, ...words(0, 20))
+    await cluster.crash(away)
+    const next = await cluster.leader()
+    for (let at = 20; at < 100; at += 10) await write(cluster, next, ...words(at, at + 10))
+    expect(next.disk.snapshot?.meta.index).toBeGreaterThan(80)
+    await cluster.restart(away)
+    const { restores } = away.machine
+    await sameWords(cluster, words(0, 100))
+    expect(away.machine.restores).toBe(restores)
+    await cluster.close()
+  })
 
   it('a member that has just been sent the state is not sent it again when the leader changes', async () => {
     const cluster = await TestReplicas.open(3, { core: { absenceMs: 1000 }, snapshots: { maxLogBytes: 200, trailingEntries: 0 } })
@@ -69,7 +66,7 @@ describe('crash and restart', () => {
     const behind = another(cluster, first)
     const second = another(cluster, first, behind)
     await cluster.crash(behind)
-    // Beside it the log is short, so it is worth keeping.
+    // A large state makes the log cheaper to send, so the log is kept.
     const long = 'x'.repeat(100_000)
     await write(cluster, first, long, ...words(0, 40))
     await cluster.clock.advanceAsync(1000)
@@ -77,7 +74,7 @@ describe('crash and restart', () => {
     await cluster.restart(behind)
     let restores = 0
     behind.replica.on('restored', () => restores++)
-    // The log behind the state comes slowly: not before the others have compacted it, and another one leads.
+    // Blocks the entries after the snapshot until the others have taken newer snapshots and the leader has changed.
     const arrives = cluster.network.addFilter(({ to, message }) => {
       const decoded = decodeMessage(message)
       return to !== behind.id || decoded.type !== 'appendEntries' || decoded.entries.length === 0
@@ -92,7 +89,7 @@ describe('crash and restart', () => {
     await cluster.close()
   })
 
-  it('all at once: everything acknowledged is back, applied once', async () => {
+  it('applies every acknowledged command once after all members crash', async () => {
     const cluster = await TestReplicas.open(3, { snapshots: { trailingEntries: 2 } }, { diskMs: 1 })
     const leader = await cluster.leader()
     await write(cluster, leader, ...words(0, 10))
@@ -105,7 +102,7 @@ describe('crash and restart', () => {
     await cluster.close()
   })
 
-  it('a snapshot that was being written when the power went is as if it had never begun', async () => {
+  it('discards a snapshot whose write never finishes', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, ...words(0, 10))
@@ -125,7 +122,7 @@ describe('crash and restart', () => {
 describe('a follower far behind', () => {
   const options = { core: { snapshotChunkBytes: 16, snapshotWindowBytes: 16 }, snapshots: { maxLogBytes: -1, trailingEntries: 0 } }
 
-  /** A follower that misses `count` words, which are then compacted away. */
+  /** Returns a cluster in which one follower has missed `count` words that are now compacted. */
   async function leaveBehind(count: number): Promise<{ cluster: TestReplicas; leader: TestMember; behind: TestMember }> {
     const cluster = await TestReplicas.open(3, options)
     const leader = await cluster.leader()
@@ -156,7 +153,7 @@ describe('a follower far behind', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('goes on where it was after its own restart', async () => {
+  it('resumes the transfer after its own restart', async () => {
     const { cluster, behind } = await leaveBehind(60)
     cluster.network.heal()
     await cluster.until(() => (behind.disk.partial?.bytes.length ?? 0) >= 64)
@@ -169,7 +166,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('goes on with another leader that has the same snapshot', async () => {
+  it('resumes the transfer from a new leader that has the same snapshot', async () => {
     const { cluster, leader, behind } = await leaveBehind(60)
     const third = another(cluster, leader, behind)
     await cluster.until(() => third.replica.status().appliedIndex === leader.replica.status().appliedIndex)
@@ -186,7 +183,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('survives chunks that are lost, doubled and out of order', async () => {
+  it('tolerates lost, duplicated and reordered chunks', async () => {
     const { cluster } = await leaveBehind(40)
     cluster.network.conditions = { ...cluster.network.conditions, dropRate: 0.1, duplicateRate: 0.2, maxDelayMs: 20, ordered: false }
     cluster.network.heal()
@@ -195,7 +192,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('gets there although snapshots are taken all the time', async () => {
+  it('catches up although the leader keeps taking snapshots', async () => {
     const cluster = await TestReplicas.open(3, { core: { snapshotChunkBytes: 16 }, snapshots: { maxLogBytes: 400, trailingEntries: 0 } })
     const leader = await cluster.leader()
     const behind = another(cluster, leader)
@@ -230,7 +227,7 @@ describe('a follower far behind', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('keeps the rate that the leader is allowed', async () => {
+  it('receives the snapshot no faster than snapshotBytesPerSecond', async () => {
     const cluster = await TestReplicas.open(3, { ...options, limits: { snapshotBytesPerSecond: 100 } })
     const leader = await cluster.leader()
     const behind = another(cluster, leader)
@@ -246,8 +243,8 @@ describe('a follower far behind', () => {
   })
 })
 
-describe('slow parts', () => {
-  it('a slow state machine holds up only itself, and loses nothing', async () => {
+describe('slow components', () => {
+  it('a slow state machine delays only its own member, and loses nothing', async () => {
     const cluster = await TestReplicas.open(3, { core: { logCacheBytes: 0 }, limits: { maxApplyEntries: 4 } })
     const leader = await cluster.leader()
     const slow = another(cluster, leader)
@@ -265,7 +262,7 @@ describe('slow parts', () => {
     await cluster.close()
   })
 
-  it('a leader whose machine is slow answers late, not wrongly; reads wait for the machine', async () => {
+  it('a leader with a slow state machine delays proposals and reads until it has applied them', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     const held = gate()
@@ -283,7 +280,7 @@ describe('slow parts', () => {
     await cluster.close()
   })
 
-  it('a leader with a slow disk commits by the disks of the others', async () => {
+  it('a leader with a slow disk commits through the disks of its followers', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, 'a')
@@ -298,7 +295,7 @@ describe('slow parts', () => {
 })
 
 describe('a failed sync', () => {
-  it('stops its member for good; the others go on', async () => {
+  it('stops its member permanently while the others continue', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, 'a')
@@ -315,7 +312,7 @@ describe('a failed sync', () => {
   })
 })
 
-it('entries of all kinds of waiting are gone at the end: no memory grows', async () => {
+it('pending calls and the log stay bounded under continuous writes', async () => {
   const cluster = await TestReplicas.open(3, { snapshots: { maxLogBytes: 1000, trailingEntries: 0 } })
   const leader = await cluster.leader()
   for (let round = 0; round < 20; round++) await write(cluster, leader, ...words(round * 10, round * 10 + 10))

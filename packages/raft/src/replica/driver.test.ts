@@ -72,7 +72,7 @@ async function open(options: Partial<ReplicaOptions<number, 'words' | 'length', 
   await turn()
 }
 
-/** On an empty disk. */
+/** Opens a replica on an empty disk. */
 async function openNew(options: Parameters<typeof open>[0] = {}): Promise<void> {
   core = new ScriptedCore()
   storage = new TestStorage(new TestDisk(configurationOf(3)))
@@ -86,8 +86,8 @@ beforeEach(async () => {
   await openNew()
 })
 
-describe('a turn', () => {
-  it('gives all proposals that arrived together as one input (group commit by load)', async () => {
+describe('one iteration of the driver', () => {
+  it('passes all proposals that arrived together to the core as one input', async () => {
     const calls = ['a', 'b', 'c'].map((word) => replica.propose(bytesOf(word)))
     for (const call of calls) call.catch(() => undefined)
     await turn()
@@ -95,7 +95,7 @@ describe('a turn', () => {
     expect(core.inputs[0]).toMatchObject({ proposals: [{ ref: 1 }, { ref: 2 }, { ref: 3 }] })
   })
 
-  it('waits a moment for callers that were answered together, if it may, and goes on with everything else', async () => {
+  it('with gatherMs, delays proposals to rebuild the previous batch, but not other inputs', async () => {
     await replica.close()
     await openNew({ gatherMs: 1 })
     core.onStep = (input) => {
@@ -118,13 +118,13 @@ describe('a turn', () => {
     propose('e')
     await turn()
     expect(core.inputs).toHaveLength(3)
-    // Nobody else comes.
+    // No second proposal arrives.
     await clock.advanceAsync(1)
     expect(core.inputs[3]).toMatchObject({ proposals: [{ ref: 5 }] })
     expect(clock.pending).toBe(0)
   })
 
-  it('asks for two reads at once when the last two were answered together, if it may wait', async () => {
+  it('with gatherMs, batches two reads if the previous two completed together', async () => {
     await replica.close()
     await openNew({ gatherMs: 1 })
     core.onStep = (input) => {
@@ -143,12 +143,12 @@ describe('a turn', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('hears messages before the timer fires, after a pause of the process too', async () => {
+  it('handles messages before a due timer, even after a process pause', async () => {
     core.deadline = 100
     deliver(2, encodeMessage(heartbeat()))
     await turn()
     core.inputs.length = 0
-    // When the process wakes, the timer is due and fires first; the message that waited in the socket is delivered right after it.
+    // After the pause the timer fires first, and the message that waited in the socket arrives just after it.
     clock.setTimer(100, () => deliver(2, encodeMessage(heartbeat())))
     await clock.advanceAsync(100)
     expect(kinds()).toEqual(['message', 'tick'])
@@ -164,7 +164,7 @@ describe('a turn', () => {
     expect(core.times[1]).toBe(70)
   })
 
-  it('follows a deadline that moves nearer, and one that moves away', async () => {
+  it('follows a deadline that moves earlier or later', async () => {
     core.deadline = 1000
     deliver(2, encodeMessage(heartbeat()))
     await turn()
@@ -178,7 +178,7 @@ describe('a turn', () => {
     expect(kinds()).toEqual(['message', 'message', 'tick'])
   })
 
-  it('sends before the disk is asked, in the lane of each message', async () => {
+  it('sends each message in its lane without waiting for the disk', async () => {
     storage.manual = true
     core.script.push({
       messages: [heartbeat(1, 2)],
@@ -193,7 +193,7 @@ describe('a turn', () => {
     expect(kinds()).toEqual(['message', 'persisted'])
   })
 
-  it('hears in the same turn of what is durable at once, and lets messages go before the disk is asked', async () => {
+  it('flushes messages before a synchronous write, and reports its completion in the same iteration', async () => {
     const order: string[] = []
     transport.flush = () => void order.push(`flush of ${transport.sent.length}`)
     storage.persist = () => {
@@ -202,7 +202,7 @@ describe('a turn', () => {
     }
     core.onStep = (input) => {
       order.push(input.type)
-      // As the core does with an answer that relies on the write.
+      // The real core also releases a response once its write is durable.
       if (input.type === 'persisted') core.script.push({ messages: [heartbeat(1, 3)] })
     }
     const persist = { sequence: 1, hardState: { term: asTerm(2), votedFor: null }, entries: [], installSnapshot: null, compactBelow: null }
@@ -214,7 +214,7 @@ describe('a turn', () => {
     expect(replica.status().state).toBe('running')
   })
 
-  it('tells the transport who the peers are: also those whom a change leaves out, until it is committed', async () => {
+  it('keeps a removed member among the peers of the transport until the removal commits', async () => {
     expect(transport.peers).toHaveLength(3)
     const configuration = configurationOf(2)
     core.committedConfiguration = core.configuration
@@ -230,7 +230,7 @@ describe('a turn', () => {
     expect(transport.peers).toHaveLength(2)
   })
 
-  it('asks the leader for haste while somebody watches on a follower, twice a heart-beat at most', async () => {
+  it('sends a ReadIndex request at most twice per heartbeat while a follower has watchers, to get entries sooner', async () => {
     const applied = async (index: number): Promise<void> => {
       core.memory.push(entryOf(index, 'a'))
       core.script.push({ commitIndex: asIndex(index) })
@@ -254,7 +254,7 @@ describe('a turn', () => {
     expect(questions(), 'a leader has nobody to ask').toBe(2)
   })
 
-  it('answers loads of the core from storage', async () => {
+  it('serves load requests of the core from storage', async () => {
     storage.disk.entries = [entryOf(1, 'a'), entryOf(2, 'b')]
     core.script.push({ loads: [{ peer: asMemberId(2), from: asIndex(1), to: asIndex(2), maxBytes: 1000 }] })
     deliver(2, encodeMessage(heartbeat()))
@@ -263,8 +263,8 @@ describe('a turn', () => {
   })
 })
 
-describe('messages of peers', () => {
-  it('that are garbage, cut off or for somebody else are counted and dropped', async () => {
+describe('messages from peers', () => {
+  it('are counted and dropped if they are malformed, truncated or misaddressed', async () => {
     const good = encodeMessage(heartbeat())
     deliver(2, new Uint8Array([255, 255, 255]))
     deliver(2, new Uint8Array(0))
@@ -280,10 +280,10 @@ describe('messages of peers', () => {
   })
 })
 
-describe('failure', () => {
+describe('a failure', () => {
   const persist = { sequence: 1, hardState: { term: asTerm(1), votedFor: null }, entries: [], installSnapshot: null, compactBelow: null }
 
-  it('of a sync is final: the node stops, waiting calls learn what is known about them', async () => {
+  it('of a sync stops the replica, and rejects pending calls with the right outcome', async () => {
     storage.manual = true
     const events: string[] = []
     replica.on('fatal', ({ error }) => events.push(error.code))
@@ -307,7 +307,7 @@ describe('failure', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('of an invariant stops the node at once: nothing is sent any more', async () => {
+  it('of an invariant stops the replica before it sends anything more', async () => {
     core.onStep = () => {
       core.script.push({ messages: [heartbeat(1, 2)] })
       throw new BalsaError('INVARIANT', 'broken')
@@ -318,7 +318,7 @@ describe('failure', () => {
     expect(transport.sent).toEqual([])
   })
 
-  it('of something unforeseen is an INVARIANT, with its cause', async () => {
+  it('of an unexpected kind is reported as INVARIANT, with its cause', async () => {
     const cause = new TypeError('undefined is not a function')
     core.onStep = () => {
       throw cause
@@ -328,7 +328,7 @@ describe('failure', () => {
     expect(await replica.closed).toMatchObject({ code: 'INVARIANT', cause })
   })
 
-  it('of the state machine is final', async () => {
+  it('of the state machine stops the replica', async () => {
     machine.failure = new Error('bad command')
     core.memory = [entryOf(1, 'a')]
     core.commitIndex = asIndex(1)
@@ -340,7 +340,7 @@ describe('failure', () => {
 })
 
 describe('loss of leadership', () => {
-  it('ends waiters in the turn in which it is seen', async () => {
+  it('rejects pending proposals in the same iteration', async () => {
     core.onStep = (input: Input) => {
       if (input.type === 'propose') {
         core.script.push({ proposals: input.proposals.map(({ ref }, at) => ({ ref, index: asIndex(at + 1), term: asTerm(1) })) })
@@ -358,7 +358,7 @@ describe('loss of leadership', () => {
     expect(replica.status().pendingProposals).toBe(0)
   })
 
-  it('is refused as SUPERSEDED when the same turn shows another entry committed at the index', async () => {
+  it('rejects a proposal as SUPERSEDED if the same iteration commits another entry at its index', async () => {
     core.onStep = (input: Input) => {
       if (input.type === 'propose') {
         core.script.push({ proposals: input.proposals.map(({ ref }) => ({ ref, index: asIndex(1), term: asTerm(1) })) })
@@ -378,8 +378,8 @@ describe('loss of leadership', () => {
   })
 })
 
-describe('a snapshot of the leader', () => {
-  it('goes into the machine when its install is durable; what it replaced is unknown', async () => {
+describe('a snapshot from the leader', () => {
+  it('is restored once it is durable, and the proposals that it covers have an unknown outcome', async () => {
     storage.manual = true
     core.onStep = (input: Input) => {
       if (input.type === 'propose') {
@@ -405,7 +405,7 @@ describe('a snapshot of the leader', () => {
     expect(replica.status().appliedIndex).toBe(5)
   })
 
-  it('holds back reads while it goes in, also those that ask for less than is there', async () => {
+  it('delays reads during the restore, even those at an index that is already applied', async () => {
     let open = (): void => undefined
     machine.restoreGate = new Promise((resolve) => (open = resolve))
     storage.disk.snapshot = { meta: metaOf(5), chunks: [bytesOf('new')] }

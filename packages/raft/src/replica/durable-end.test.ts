@@ -23,7 +23,7 @@ const effect = (from: number, to: number): PersistEffect => ({
 })
 
 describe('the durable end of the log', () => {
-  it('follows writes in their order, and takes back what is being replaced', () => {
+  it('advances as writes complete, and moves back when entries are overwritten', () => {
     const told: number[] = []
     const end = new DurableEnd(asIndex(4), (index) => told.push(index))
     end.begun(effect(5, 7))
@@ -46,7 +46,7 @@ describe('the durable end of the log', () => {
     expect(told.at(-1)).toBe(8)
   })
 
-  it('begins anew with a snapshot', () => {
+  it('resets when a snapshot is installed', () => {
     const told: number[] = []
     const end = new DurableEnd(asIndex(4), (index) => told.push(index))
     const meta = { index: asIndex(90), term: asTerm(2), timeMs: 0, configuration: {} as never, sizeBytes: 1, checksum: 1 }

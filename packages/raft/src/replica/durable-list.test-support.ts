@@ -4,11 +4,11 @@ import type { AppliedCommand, DurableState } from '../ports/state-machine.js'
 import { asIndex, type LogIndex } from '../types.js'
 import { bytesOf, textOf, WordList } from './word-list.test-support.js'
 
-/** What survives of a {@link DurableWordList}. */
+/** The part of a {@link DurableWordList} that survives a crash. */
 export interface Platter {
   index: number
   words: readonly string[]
-  /** Another member's, received as a whole and not taken over yet. */
+  /** A state that was fully received from a peer, but not yet adopted. */
   staged?: { readonly index: number; readonly words: readonly string[] } | null
 }
 
@@ -16,25 +16,25 @@ const REFERENCE = '@'
 
 const never = (): Promise<void> => new Promise(() => undefined)
 
-/** Words that are on a disk of their own. It writes behind: now and then, and never what the log may not have. */
+/** A word list with its own disk. It flushes occasionally, and never ahead of the durable log. */
 export class DurableWordList extends WordList {
   readonly platter: Platter
   readonly durable: DurableState
-  /** Shares of batches after which it writes. */
+  /** Decides whether to flush after a batch. */
   readonly #eagerness: () => boolean
   #index: number
-  /** None before the first one is told. */
+  /** The durable end of the log. Unlimited until the replica first reports it. */
   #limit = Number.POSITIVE_INFINITY
   flushes = 0
-  /** States of its own that are held open for others. */
+  /** The number of states that are open for transfer to peers. */
   open = 0
-  /** Half of another member's that is here. */
+  /** 1 while a state from a peer is partly received. */
   incoming = 0
-  /** Told when `restore` takes over a state that has travelled as it was. */
+  /** Called when `restore` adopts a transferred state. */
   onAdopted: () => void = () => undefined
-  /** Set to have nothing become durable any more, as when the log has failed: what then waits for it. */
+  /** Makes this method hang, as it would after a failure of the log. */
   stuck: 'ready' | 'flush' | null = null
-  /** Set to find what comes next broken when it is whole. */
+  /** Makes a received state fail its final check. */
   refuses = false
   readonly #waiting: (() => void)[] = []
 

@@ -1,4 +1,4 @@
-/** Replicas whose state is on a disk of its own: restarts, compaction, peers that need all of it, and disks that do not belong together. */
+/** Tests replicas with a durable state machine: restarts, compaction, state transfer, and a state that does not match its log. */
 import { describe, expect, it } from 'vitest'
 import { SeededRandom } from '../memory/seeded-random.js'
 import { BalsaError } from '../errors.js'
@@ -15,11 +15,11 @@ const SMALL_LOG = { maxLogBytes: 400, trailingEntries: 0 }
 class Durables {
   readonly platters = new Map<MemberId, Platter>()
   readonly random = new SeededRandom(11)
-  /** Share of the batches after which a state is written. */
+  /** The probability of a flush after a batch. */
   eagerness = 0.3
   readonly #transfers: boolean
 
-  /** `transfers`: their states travel as they are. */
+  /** `transfers` enables direct state transfer in place of snapshot files. */
   constructor(transfers = false) {
     this.#transfers = transfers
   }
@@ -38,7 +38,7 @@ class Durables {
 
 const machineOf = (member: TestMember): DurableWordList => member.machine as DurableWordList
 
-/** One after the other, so that they are applied in many batches. */
+/** Writes sequentially, so that the words are applied in many batches. */
 async function write(cluster: TestReplicas, member: TestMember, ...all: readonly string[]): Promise<void> {
   for (const word of all) await cluster.run(member.replica.propose(bytesOf(word)))
 }
@@ -49,7 +49,7 @@ const sameWords = (cluster: TestReplicas, expected: readonly string[]): Promise<
 const stateIn = (disk: TestDisk): string => (disk.snapshot?.chunks ?? []).map(textOf).join('')
 
 describe('a durable state', () => {
-  it('begins where it was: nothing is restored, and only the rest of the log is applied', async () => {
+  it('resumes at its applied index after a restart, without a restore', async () => {
     const durables = new Durables()
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
@@ -67,7 +67,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('closes though its state can never become durable any more', async () => {
+  it('does not block close when it can no longer flush', async () => {
     for (const stuck of ['ready', 'flush'] as const) {
       const cluster = await new Durables().open(1)
       const leader = await cluster.leader()
@@ -81,7 +81,7 @@ describe('a durable state', () => {
     }
   })
 
-  it('whose disk has failed ends the replica, also when it says so at the end of a write of the log', async () => {
+  it('stops the replica if its disk fails, even when logDurable reports the failure', async () => {
     const cluster = await new Durables().open(1)
     const leader = await cluster.leader()
     const logDurable = (): never => {
@@ -94,7 +94,7 @@ describe('a durable state', () => {
     await cluster.run(leader.replica.close())
   })
 
-  it('counts as committed before anybody says so: a snapshot of it never lies above the commit index', async () => {
+  it('sets the initial commit index, so that its snapshot never lies above the commit index', async () => {
     const durables = new Durables()
     const cluster = await durables.open(3, { maxLogBytes: -1, trailingEntries: 0 })
     const leader = await cluster.leader()
@@ -127,7 +127,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('has its log compacted though no life of its member is long enough for that', async () => {
+  it('has its log compacted even if the member restarts frequently', async () => {
     const durables = new Durables()
     durables.eagerness = 1
     const cluster = await durables.open(1)
@@ -144,7 +144,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('goes to a peer as a whole when that needs it, also after a restart of the sender', async () => {
+  it('is sent in full to a peer that needs it, even after the sender restarts', async () => {
     const durables = new Durables()
     const cluster = await durables.open(3)
     const leader = await cluster.leader()
@@ -156,7 +156,7 @@ describe('a durable state', () => {
     await cluster.leader()
     await sameWords(cluster, words(0, 60))
     expect(away.machine.restores).toBe(1)
-    // It belongs to the new member as if it had applied all of it.
+    // The received state is durable, so a restart needs no restore.
     await cluster.crash(away)
     await cluster.restart(away)
     await cluster.leader()
@@ -165,7 +165,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('is what the service gets that asks for a snapshot', async () => {
+  it('is written in full when the service requests a snapshot', async () => {
     const cluster = await new Durables().open(1)
     const [member] = cluster.members as [TestMember]
     await cluster.leader()
@@ -176,7 +176,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('and a log that was removed, or an older copy of it, do not start together', async () => {
+  it('refuses to start with an empty log, and starts again with its own', async () => {
     const durables = new Durables()
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
@@ -197,7 +197,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('that was removed is missed when the log below is gone', async () => {
+  it('is reported as CORRUPT if it was deleted and the log is compacted', async () => {
     const durables = new Durables()
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
@@ -211,7 +211,7 @@ describe('a durable state', () => {
     })
   })
 
-  it('never runs ahead of its own log: members crash at any moment and always start', async () => {
+  it('never gets ahead of its log, so a member can start after a crash at any time', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const cluster = await new Durables().open(3, SMALL_LOG, { seed, diskMs: 3 })
       const expected: string[] = []
@@ -236,8 +236,8 @@ describe('a durable state', () => {
   })
 })
 
-describe('a durable state that travels as it is', () => {
-  /** One member was away while the others have compacted what it lacks. */
+describe('a direct transfer of a durable state', () => {
+  /** Returns a cluster with one crashed member, whose missing entries the others have compacted. */
   async function withOneBehind(had = 0, trailingEntries = 0): Promise<{ cluster: TestReplicas; leader: TestMember; away: TestMember }> {
     const cluster = await new Durables(true).open(3, { ...SMALL_LOG, trailingEntries })
     const leader = await cluster.leader()
@@ -252,7 +252,7 @@ describe('a durable state that travels as it is', () => {
 
   const needWholeSnapshots = (member: TestMember): unknown => Object.assign(machineOf(member).durable, { needsWholeSnapshots: true })
 
-  it('goes as a snapshot while it needs whole snapshots', async () => {
+  it('falls back to a snapshot file while the state needs whole snapshots', async () => {
     const { cluster, leader, away } = await withOneBehind()
     needWholeSnapshots(leader)
     await cluster.restart(away)
@@ -261,7 +261,7 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('goes as a snapshot from a leader that has applied nothing since it received the state', async () => {
+  it('falls back to a snapshot file even if the leader has applied nothing since it received the state', async () => {
     const cluster = await new Durables(true).open(5, SMALL_LOG)
     const leader = await cluster.leader()
     const [next, away, other, last] = cluster.members.filter((member) => member !== leader) as [
@@ -298,7 +298,7 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('is written into no file on the way, and belongs to the new member as if it had applied all of it', async () => {
+  it('writes no snapshot file, and the received state survives a restart', async () => {
     const { cluster, leader, away } = await withOneBehind()
     let adoptions = 0
     await cluster.restart(away)
@@ -314,8 +314,8 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('goes to a peer also when the log begins behind its last command: what stands between them is none', async () => {
-    // The entry before the log is the last command, or the one behind that.
+  it('works when only non-command entries lie between the state and the start of the log', async () => {
+    // The last compacted entry is the last command, or the no-op after it.
     for (const trailingEntries of [1, 0]) {
       const { cluster, leader, away } = await withOneBehind(0, trailingEntries)
       const next = cluster.alive.find((member) => member !== leader) as TestMember
@@ -330,7 +330,7 @@ describe('a durable state that travels as it is', () => {
     }
   })
 
-  it('is what the service gets that asks for a snapshot while it is taken over', async () => {
+  it('lets the service take a snapshot while the state is being adopted', async () => {
     const { cluster, away } = await withOneBehind(5)
     await cluster.restart(away)
     await cluster.until(() => away.replica.status().snapshotIndex > away.replica.status().appliedIndex)
@@ -340,7 +340,7 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('that is not what it should be is refused, and begun anew', async () => {
+  it('restarts when the received state fails its check', async () => {
     const { cluster, away } = await withOneBehind()
     await cluster.restart(away)
     machineOf(away).refuses = true
@@ -360,7 +360,7 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('goes on from another leader from the beginning, and the old one lets go of it', async () => {
+  it('restarts from a new leader, and the old leader releases its state', async () => {
     const { cluster, leader, away } = await withOneBehind()
     await cluster.restart(away)
     await cluster.until(() => machineOf(leader).open === 1)
@@ -374,13 +374,13 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('is given up half received when the log of another leader brings the same', async () => {
+  it('is abandoned when a new leader sends the same data as log entries', async () => {
     const cluster = await new Durables(true).open(3, { maxLogBytes: -1, trailingEntries: 0 })
     const leader = await cluster.leader()
     const away = cluster.members.find((member) => member !== leader) as TestMember
     await cluster.crash(away)
     await write(cluster, leader, ...words(0, 60))
-    // The other one has the whole log.
+    // The other follower keeps the whole log.
     await cluster.run(leader.replica.takeSnapshot())
     await cluster.until(() => leader.replica.status().firstIndex > 20)
     await cluster.restart(away)
@@ -393,7 +393,7 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('to a member that goes away is let go of after a while', async () => {
+  it('releases the state some time after the receiver crashes', async () => {
     const { cluster, leader, away } = await withOneBehind()
     await cluster.restart(away)
     await cluster.until(() => machineOf(leader).open === 1)
@@ -402,7 +402,7 @@ describe('a durable state that travels as it is', () => {
     await cluster.close()
   })
 
-  it('a full disk while it is received stops the member, and its own state is as it was', async () => {
+  it('stops the receiver on a full disk, and leaves it able to recover', async () => {
     const { cluster, away } = await withOneBehind()
     await cluster.restart(away)
     const { transfer } = machineOf(away).durable

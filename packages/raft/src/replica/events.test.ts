@@ -13,7 +13,7 @@ async function collect(events: AsyncIterable<ReplicaEvent>): Promise<ReplicaEven
 }
 
 describe('listeners', () => {
-  it('hear their type until they are disposed', () => {
+  it('receive events of their type until they are disposed', () => {
     const hub = new EventHub(new ManualClock())
     const heard: number[] = []
     const listener = hub.on('commit', (event) => heard.push(event.index))
@@ -27,7 +27,7 @@ describe('listeners', () => {
     expect(hub.wants('commit')).toBe(false)
   })
 
-  it('that throw stop neither the others nor the node, and are not silenced', () => {
+  it('that throw do not affect other listeners, and their error is rethrown later', () => {
     const clock = new ManualClock()
     const hub = new EventHub(clock)
     const heard: number[] = []
@@ -51,12 +51,12 @@ describe('streams', () => {
     expect(await collect(hub.stream({}))).toEqual([])
   })
 
-  it('say how many events a slow reader missed, where it missed them', async () => {
+  it('report how many events a slow reader missed, at the position of the gap', async () => {
     const hub = new EventHub(new ManualClock())
     const reader = hub.stream({ capacity: 2 })[Symbol.asyncIterator]()
     for (const index of [1, 2, 3, 4]) hub.emit(commit(index))
     expect((await reader.next()).value).toEqual(commit(1))
-    // Room again, but what comes now must not overtake the notice of the gap.
+    // There is space again, but a new event must not overtake the overflow notice.
     hub.emit(commit(5))
     expect((await reader.next()).value).toEqual(commit(2))
     expect((await reader.next()).value).toEqual({ type: 'overflow', lost: 3 })

@@ -9,7 +9,7 @@ describe('a leader that receives forwarded commands', () => {
     expect([forwarded, leader.machine.words]).toEqual(['OVERLOADED', ['own']])
   })
 
-  it('appends its first command ahead of them', async () => {
+  it('appends the first command of its term ahead of them', async () => {
     const { cluster, origin, propose } = await forwardingCluster({ firstCommand: ({ index }) => bytesOf(`first@${index}`) })
     await cluster.run(propose('a'))
     expect(origin.machine.words).toEqual(['first@1', 'a'])

@@ -56,7 +56,7 @@ describe('a member that forwards', () => {
     expect(await cluster.run(Promise.all([appended, lost]))).toEqual(['LEADERSHIP_LOST', 'SUPERSEDED'])
   })
 
-  it('ends without a deadline when cut off, and tells unsent from sent when cancelled', async () => {
+  it('rejects on a partition even without a deadline, and distinguishes unsent from sent commands when cancelled', async () => {
     const { cluster, origin, propose } = await forwardingCluster()
     const controller = new AbortController()
     const results = [propose('a'), propose('b', { timeoutMs: 50 }), propose('c', { signal: controller.signal })]

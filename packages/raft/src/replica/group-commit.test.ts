@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { GroupCommit } from './group-commit.js'
 
 describe('GroupCommit', () => {
-  it('lets a lone caller go at once, always', () => {
+  it('never delays a single caller', () => {
     const batching = new GroupCommit(1)
     for (let at = 0; at < 100; at++) {
       expect(batching.shouldDelay(1, 0, at * 0.01)).toBe(false)
@@ -10,7 +10,7 @@ describe('GroupCommit', () => {
     }
   })
 
-  it('waits until as many have come as set out last', () => {
+  it('waits until the batch is as large as the previous one', () => {
     const batching = new GroupCommit(1)
     expect(batching.shouldDelay(3, 0, 0)).toBe(false)
     expect([batching.shouldDelay(1, 0, 10), batching.shouldDelay(2, 0, 10.1), batching.untilMs]).toEqual([true, true, 11])
@@ -22,12 +22,12 @@ describe('GroupCommit', () => {
     expect(batching.shouldDelay(5, 0, 0)).toBe(false)
     // More callers arrive while that batch is in flight. No further ones are expected, so a delay would gain nothing.
     expect(batching.shouldDelay(5, 5, 0.1)).toBe(false)
-    // The first five are back, the others not yet.
+    // The first five callers have returned, and the other five are still in flight.
     expect(batching.shouldDelay(5, 5, 0.5)).toBe(true)
     expect(batching.shouldDelay(10, 0, 0.6)).toBe(false)
   })
 
-  it('ends when its timer fires, whatever the last digits of the time are', () => {
+  it('ends the delay when its timer fires, despite rounding errors', () => {
     for (let at = 0; at < 1000; at++) {
       const [sinceMs, maxMs] = [at * 0.37, 0.1 + at * 0.0013]
       const batching = new GroupCommit(maxMs)
@@ -38,17 +38,17 @@ describe('GroupCommit', () => {
     }
   })
 
-  it('waits no longer than it may, and wants no more afterwards than have come', () => {
+  it('waits no longer than its limit, and then expects only as many callers as arrived', () => {
     const batching = new GroupCommit(1)
     batching.shouldDelay(4, 0, 0)
     expect([batching.shouldDelay(2, 0, 10), batching.shouldDelay(3, 0, 10.9), batching.shouldDelay(3, 0, 11)]).toEqual([true, true, false])
     expect(batching.shouldDelay(3, 0, 20)).toBe(false)
   })
 
-  it('is not tried for a while, and longer and longer, when nobody comes; and again at once when somebody did', () => {
+  it('backs off while delays gain nothing, and resumes once they do', () => {
     const batching = new GroupCommit(1)
     let nowMs = 0
-    /** Two set out, then one comes and nobody else: whether it was made to wait. */
+    /** Runs a batch of two, then a single caller. Returns whether that caller was delayed. */
     const wasHeld = (): boolean => {
       nowMs += 10
       batching.shouldDelay(2, 0, nowMs)
@@ -63,7 +63,7 @@ describe('GroupCommit', () => {
     expect(pauses.length).toBeGreaterThan(2)
     expect(pauses).toEqual([...pauses].sort((a, b) => a - b))
     expect(pauses.at(-1)).toBeGreaterThan(2)
-    // Now they do come.
+    // From here on, a second caller arrives during each delay.
     for (let each = 0; each < 40; each++) {
       nowMs += 10
       batching.shouldDelay(2, 0, nowMs)
@@ -72,7 +72,7 @@ describe('GroupCommit', () => {
     expect([wasHeld(), wasHeld()]).toEqual([true, true])
   })
 
-  it('does nothing when it may not', () => {
+  it('never delays with a limit of 0', () => {
     const batching = new GroupCommit(0)
     batching.shouldDelay(5, 0, 0)
     expect(batching.shouldDelay(1, 0, 0)).toBe(false)

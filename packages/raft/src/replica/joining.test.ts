@@ -1,4 +1,4 @@
-/** Members that join with a log on a real file system: what they may snapshot, and what a witness is after a restart. In virtual time. */
+/** Tests joining members on the production log, in virtual time: their snapshots, and the restart of a witness. */
 import { afterEach, expect, it } from 'vitest'
 import { crc32 } from '../log/crc32.js'
 import { DurableStorage } from '../log/durable-storage.js'
@@ -27,7 +27,7 @@ afterEach(async () => {
 
 const word = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-/** Member 4 on this disk, without a configuration when the disk is empty. */
+/** Starts member 4 on this disk. On an empty disk it has no configuration. */
 async function start(disk: MemoryFileSystem, snapshots: Partial<SnapshotPolicy>): Promise<Joiner> {
   const storage = await DurableStorage.open({
     fileSystem: disk,
@@ -46,7 +46,7 @@ async function start(disk: MemoryFileSystem, snapshots: Partial<SnapshotPolicy>)
     storage,
     stateMachine: machine,
     snapshots,
-    // In many batches: after each of them a snapshot may be wanted.
+    // Small batches give many opportunities for a snapshot.
     limits: { maxApplyEntries: 5 },
   })
   opened.push(replica)
@@ -63,7 +63,7 @@ async function addFour(witness: boolean): Promise<void> {
   await cluster.run(replica.changeMembership([{ type: 'add', member: FOUR, promote: true, witness }]))
 }
 
-it('takes no snapshot below the first configuration that it knows, however long its log is, and takes them from there on', async () => {
+it('a joining member takes snapshots only once it has applied a configuration', async () => {
   cluster = await TestReplicas.open(3)
   await write(60, 'before')
   const { storage, machine, replica } = await start(new MemoryFileSystem(), { maxLogBytes: 200 })
@@ -84,7 +84,7 @@ it('takes no snapshot below the first configuration that it knows, however long 
   for (const { configuration } of taken) expect(configuration.voters.length).toBeGreaterThanOrEqual(3)
 })
 
-it('a witness is one again after a loss of power: stripped log, snapshots of nothing, and a vote that counts', async () => {
+it('a witness recovers its stripped log and empty snapshot after a power loss, and still counts towards the quorum', async () => {
   cluster = await TestReplicas.open(3)
   await write(1, 'first')
   const disk = new MemoryFileSystem()
@@ -104,10 +104,10 @@ it('a witness is one again after a loss of power: stripped log, snapshots of not
   const { storage, machine, replica } = await start(disk, {})
   expect(storage.recovered).toMatchObject({ snapshot: { index: meta.index, sizeBytes: 0, checksum: 0 } })
   expect(storage.recovered.strippedFrom).not.toBeNull()
-  // The member has taken its newest entries over: nobody else keeps them.
+  // The replica has taken the log's tail, so the storage no longer holds it.
   expect(storage.recovered.lastIndex).toBeGreaterThan(meta.index)
   expect(storage.takeTail()).toEqual([])
-  // Of four voters three are needed: with one of the others gone, the witness is.
+  // Three of four voters form a quorum, so the witness is needed once another voter is down.
   const gone = cluster.members.find((member) => member !== leader)
   if (gone === undefined) throw new Error('no follower')
   await cluster.crash(gone)

@@ -1,4 +1,4 @@
-/** Changes of membership through the replica: real consensus, in virtual time. */
+/** Tests membership changes through the replica, with the real core in virtual time. */
 import { afterEach, expect, it } from 'vitest'
 import type { MembershipChange } from '../core/membership-change.js'
 import { asMemberId, type Member } from '../types.js'
@@ -13,7 +13,7 @@ const add = (witness: boolean): MembershipChange => ({ type: 'add', member: memb
 const word = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 const change = (leader: TestMember, ...changes: MembershipChange[]) => cluster.run(leader.replica.changeMembership(changes))
-/** Of three members; it has committed an entry of its own term. */
+/** Returns the leader of three members, after it has committed an entry of its term. */
 async function settledLeader(): Promise<TestMember> {
   cluster = await TestReplicas.open(3)
   const leader = await cluster.leader()
@@ -23,7 +23,7 @@ async function settledLeader(): Promise<TestMember> {
 
 const votersOf = ({ replica }: TestMember): readonly number[] => replica.status().configuration.voters
 
-it('adds a member, which becomes a voter by itself and holds the data', async () => {
+it('adds a member, which is promoted automatically and receives the data', async () => {
   const leader = await settledLeader()
   const joiner = await cluster.join(four)
   const { configuration } = await change(leader, add(false))
@@ -32,7 +32,7 @@ it('adds a member, which becomes a voter by itself and holds the data', async ()
   await cluster.until(() => joiner.replica.query('words') instanceof Array && joiner.machine.words.includes('before'))
 })
 
-it('refuses what is no list of changes, and leads on', async () => {
+it('refuses malformed changes, and remains the leader', async () => {
   const leader = await settledLeader()
   const halfPair = { ...add(false), member: { ...memberOf(4), name: '\ud800' } }
   for (const changes of [[halfPair], [{ type: 'delete', id: 2 }], [{ type: 'update' }], [null], add(false)])
@@ -53,7 +53,7 @@ it('adds a witness, which votes and refuses queries', async () => {
   expect([meta.sizeBytes, meta.checksum]).toEqual([0, 0])
 })
 
-it('replaces a dead member in one step, and never takes its id again', async () => {
+it('replaces a dead member in one step, and never accepts its id again', async () => {
   const leader = await settledLeader()
   const dead = cluster.members.find((member) => member !== leader)
   if (dead === undefined) throw new Error('no follower')

@@ -27,7 +27,7 @@ describe('cluster versions', () => {
     expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([4, null])
   })
 
-  it('shuts out a member below the minimum, which never falls', async () => {
+  it('excludes a member below the minimum version, which never decreases', async () => {
     const { cluster, follower } = await withStoppedFollower()
     for (const version of [2, 1]) for (const { replica } of cluster.alive) replica.setMinClusterVersion(version)
     await cluster.restart(follower, { maxClusterVersion: 1 })

@@ -22,7 +22,7 @@ describe('proposal table', () => {
   })
 
   const add = (options = {}) => table.add(new Uint8Array(1), options)
-  /** Takes what is queued and has the core accept it from `index` on. */
+  /** Takes the queued proposals, and accepts them at consecutive indexes from `index`. */
   const accept = (index: number, term = 1): void => {
     const outcomes = table.take().map(({ ref }, position) => ({ ref, index: asIndex(index + position), term: asTerm(term) }))
     table.outcomes(outcomes, asTerm(term), addresses)
@@ -50,14 +50,14 @@ describe('proposal table', () => {
   })
 
   it.each(['text', [1, 2], new Uint16Array(2), new ArrayBuffer(2), {}, null, undefined])(
-    'refuses %o, which followers would get as other bytes',
+    'refuses the command %o, which is not a Uint8Array',
     async (command) => {
       expect(await codeOf(table.add(command as Uint8Array, {}))).toBe('INVALID/refused')
       expect(table.pending).toBe(0)
     },
   )
 
-  it('hands everything queued to the core at once, with numbers that never repeat', () => {
+  it('returns all queued proposals at once, with unique reference numbers', () => {
     const calls = [add(), add()]
     const first = table.take()
     expect(first.map(({ ref }) => ref)).toEqual([1, 2])
@@ -67,14 +67,14 @@ describe('proposal table', () => {
     table.stop()
   })
 
-  it('is refused when another term stands at the index', async () => {
+  it('rejects with SUPERSEDED when an entry of another term commits at the index', async () => {
     const call = add()
     accept(5, 1)
     table.settle(asIndex(5), asTerm(2), 'other')
     expect(await codeOf(call)).toBe('SUPERSEDED/refused')
   })
 
-  it('is refused when this leader itself writes something else there in a later term', async () => {
+  it('rejects with SUPERSEDED when the same leader reuses the index in a later term', async () => {
     const early = add()
     accept(5, 1)
     const late = add()
@@ -92,7 +92,7 @@ describe('proposal table', () => {
     expect(await Promise.all(calls.map(codeOf))).toEqual(['resolved', 'LEADERSHIP_LOST/unknown', 'LEADERSHIP_LOST/unknown'])
   })
 
-  it('tells leaderships of different terms apart: lost and won again within one turn', async () => {
+  it('distinguishes terms when leadership is lost and regained within one iteration', async () => {
     const old = add()
     accept(5, 1)
     const young = add()
@@ -103,7 +103,7 @@ describe('proposal table', () => {
     expect(await codeOf(young)).toBe('resolved')
   })
 
-  it('ends waiters below a snapshot that replaced the log', async () => {
+  it('reports an unknown outcome for proposals that an installed snapshot covers', async () => {
     const calls = [add(), add()]
     accept(5)
     table.replacedBySnapshot(asIndex(5))
@@ -113,7 +113,7 @@ describe('proposal table', () => {
     expect(await codeOf(calls[1] ?? add())).toBe('OUTCOME_UNKNOWN/unknown')
   })
 
-  it('is refused when it is aborted before the core saw it, and then never reaches the core', async () => {
+  it('refuses a proposal that is aborted while queued, and never passes it to the core', async () => {
     const controller = new AbortController()
     const call = add({ signal: controller.signal })
     controller.abort()
@@ -122,7 +122,7 @@ describe('proposal table', () => {
     expect(table.pending).toBe(0)
   })
 
-  it('is unknown when the deadline passes after the core saw it', async () => {
+  it('reports an unknown outcome when the deadline passes after the core has accepted the proposal', async () => {
     const call = add({ timeoutMs: 10 })
     accept(5)
     clock.advance(20)
@@ -131,7 +131,7 @@ describe('proposal table', () => {
     table.settle(asIndex(5), asTerm(1), 'nobody waits')
   })
 
-  it('may be aborted between being handed over and being answered', async () => {
+  it('handles an abort between taking a proposal and receiving its outcome', async () => {
     const controller = new AbortController()
     const call = add({ signal: controller.signal })
     const [proposal] = table.take()
@@ -141,7 +141,7 @@ describe('proposal table', () => {
     expect(table.pending).toBe(0)
   })
 
-  it('refuses what is too large, and what is too much', async () => {
+  it('refuses an oversized command, and too many pending proposals', async () => {
     expect(await codeOf(table.add(new Uint8Array(9), {}))).toBe('TOO_LARGE/refused')
     const waiting = [add(), add(), add()].map(codeOf)
     expect(await codeOf(add())).toBe('OVERLOADED/refused')
@@ -156,7 +156,7 @@ describe('proposal table', () => {
     await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: 2, leaderAddress: 'client-2' })
   })
 
-  it('starts: an answer at once, also from a member that does not lead', async () => {
+  it('resolves addStart without waiting for the commit, also on a follower', async () => {
     const started = table.addStart(new Uint8Array(1))
     accept(7, 4)
     expect(await started).toEqual({ index: 7, term: 4, isLeader: true })
@@ -166,7 +166,7 @@ describe('proposal table', () => {
     expect(await refused).toEqual({ index: 0, term: 4, isLeader: false })
   })
 
-  it('takes one answer per proposal', () => {
+  it('accepts only one outcome per proposal', () => {
     void codeOf(add())
     void codeOf(add())
     const [first] = table.take()
@@ -177,7 +177,7 @@ describe('proposal table', () => {
   })
 })
 
-it('says NO_LEADER when nobody is known to lead, whatever the core called it', () => {
+it('reports NO_LEADER instead of NOT_LEADER when no leader is known', () => {
   expect(refusalError('NOT_LEADER', null, addresses).code).toBe('NO_LEADER')
   expect(refusalError('NOT_LEADER', asMemberId(3), addresses).leaderAddress).toBeUndefined()
   for (const code of ['OVERLOADED', 'TRANSFER_IN_PROGRESS', 'TRANSFER_FAILED', 'INVALID'] as const) {

@@ -1,4 +1,4 @@
-/** Costly queries through whole replicas: each takes a millisecond, which passes by nothing else. */
+/** Tests expensive queries on whole replicas. Each query advances the clock by one millisecond. */
 import { describe, expect, it } from 'vitest'
 import type { BalsaError } from '../errors.js'
 import { QUERY_SLICE_MS } from './query-time.js'
@@ -30,7 +30,7 @@ async function costly(options: Parameters<typeof TestReplicas.open>[1] = {}) {
       )
     }
   }
-  /** Until so many reads have ended. Answers the most queries in one turn, the present one included. */
+  /** Runs until `reads` reads have finished. Returns the most queries in one event-loop iteration, including the current one. */
   const turnsUntil = async (reads: number): Promise<number> => {
     let [most, before] = [0, 0]
     do {
@@ -44,15 +44,15 @@ async function costly(options: Parameters<typeof TestReplicas.open>[1] = {}) {
   return { cluster, replica, machine, outcomes, read, turnsUntil }
 }
 
-describe('reads whose queries take long together', () => {
-  it.each(['linearizable', 'stale'] as const)('are answered in several turns: %s', async (consistency) => {
+describe('reads whose queries exceed a time slice', () => {
+  it.each(['linearizable', 'stale'] as const)('are spread over several event-loop iterations: %s', async (consistency) => {
     const { replica, outcomes, read, turnsUntil } = await costly()
     read(READS, { consistency })
     expect(await turnsUntil(READS)).toBe(QUERY_SLICE_MS)
     expect([outcomes, replica.pendingReads]).toEqual([Array.from({ length: READS }, () => 1), 0])
   })
 
-  it('do not hold up those of the other kind', async () => {
+  it('do not delay a stale read behind linearizable ones', async () => {
     const { machine, outcomes, read, turnsUntil } = await costly()
     read(READS)
     await turnsUntil(1)
@@ -78,7 +78,7 @@ describe('reads whose queries take long together', () => {
     expect(outcomes.slice(READS - 1, READS + 1)).toEqual([1, 2])
   })
 
-  it('count as waiting, and can be given up, also when they are stale', async () => {
+  it('count as pending and can be aborted, even if they are stale', async () => {
     const { outcomes, read, turnsUntil } = await costly({ limits: { maxPendingReads: 2 } })
     const caller = new AbortController()
     read(QUERY_SLICE_MS + 1, STALE)
@@ -94,7 +94,7 @@ describe('reads whose queries take long together', () => {
   it.each([
     [undefined, 1],
     [0, 'STOPPED'],
-  ])('end with their replica, which gives them %s ms', async (timeoutMs, last) => {
+  ])('finish or are rejected when the replica closes with a timeout of %s ms', async (timeoutMs, last) => {
     const { cluster, replica, outcomes, read } = await costly()
     read(READS, STALE)
     const startMs = cluster.clock.now()

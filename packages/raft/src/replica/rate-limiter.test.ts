@@ -17,7 +17,7 @@ it('lets bytes pass at the rate, in order', async () => {
   expect(clock.pending).toBe(0)
 })
 
-it('does not save up idle time', async () => {
+it('gives no credit for idle time', async () => {
   const clock = new ManualClock()
   const limiter = new RateLimiter(clock, 1000)
   await limiter.take(100)
@@ -28,7 +28,7 @@ it('does not save up idle time', async () => {
   expect(passed).toEqual([5000, 5100, 5200])
 })
 
-it('lets everybody go when it stops, and leaves no timer', async () => {
+it('releases every waiter when it stops, and leaves no timer', async () => {
   const clock = new ManualClock()
   const limiter = new RateLimiter(clock, 1)
   const calls = [limiter.take(1000), limiter.take(1000), limiter.take(1000)]
@@ -37,14 +37,14 @@ it('lets everybody go when it stops, and leaves no timer', async () => {
   expect(clock.pending).toBe(0)
 })
 
-it('without a limit holds up nobody', async () => {
+it('never delays without a limit', async () => {
   const clock = new ManualClock()
   const limiter = new RateLimiter(clock, Infinity)
   await Promise.all([limiter.take(1e12), limiter.take(1e12)])
   expect(clock.pending).toBe(0)
 })
 
-it('turns that come late cost nothing of the rate', async () => {
+it('keeps its rate when timers fire late', async () => {
   const timers: (() => void)[] = []
   const clock = {
     nowMs: 5000,

@@ -1,7 +1,4 @@
-/**
- * Reads of every kind through whole replicas in virtual time: what they may show, what they refuse, what they cost, and that no disk holds
- * them up.
- */
+/** Tests each read consistency on whole replicas in virtual time: results, refusals, message counts and independence from the disk. */
 import { describe, expect, it } from 'vitest'
 import type { BalsaError } from '../errors.js'
 import { decodeMessage } from '../wire/message-codec.js'
@@ -25,7 +22,7 @@ async function ready(cluster: TestReplicas): Promise<{ leader: TestMember; follo
   return { leader, followers }
 }
 
-/** Types of the messages that are sent from now on. */
+/** Counts the messages sent from now on, by type. */
 function sniff(cluster: TestReplicas): Map<string, number> {
   const counts = new Map<string, number>()
   cluster.network.addFilter(({ message }) => {
@@ -37,7 +34,7 @@ function sniff(cluster: TestReplicas): Map<string, number> {
 }
 
 describe('stale reads', () => {
-  it('are answered at once by every member, and say how old they can be', async () => {
+  it('are answered immediately by every member, with an upper bound on their age', async () => {
     const cluster = await TestReplicas.open(3)
     const { leader, followers } = await ready(cluster)
     await cluster.clock.advanceAsync(1000)
@@ -51,7 +48,7 @@ describe('stale reads', () => {
     await cluster.close()
   })
 
-  it('a member that is cut off refuses them once it may be too old, a deposed leader too; without a bound it goes on', async () => {
+  it('are refused by a partitioned follower or leader once maxStaleMs is exceeded, and served without that bound', async () => {
     const cluster = await TestReplicas.open(3)
     const { leader, followers } = await ready(cluster)
     const [follower] = followers
@@ -82,7 +79,7 @@ describe('stale reads', () => {
     await cluster.close()
   })
 
-  it('a member that has just been started knows no age', async () => {
+  it('have an unknown age just after a restart', async () => {
     const cluster = await TestReplicas.open(3)
     const { followers } = await ready(cluster)
     const [follower] = followers
@@ -97,7 +94,7 @@ describe('stale reads', () => {
 })
 
 describe('lease reads', () => {
-  it('are refused where leases are off, and options that contradict each other everywhere', async () => {
+  it('are refused when leases are off, and contradictory options are always refused', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     expect(await codeOf(leader.replica.read('words', { consistency: 'lease' }))).toBe('LEASES_OFF')
@@ -107,14 +104,14 @@ describe('lease reads', () => {
     await cluster.close()
   })
 
-  it('cost no message on the leader, and one question on a follower', async () => {
+  it('cost no message on the leader, and one request on a follower', async () => {
     const cluster = await TestReplicas.open(3, LEASES)
     const { leader, followers } = await ready(cluster)
     await cluster.clock.advanceAsync(500)
     const counts = sniff(cluster)
     const lengths = Array.from({ length: 100 }, () => leader.replica.read('length', { consistency: 'lease' }))
     await cluster.clock.advanceAsync(0)
-    // Answered before any time has passed, so without anybody else.
+    // No time has passed, so no peer was involved.
     expect(new Set(await Promise.all(lengths))).toEqual(new Set([1]))
     expect([...counts.keys()]).toEqual([])
     const [follower = leader] = followers
@@ -124,11 +121,11 @@ describe('lease reads', () => {
     await cluster.close()
   })
 
-  it('wait for a new round while leadership is being handed over', async () => {
+  it('wait for a new round during a leadership transfer', async () => {
     const cluster = await TestReplicas.open(3, LEASES)
     const { leader, followers } = await ready(cluster)
     await cluster.clock.advanceAsync(500)
-    // The target never hears of it: the transfer ends by its time-out.
+    // The target never receives TimeoutNow, so the transfer times out.
     cluster.network.addFilter(({ message }) => decodeMessage(message).type !== 'timeoutNow')
     const transfer = codeOf(leader.replica.transferLeadership(followers[0]?.id))
     await cluster.clock.advanceAsync(0)
@@ -143,11 +140,11 @@ describe('lease reads', () => {
 })
 
 describe('linearizable reads', () => {
-  it.each([1, 10_000])('%i at once cost one round of heart-beats on the leader', async (reads) => {
-    // Heart-beats of an idle leader would only blur the count.
+  it.each([1, 10_000])('%i at once cost one round of heartbeats on the leader', async (reads) => {
+    // A long heartbeat interval keeps idle heartbeats out of the count.
     const cluster = await TestReplicas.open(3, { core: { heartbeatIntervalMs: 1000, electionTimeoutMs: 5000 } })
     const { leader } = await ready(cluster)
-    // Nothing under way any more, and the next heart-beat far off.
+    // Lets in-flight messages arrive, long before the next heartbeat.
     await cluster.clock.advanceAsync(100)
     const counts = sniff(cluster)
     await cluster.run(Promise.all(Array.from({ length: reads }, () => leader.replica.read('length'))))
@@ -186,26 +183,29 @@ describe('linearizable reads', () => {
 })
 
 describe('no read waits for a disk', () => {
-  it.each(['linearizable', 'lease', 'stale'] as const)('%s, every disk stalled, writes under way', async (consistency) => {
-    const cluster = await TestReplicas.open(3, LEASES)
-    const { leader, followers } = await ready(cluster)
-    for (const { storage } of cluster.members) storage.manual = true
-    const write = codeOf(leader.replica.propose(bytesOf('second')))
-    for (let turn = 0; turn < 20; turn++) {
-      for (const { replica } of [leader, ...followers]) {
-        expect(await cluster.run(replica.read('length', { consistency }), 50)).toBe(1)
+  it.each(['linearizable', 'lease', 'stale'] as const)(
+    'serves %s reads while every disk is stalled with a pending write',
+    async (consistency) => {
+      const cluster = await TestReplicas.open(3, LEASES)
+      const { leader, followers } = await ready(cluster)
+      for (const { storage } of cluster.members) storage.manual = true
+      const write = codeOf(leader.replica.propose(bytesOf('second')))
+      for (let turn = 0; turn < 20; turn++) {
+        for (const { replica } of [leader, ...followers]) {
+          expect(await cluster.run(replica.read('length', { consistency }), 50)).toBe(1)
+        }
+        await cluster.clock.advanceAsync(100)
       }
-      await cluster.clock.advanceAsync(100)
-    }
-    for (const { storage } of cluster.members) {
-      storage.manual = false
-      storage.complete()
-    }
-    expect(await cluster.run(write)).toBe('answered')
-    await cluster.close()
-  })
+      for (const { storage } of cluster.members) {
+        storage.manual = false
+        storage.complete()
+      }
+      expect(await cluster.run(write)).toBe('answered')
+      await cluster.close()
+    },
+  )
 
-  it('the disk of the leader alone stalled: what the followers have made durable is read, also on the leader', async () => {
+  it('every member reads a write that the followers committed while the disk of the leader is stalled', async () => {
     const cluster = await TestReplicas.open(3)
     const { leader, followers } = await ready(cluster)
     leader.storage.manual = true

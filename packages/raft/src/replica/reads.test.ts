@@ -38,7 +38,7 @@ describe('read table', () => {
     expect(reads.pending).toBe(0)
   })
 
-  it('asks once for all reads of a turn, and anew for later ones', async () => {
+  it('makes one request for all reads of an iteration, and a new one for later reads', async () => {
     const early = [add(), add()]
     const first = reads.take()
     expect(reads.take()).toBeNull()
@@ -53,7 +53,7 @@ describe('read table', () => {
     expect(await late).toBe(9)
   })
 
-  it('runs the query in the step that found the state ready', async () => {
+  it('runs the query synchronously when its index is applied', async () => {
     let state = 'old'
     const answer = reads.add({}, () => state)
     confirm(reads.take(), 1)
@@ -62,7 +62,7 @@ describe('read table', () => {
     expect(await answer).toBe('old')
   })
 
-  it("a failing query is its caller's trouble only", async () => {
+  it('rejects only the read whose query throws', async () => {
     const failing = reads.add({}, () => {
       throw new Error('bad query')
     })
@@ -73,13 +73,13 @@ describe('read table', () => {
     expect(await other).toBe(1)
   })
 
-  it('passes on why the core refused', async () => {
+  it('passes on the refusal of the core', async () => {
     const call = add()
     reads.outcomes([{ ref: reads.take() ?? -1, refused: 'NOT_LEADER', leaderId: asMemberId(2) }], () => ({ address: 'client-2' }))
     await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderAddress: 'client-2' })
   })
 
-  it('ends by signal, deadline, limit and stop', async () => {
+  it('rejects on an abort, a deadline, the pending limit and a stop', async () => {
     const controller = new AbortController()
     const aborted = add({ signal: controller.signal })
     controller.abort()

@@ -7,7 +7,7 @@ import { bytesOf } from './word-list.test-support.js'
 
 const STALE = { consistency: 'stale' } as const
 
-/** Member 1 has shown three words, and then all members have crashed. */
+/** Member 1 has applied three words, and then all members have crashed. */
 async function crashed({ hasRecord = true } = {}) {
   const cluster = await TestReplicas.open(3, { forwarding: true })
   const member = cluster.member(1)
@@ -36,7 +36,7 @@ async function crashed({ hasRecord = true } = {}) {
 }
 
 describe('a restarted member', () => {
-  it('shows what it has shown before, without a quorum', async () => {
+  it('serves its previous state without a quorum', async () => {
     const { restart, kill } = await crashed()
     for (let starts = 0; starts < 2; starts++, await kill()) expect((await restart('first')).query('length')).toBe(3)
   })
@@ -65,7 +65,7 @@ describe('a restarted member', () => {
     expect(await cluster.run((await restart('second')).read('length', STALE))).toBe(3)
   })
 
-  it('refuses if it has shown an entry that its own disk lost', async () => {
+  it('refuses stale reads if its disk has lost an entry that it had applied', async () => {
     const { cluster, member, restart, kill } = await crashed()
     for (const id of [2, 3]) await cluster.restart(cluster.member(id))
     await cluster.leader()

@@ -35,7 +35,7 @@ describe('a cluster of one', () => {
     await cluster.close()
   })
 
-  it('is not misled by what only JavaScript can give it', async () => {
+  it('handles invalid arguments from untyped callers', async () => {
     const cluster = await TestReplicas.open(1)
     const { replica } = await cluster.leader()
     expect(await outcomeOf(replica.waitFor('leader' as never))).toBe('INVALID/refused')
@@ -44,7 +44,7 @@ describe('a cluster of one', () => {
     await cluster.close()
   })
 
-  it('answers nothing before its own disk has it', async () => {
+  it('resolves a proposal only when it is durable', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     leader.storage.manual = true
@@ -58,7 +58,7 @@ describe('a cluster of one', () => {
     await cluster.close()
   })
 
-  it('writes what waits together in one persist (group commit by load)', async () => {
+  it('persists concurrent proposals in one write', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     await cluster.clock.advanceAsync(10)
@@ -69,7 +69,7 @@ describe('a cluster of one', () => {
   })
 })
 
-describe('the calls of three members', () => {
+describe('calls in a cluster of three', () => {
   let cluster: TestReplicas
   let leader: TestMember
   let follower: TestMember
@@ -89,7 +89,7 @@ describe('the calls of three members', () => {
     await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: leader.id, leaderAddress: `client-${leader.id}` })
   })
 
-  it('without a leader says so', async () => {
+  it('a follower without a leader refuses with NO_LEADER', async () => {
     cluster.network.partition([leader.id])
     await cluster.until(() => follower.replica.status().leaderId === null)
     expect(await cluster.run(outcomeOf(follower.replica.propose(bytesOf('a'))))).toBe('NO_LEADER/refused')
@@ -97,7 +97,7 @@ describe('the calls of three members', () => {
     cluster.network.heal()
   })
 
-  it('a leader that is cut off ends its waiting calls as unknown when it notices, and confirms no read', async () => {
+  it('a partitioned leader rejects pending writes with an unknown outcome, and confirms no read', async () => {
     cluster.network.isolate(leader.id)
     const write = outcomeOf(leader.replica.propose(bytesOf('a')))
     const read = outcomeOf(leader.replica.read('words'))
@@ -106,7 +106,7 @@ describe('the calls of three members', () => {
     cluster.network.heal()
   })
 
-  it('a deadline ends a call that the core has as unknown, one that never began as refused', async () => {
+  it('a deadline gives an unknown outcome for an accepted write, and a refusal otherwise', async () => {
     cluster.network.isolate(leader.id)
     expect(await cluster.run(outcomeOf(leader.replica.propose(bytesOf('a'), { timeoutMs: 20 })))).toBe('OUTCOME_UNKNOWN/unknown')
     expect(await cluster.run(outcomeOf(leader.replica.readIndex({ timeoutMs: 20 })))).toBe('DEADLINE/refused')
@@ -114,7 +114,7 @@ describe('the calls of three members', () => {
     cluster.network.heal()
   })
 
-  it('an abort before the turn is refused, and the command never appears', async () => {
+  it('a proposal that is aborted while queued is refused and never applied', async () => {
     const controller = new AbortController()
     const call = outcomeOf(leader.replica.propose(bytesOf('never'), { signal: controller.signal }))
     controller.abort()
@@ -133,7 +133,7 @@ describe('the calls of three members', () => {
     expect(follower.replica.query('length')).toBe(10)
   })
 
-  it('start tells the place at once, and from a follower that it does not lead', async () => {
+  it('start returns index and term before the commit, and isLeader false on a follower', async () => {
     const started = await cluster.run(leader.replica.start(bytesOf('a')))
     expect(started).toMatchObject({ isLeader: true, term: leader.replica.status().term })
     expect(leader.machine.words).toEqual([])
@@ -145,7 +145,7 @@ describe('the calls of three members', () => {
     expect(await outcomeOf(leader.replica.propose(new Uint8Array(2 ** 20 + 1)))).toBe('TOO_LARGE/refused')
   })
 
-  it('hands leadership over to whom it is told', async () => {
+  it('transfers leadership to the given member', async () => {
     expect(await cluster.run(leader.replica.transferLeadership(follower.id))).toBe(follower.id)
     expect((await cluster.leader()).id).toBe(follower.id)
     expect(await cluster.run(outcomeOf(leader.replica.transferLeadership()))).toBe('NOT_LEADER/refused')
@@ -162,7 +162,7 @@ describe('the calls of three members', () => {
     await cluster.run(taken)
   })
 
-  it('says who is missing when nobody leads in time', async () => {
+  it('gives a hint about the quorum when no leader is elected in time', async () => {
     cluster.network.isolate(follower.id)
     await cluster.until(() => follower.replica.leaderId === null)
     const waiting = follower.replica.waitFor('caught-up', { timeoutMs: 100 })
@@ -181,7 +181,7 @@ describe('the calls of three members', () => {
     expect(follower.machine.words).toHaveLength(20)
   })
 
-  it('shows how far the peers are', async () => {
+  it('reports the lag of each peer', async () => {
     await cluster.until(() => leader.replica.status().peers.every((peer) => peer.lag === 0))
     cluster.network.isolate(follower.id)
     for (let i = 0; i < 5; i++) await cluster.run(leader.replica.propose(bytesOf(`w${i}`)))
@@ -193,7 +193,7 @@ describe('the calls of three members', () => {
     await cluster.until(() => leader.replica.status().peers.every((peer) => peer.lag === 0))
   })
 
-  it('tells of elections and commits', async () => {
+  it('emits events for elections and commits', async () => {
     const events: ReplicaEvent[] = []
     const commits: number[] = []
     using _listener = follower.replica.on('commit', ({ index }) => commits.push(index))
@@ -211,7 +211,7 @@ describe('the calls of three members', () => {
 })
 
 describe('close', () => {
-  it.each([false, true])('lets what is under way end, and takes nothing more; hands over: %s', async (transferLeadership) => {
+  it.each([false, true])('finishes pending calls and refuses new ones (transferLeadership: %s)', async (transferLeadership) => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     const calls = [leader.replica.propose(bytesOf('a')), leader.replica.read('words')].map(outcomeOf)
@@ -224,7 +224,7 @@ describe('close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('at once ends every waiting call, is idempotent, and leaves nothing running', async () => {
+  it('with timeoutMs 0 rejects every pending call, is idempotent, and leaves no timer', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     cluster.network.isolate(leader.id)
@@ -255,7 +255,7 @@ describe('close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('waits for the write that is under way', async () => {
+  it('waits for a pending disk write', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     leader.storage.manual = true
@@ -273,7 +273,7 @@ describe('close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('hands leadership over first when it is told to', async () => {
+  it('transfers leadership first on request', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     const startedMs = cluster.clock.now()
@@ -284,7 +284,7 @@ describe('close', () => {
     await cluster.close()
   })
 
-  it('does not wait for ever when nobody takes over', async () => {
+  it('gives up a transfer that no peer completes', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     cluster.network.isolate(leader.id)

@@ -39,7 +39,7 @@ export const metaOf = (index: number, term = 1): SnapshotMeta => ({
   checksum: index,
 })
 
-/** A core that does nothing of its own: it records what it is told, and its effects are written by the test. */
+/** A fake core that records its inputs and returns the effects that the test has scripted. */
 export class ScriptedCore implements ConsensusCore {
   readonly id: MemberId = asMemberId(1)
   role: Role = 'leader'
@@ -51,12 +51,12 @@ export class ScriptedCore implements ConsensusCore {
   configuration: Configuration = configurationOf(3)
   isWitness = false
   deadline = Infinity
-  /** What is in memory, by index. Null in `entries` when the first one wanted is not here. */
+  /** The cached entries. `entries` returns null if the first requested one is not among them. */
   memory: Entry[] = []
   progress: PeerProgress[] = []
   readonly inputs: Input[] = []
   readonly times: number[] = []
-  /** Effects for the next calls of `takeEffects`; nothing when it is empty. */
+  /** Effects for the next calls of `takeEffects`, which returns none when this is empty. */
   readonly script: Partial<Effects>[] = []
   /** Called for every input; may push to `script`, or throw. */
   onStep: (input: Input) => void = () => undefined
@@ -80,7 +80,7 @@ export class ScriptedCore implements ConsensusCore {
     return this.memory[this.memory.length - 1]?.index ?? ZERO_INDEX
   }
 
-  /** The newest configuration that is known to be committed; null: the one in force. */
+  /** The newest committed configuration. Null means the one in force. */
   committedConfiguration: Configuration | null = null
 
   configurationAt(): Configuration {
@@ -92,7 +92,7 @@ export class ScriptedCore implements ConsensusCore {
     return this.memory.filter((entry) => entry.index >= from && entry.index <= to)
   }
 
-  /** What is known of the age of every state. */
+  /** The result of `freshAsOfMs`. */
   fresh = -Infinity
 
   health: Health = 'unknown'

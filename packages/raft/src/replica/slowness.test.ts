@@ -5,7 +5,7 @@ import { type Candidate, DEFAULT_SLOWNESS, SlownessMeter, TransferDecider } from
 
 const { windowMs, windows, coolDownMs, slowDiskMs } = DEFAULT_SLOWNESS
 
-/** Lets windows pass in each of which one write took `diskMs` and one timer was `lateMs` late; null = none. */
+/** Advances by `count` windows, each with one write of `diskMs` and one timer that is `lateMs` late. Null omits the sample. */
 function pass(meter: SlownessMeter, fromMs: number, count: number, diskMs: number | null, lateMs: number | null = 0): number {
   let nowMs = fromMs
   for (let window = 0; window < count; window++) {
@@ -21,7 +21,7 @@ function pass(meter: SlownessMeter, fromMs: number, count: number, diskMs: numbe
 }
 
 describe('SlownessMeter', () => {
-  it('knows nothing before it has seen enough, then that all is well', () => {
+  it('reports unknown until it has enough samples, and then healthy', () => {
     const meter = new SlownessMeter(DEFAULT_SLOWNESS, 0)
     const nowMs = pass(meter, 0, windows - 1, 1)
     expect(meter.health).toBe('unknown')
@@ -32,7 +32,7 @@ describe('SlownessMeter', () => {
   it.each([
     ['the disk', slowDiskMs, 0, /writes to the log take 100 ms/],
     ['the event loop', 1, 80, /the event loop is 80 ms late/],
-  ])('finds %s slow when it lasts, and well again when that lasts', (_, diskMs, lateMs, reason) => {
+  ])('reports %s as slow, and as healthy again, only after several consecutive windows', (_, diskMs, lateMs, reason) => {
     const meter = new SlownessMeter(DEFAULT_SLOWNESS, 0)
     let nowMs = pass(meter, 0, windows, 1)
     nowMs = pass(meter, nowMs, windows - 1, diskMs, lateMs)
@@ -46,7 +46,7 @@ describe('SlownessMeter', () => {
     expect(meter.health).toBe('healthy')
   })
 
-  it('single bad windows among good ones are not slowness', () => {
+  it('does not report slow while good windows interrupt the bad ones', () => {
     const meter = new SlownessMeter(DEFAULT_SLOWNESS, 0)
     let nowMs = 0
     for (let round = 0; round < 50; round++) {
@@ -56,7 +56,7 @@ describe('SlownessMeter', () => {
     }
   })
 
-  it('a write that never ends makes slow; a pause of the process and quiet windows do not', () => {
+  it('reports slow for a write that never completes, but not for a process pause or idle windows', () => {
     const stalled = new SlownessMeter(DEFAULT_SLOWNESS, 0)
     stalled.writeBegan(0)
     for (let window = 1; window <= windows; window++) expect(stalled.advance(window * windowMs)).toBe(true)
@@ -85,13 +85,13 @@ const peer = (id: number, change: Partial<Candidate> = {}): Candidate => ({
 })
 
 describe('TransferDecider', () => {
-  it('not before the cool-down after the election, then to the healthy voter whose log is furthest', () => {
+  it('waits for the cool-down after an election, then chooses the healthy voter with the longest log', () => {
     const decider = new TransferDecider(DEFAULT_SLOWNESS)
     const peers = [peer(2), peer(3, { matchIndex: asIndex(9) }), peer(4, { matchIndex: asIndex(99), health: 'slow' })]
     expect(decider.decide('slow', 1, peers, 0)).toBeNull()
     expect(decider.decide('slow', 1, peers, coolDownMs - 1)).toBeNull()
     expect(decider.decide('slow', 1, peers, coolDownMs)).toBe(3)
-    // Tried once; and again only when the cool-down has passed again.
+    // A second attempt waits for another cool-down.
     expect(decider.decide('slow', 1, peers, coolDownMs + windowMs)).toBeNull()
     expect(decider.decide('slow', 1, peers, 2 * coolDownMs)).toBe(3)
   })
@@ -102,7 +102,7 @@ describe('TransferDecider', () => {
     ['the healthy ones cannot lead', [peer(2, { eligible: false })]],
     ['the healthy ones have not been heard', [peer(2, { lastContactMs: coolDownMs - windowMs })]],
     ['it is alone', []],
-  ])('stays when %s', (_, peers) => {
+  ])('keeps the leader when %s', (_, peers) => {
     const decider = new TransferDecider(DEFAULT_SLOWNESS)
     decider.decide('slow', 1, peers, 0)
     expect(decider.decide('slow', 1, peers, coolDownMs)).toBeNull()

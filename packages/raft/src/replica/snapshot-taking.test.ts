@@ -60,10 +60,10 @@ function write(...words: string[]): void {
 }
 
 const settle = (): Promise<void> => clock.advanceAsync(0)
-/** What the snapshot of this index holds. */
+/** Returns the words in the stored snapshot. */
 const contents = (): string => (storage.disk.snapshot?.chunks ?? []).map(textOf).join('').trim()
 
-describe('by the size of the log', () => {
+describe('snapshots triggered by log size', () => {
   it('takes one when the limit is passed, and tells the core what to keep', async () => {
     setUp({ maxLogBytes: 100, trailingEntries: 1 })
     write('a', 'b', 'c')
@@ -76,7 +76,7 @@ describe('by the size of the log', () => {
     expect(storage.latest).toMatchObject({ index: 4, term: 1, timeMs: 40, configuration: core.configuration })
   })
 
-  it('keeps fewer entries below it when they are large, but some', async () => {
+  it('keeps fewer trailing entries when they are large, but never none', async () => {
     const large = 'x'.repeat(168)
     for (const [maxLogBytes, kept] of [
       [8000, 20],
@@ -92,24 +92,24 @@ describe('by the size of the log', () => {
     }
   })
 
-  it('never with -1', async () => {
+  it('takes none with maxLogBytes -1', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write(...Array.from({ length: 100 }, () => 'word'))
     await settle()
     expect(inputs).toEqual([])
   })
 
-  it('does not loop when the log stays long whatever is done', async () => {
+  it('does not loop when snapshots fail to shrink the log', async () => {
     setUp({ maxLogBytes: 100, trailingEntries: 1000 })
     Object.defineProperty(storage, 'logBytes', { value: 1_000_000 })
     write(...Array.from({ length: 40 }, () => 'abcdefgh'))
     await settle()
-    // 40 bytes each: one snapshot per half a limit of progress at most.
+    // Each entry counts 40 bytes, and a snapshot needs half of the limit in new entries.
     expect(inputs.length).toBeGreaterThan(5)
     expect(inputs.length).toBeLessThanOrEqual(20)
   })
 
-  it('waits for a running transfer, but not for ever', async () => {
+  it('waits for a running transfer, but not forever', async () => {
     setUp({ maxLogBytes: 100, trailingEntries: 0 })
     core.progress = [
       {
@@ -132,20 +132,20 @@ describe('by the size of the log', () => {
   })
 })
 
-describe('by the service', () => {
+describe('snapshots requested by the service', () => {
   it('takes one when asked, at exactly the applied index', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a', 'b')
     await settle()
     const snapshot = taker.take()
-    // The cut is made: what is applied from here on is not part of it, although nothing is written yet.
+    // The snapshot point is fixed, so later commands are excluded although nothing is written yet.
     write('c')
     await settle()
     expect((await snapshot).index).toBe(2)
     expect(contents()).toBe('a b')
   })
 
-  it('takes one when the apply step wants it, once per progress', async () => {
+  it('takes one when the state machine wants it, at most once per applied index', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     machine.wants = true
     write('a')
@@ -154,7 +154,7 @@ describe('by the service', () => {
     expect(inputs.map(({ meta }) => meta.index)).toEqual([1])
   })
 
-  it('gives the newest one when nothing was applied since, and refuses when nothing ever was', async () => {
+  it('returns the latest one if nothing was applied since, and refuses if nothing was ever applied', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     await expect(taker.take()).rejects.toMatchObject({ code: 'INVALID' })
     write('a')
@@ -165,7 +165,7 @@ describe('by the service', () => {
     expect(inputs).toHaveLength(1)
   })
 
-  it('one at a time: a call during a snapshot gets one that covers what was applied when it called', async () => {
+  it('follows a running snapshot with one more that covers the calls made meanwhile', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     let open = (): void => undefined
     storage.writeGate = new Promise((resolve) => (open = resolve))
@@ -182,7 +182,7 @@ describe('by the service', () => {
     expect(inputs).toHaveLength(2)
   })
 
-  it('in the middle of a batch waits for its end', async () => {
+  it('waits for the end of the current batch', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a')
     await settle()
@@ -198,7 +198,7 @@ describe('by the service', () => {
     expect(contents()).toBe('a b')
   })
 
-  it('is served by a snapshot of the leader that comes meanwhile', async () => {
+  it('resolves with a snapshot from the leader that arrives meanwhile', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     storage.writeGate = new Promise(() => undefined)
     write('a')
@@ -208,8 +208,8 @@ describe('by the service', () => {
   })
 })
 
-describe('trouble', () => {
-  it('with the machine is fatal', async () => {
+describe('failures during a snapshot', () => {
+  it('treats an error while reading the state as fatal', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a')
     machine.snapshotGate = Promise.reject(new Error('cannot read my state'))
@@ -219,7 +219,7 @@ describe('trouble', () => {
     expect(machine.openSnapshots).toBe(0)
   })
 
-  it('with the machine at the cut is fatal', () => {
+  it('treats a synchronous exception from snapshot() as fatal', () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a')
     machine.snapshot = () => {
@@ -229,7 +229,7 @@ describe('trouble', () => {
     expect(failures).toEqual([expect.objectContaining({ code: 'STATE_MACHINE_FAILED' })])
   })
 
-  it('with what the machine gives for bytes is fatal: it would be a snapshot without the state', async () => {
+  it('treats a chunk that is not a Uint8Array as fatal, because the snapshot would lack the state', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a')
     machine.snapshot = async function* () {
@@ -240,7 +240,7 @@ describe('trouble', () => {
     expect(failures).toEqual([expect.objectContaining({ code: 'STATE_MACHINE_FAILED' })])
   })
 
-  it('with the disk is fatal', async () => {
+  it('treats a disk error as fatal', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     storage.write = () => Promise.reject(new BalsaError('DISK_FULL', 'no space'))
     write('a')
@@ -249,7 +249,7 @@ describe('trouble', () => {
     expect(failures).toEqual([expect.objectContaining({ code: 'DISK_FULL' })])
   })
 
-  it('stopping lets go of the machine in the middle of a snapshot', async () => {
+  it('closes the iterator of the state machine when stopped during a snapshot', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     let open = (): void => undefined
     machine.snapshotGate = new Promise((resolve) => (open = resolve))

@@ -31,7 +31,7 @@ beforeEach(() => {
 })
 
 describe('sender', () => {
-  it('reads pieces and marks the last one', async () => {
+  it('reads chunks and marks the last one', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6, stored: 0 })
@@ -44,7 +44,7 @@ describe('sender', () => {
     ])
   })
 
-  it('asks for the state as a whole, once, when a snapshot only refers to it', async () => {
+  it('requests the full state once if the snapshot is only a reference', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('reference')] }
     whole = Promise.reject(new Error('not now'))
@@ -64,7 +64,7 @@ describe('sender', () => {
     expect(inputs).toHaveLength(3)
   })
 
-  it('has one place for each piece, however often it is asked for', async () => {
+  it('queues each chunk once, however often it is requested', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
@@ -76,7 +76,7 @@ describe('sender', () => {
     ])
   })
 
-  it('pieces of another snapshot take the place of those that wait, and none of them waits longer for it', async () => {
+  it('replaces queued chunks with those of a newer snapshot, without extra delay', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
@@ -88,7 +88,7 @@ describe('sender', () => {
     expect(inputs.slice(1)).toMatchObject([{ type: 'snapshotRead', meta: { index: 6 } }])
   })
 
-  it('gives others their turn between large pieces', async () => {
+  it('yields to the event loop between large chunks', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     const size = 512 * 1024
     const meta = { ...metaOf(4), sizeBytes: 5 * size }
@@ -103,7 +103,7 @@ describe('sender', () => {
     }
   })
 
-  it('says so when the file is gone, once', async () => {
+  it('reports a deleted file once', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     sender.read({ peer, meta: metaOf(4), offset: 10, maxBytes: 10, stored: 0 })
@@ -111,7 +111,7 @@ describe('sender', () => {
     expect(inputs).toEqual([{ type: 'snapshotReadFailed', peer }])
   })
 
-  it('does not hide that the disk fails, or that the file is shorter than it should be', async () => {
+  it('fails on a disk error or a truncated file', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('01234')] }
     sender.read({ peer, meta: metaOf(4), offset: 5, maxBytes: 10, stored: 0 })
@@ -123,7 +123,7 @@ describe('sender', () => {
     expect(inputs).toEqual([])
   })
 
-  it('lets go of what waits when it stops', async () => {
+  it('drops queued reads when it stops', async () => {
     const sender = new SnapshotSender(storage, clock, 1, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     for (let i = 0; i < 3; i++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
@@ -137,7 +137,7 @@ describe('sender', () => {
 describe('receiver', () => {
   const chunk = (offset: number, text: string, done = false) => ({ meta: metaOf(4), offset, data: bytesOf(text), done })
 
-  it('stores one piece at a time, in order', async () => {
+  it('stores one chunk at a time, in order', async () => {
     let underWay = 0
     let most = 0
     const offsets: number[] = []
@@ -160,7 +160,7 @@ describe('receiver', () => {
     ])
   })
 
-  it('bounds what waits, and works again afterwards', async () => {
+  it('bounds its queue, and accepts chunks again once it drains', async () => {
     let open = (): void => undefined
     const gate = new Promise<void>((resolve) => (open = resolve))
     let stored = 0
@@ -180,7 +180,7 @@ describe('receiver', () => {
     expect(stored).toBe(before + 1)
   })
 
-  it('fails with the disk, and is silent once it is stopped', async () => {
+  it('fails on a disk error, and reports nothing after it stops', async () => {
     storage.receive = () => Promise.reject(new BalsaError('DISK_FULL', 'no space'))
     new SnapshotReceiver(storage, hooks).store(chunk(0, 'x'))
     await clock.advanceAsync(0)

@@ -73,7 +73,7 @@ it.each([
   [1, 1],
   [2, 1],
   [3, 3],
-])('keeps leader and callers when there is nowhere to go: %i members, %i stalled', async (size, count) => {
+])('keeps the leader and pending calls when no healthy quorum exists: %i members, %i stalled', async (size, count) => {
   const { cluster, leader, follower, other } = await start(size)
   const { term } = leader.replica
   const stalled = [leader, follower, other].slice(0, count)
@@ -86,7 +86,7 @@ it.each([
   expect(leader.replica.term).toBe(term)
 })
 
-it('does not take a slow disk for a stalled one', async () => {
+it('does not mistake a slow disk for a stalled one', async () => {
   const { cluster, follower, writeFor } = await start()
   let stalls = 0
   follower.replica.onStall(() => stalls++)

@@ -35,7 +35,7 @@ function setUp() {
   return { events, durable, storage, receiving: new StateReceiving(durable, storage.snapshots) }
 }
 
-it('takes pieces in order, and says where it wants to go on', async () => {
+it('accepts chunks in order, and returns the next offset', async () => {
   const { events, receiving, storage } = setUp()
   expect(await receiving.receive(stateOf(5), 4, new Uint8Array(4))).toBe(0)
   expect(await receiving.receive(stateOf(5), 0, new Uint8Array(4))).toBe(4)
@@ -46,7 +46,7 @@ it('takes pieces in order, and says where it wants to go on', async () => {
   expect(storage.disk.partial?.meta).toEqual(stateOf(5))
 })
 
-it('another one takes its place with its first piece, and one that is too long begins anew', async () => {
+it('switches to another state at its first chunk, and restarts one that is too long', async () => {
   const { events, receiving } = setUp()
   await receiving.receive(stateOf(5), 0, new Uint8Array(4))
   expect(await receiving.receive(stateOf(7), 4, new Uint8Array(4))).toBe(0)
@@ -55,7 +55,7 @@ it('another one takes its place with its first piece, and one that is too long b
   expect(events).toEqual(['begin 5', '4 bytes', 'abort', 'begin 7', '9 bytes', 'abort'])
 })
 
-it('what is whole stays until the state has come so far: the log may refer to it', async () => {
+it('keeps a complete state until the machine has reached its index, because the log may refer to it', async () => {
   const { durable, events, receiving } = setUp()
   await receiving.receive(stateOf(5), 0, new Uint8Array(10))
   expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBeNull()
@@ -64,7 +64,7 @@ it('what is whole stays until the state has come so far: the log may refer to it
   expect(events).toEqual(['begin 5', '10 bytes', 'whole', 'begin 9', '4 bytes'])
 })
 
-it('or until the log has, with entries that are no commands', async () => {
+it('also releases a complete state when non-command entries reach its index', async () => {
   const { receiving } = setUp()
   await receiving.receive(stateOf(5), 0, new Uint8Array(10))
   receiving.applied(asIndex(4))
@@ -73,7 +73,7 @@ it('or until the log has, with entries that are no commands', async () => {
   expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
 })
 
-it('a state machine that keeps nothing cannot take one', async () => {
+it('fails for a state machine without durable state', async () => {
   const { storage } = setUp()
   await expect(new StateReceiving(null, storage.snapshots).receive(stateOf(5), 0, new Uint8Array(4))).rejects.toMatchObject({
     code: 'STATE_MACHINE_FAILED',

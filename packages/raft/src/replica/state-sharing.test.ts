@@ -5,7 +5,7 @@ import { configurationOf } from './configuration.test-support.js'
 import { metaOf } from './scripted-core.test-support.js'
 import { StateSharing } from './state-sharing.js'
 
-it('holds a state open while its peer moves, also from the beginning again after a restart; not for one that hangs', async () => {
+it('keeps a state open while its peer makes progress, even from offset 0 again, and closes it when the peer stalls', async () => {
   const clock = new ManualClock()
   const peer = asMemberId(2)
   const sharing = new StateSharing({

@@ -28,7 +28,7 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
   return bytes
 }
 
-/** What survives a crash of a test's member: shared by the storages of its lives. */
+/** The data that survives a crash. Successive storages of one member share it. */
 export class TestDisk {
   readonly base: Configuration
   hardState: HardState = { term: ZERO_TERM, votedFor: null }
@@ -92,10 +92,7 @@ export class TestDisk {
   }
 }
 
-/**
- * A storage in memory whose durability the test controls: with `manual`, writes wait for {@link complete}. What was not completed is lost
- * with the storage, as in a crash.
- */
+/** An in-memory storage whose durability the test controls. With `manual`, writes wait for {@link complete}, and a crash loses them. */
 export class TestStorage implements Storage, SnapshotStore {
   readonly disk: TestDisk
   readonly recovered: Storage['recovered']
@@ -143,7 +140,7 @@ export class TestStorage implements Storage, SnapshotStore {
     return this.#waiting.length
   }
 
-  /** Makes everything that waits durable. */
+  /** Makes all pending writes durable. */
   complete(): void {
     this.#completeUpTo(null)
   }
@@ -157,7 +154,7 @@ export class TestStorage implements Storage, SnapshotStore {
     }
   }
 
-  /** A power cut: what was not durable never was. */
+  /** Simulates a power loss, which discards pending writes. */
   crash(): void {
     this.failPending(new BalsaError('STOPPED', 'power cut'))
   }
@@ -185,7 +182,7 @@ export class TestStorage implements Storage, SnapshotStore {
     return found
   }
 
-  /** Entries that were handed over, durable or not. */
+  /** Returns the durable and the pending entries. */
   #written(): readonly Entry[] {
     if (this.#waiting.length === 0) return this.disk.entries
     let all = [...this.disk.entries]

@@ -12,7 +12,7 @@ function setUp() {
   return { clock, guards, refs, table, add: (options = {}) => table.add(options, (ref) => refs.push(ref)) }
 }
 
-it('resolves to the new leader, or says why not', async () => {
+it('resolves to the new leader, or rejects with the reason', async () => {
   const { table, refs, add } = setUp()
   const [good, bad, wrong] = [add(), add(), add()]
   table.outcomes(
@@ -32,7 +32,7 @@ it('resolves to the new leader, or says why not', async () => {
   })
 })
 
-it('is unknown once the caller gives up: it may still happen', async () => {
+it('reports an unknown outcome after a timeout, because the transfer may still succeed', async () => {
   const { clock, table, refs, add } = setUp()
   const call = add({ timeoutMs: 10 })
   const outcome = expect(call).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
@@ -41,7 +41,7 @@ it('is unknown once the caller gives up: it may still happen', async () => {
   table.outcomes([{ ref: refs[0] ?? 0, target: asMemberId(2) }], null, () => ({}))
 })
 
-it('ends with the replica', async () => {
+it('rejects pending transfers when the replica stops', async () => {
   const { guards, table, add } = setUp()
   const call = add({ timeoutMs: 1000 })
   table.stop()

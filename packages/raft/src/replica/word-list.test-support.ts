@@ -6,7 +6,7 @@ const decoder = new TextDecoder()
 export const bytesOf = (text: string): Uint8Array => encoder.encode(text)
 export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes)
 
-/** A list of words: the simplest machine in which every loss, repetition and change of order shows. */
+/** A state machine that appends words to a list, which exposes any lost, duplicated or reordered command. */
 export class WordList implements StateMachine<number, 'words' | 'length', readonly string[] | number> {
   words: string[] = []
   readonly batches: number[] = []

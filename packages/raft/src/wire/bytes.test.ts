@@ -20,7 +20,7 @@ const malformed = (run: () => unknown): BalsaError => {
 }
 
 describe('ByteWriter and ByteReader', () => {
-  it('give back every value that was written', () => {
+  it('round-trip every value', () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -63,7 +63,7 @@ describe('ByteWriter and ByteReader', () => {
     expect([...writer.view()]).toEqual([2, 1, 4, 3, 2, 1, 0xac, 0x02])
   })
 
-  it('tells the length of a varint', () => {
+  it('compute the length of a varint', () => {
     fc.assert(
       fc.property(safe, (value) => {
         const writer = new ByteWriter()
@@ -88,11 +88,11 @@ describe('ByteWriter', () => {
     expect(writer.length).toBe(0)
   })
 
-  it('refuses text that has no UTF-8', () => {
+  it('refuses a lone surrogate', () => {
     expect(() => new ByteWriter().string('a\ud800')).toThrowError(expect.objectContaining({ code: 'INVALID' }))
   })
 
-  it('forgets what was written last', () => {
+  it('truncates to a shorter length only', () => {
     const writer = new ByteWriter()
     for (const value of [1, 2, 3]) writer.u8(value)
     writer.truncate(2)
@@ -100,7 +100,7 @@ describe('ByteWriter', () => {
     expect([...writer.take()]).toEqual([1, 2])
   })
 
-  it('does not touch bytes it gave away', () => {
+  it('does not modify bytes that it has returned', () => {
     const writer = new ByteWriter(64)
     writer.u8(1)
     const taken = writer.take()
@@ -110,7 +110,7 @@ describe('ByteWriter', () => {
     expect([taken[0], detached[0], writer.view()[0]]).toEqual([1, 2, 3])
   })
 
-  it('overwrites only what exists', () => {
+  it('patches only bytes that were already written', () => {
     const writer = new ByteWriter()
     writer.u32(0)
     writer.patchU32(0, 0xdeadbeef)
@@ -120,7 +120,7 @@ describe('ByteWriter', () => {
 })
 
 describe('ByteReader', () => {
-  it('names field and offset', () => {
+  it('names the field and offset in an error', () => {
     const reader = new ByteReader(Uint8Array.of(1, 2), 'message')
     reader.u8('type')
     expect(malformed(() => reader.u32('term')).message).toBe('malformed message: term at byte 1: needs 4 bytes, 1 left')

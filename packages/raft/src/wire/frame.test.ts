@@ -17,7 +17,7 @@ function drain(frames: FrameDecoder): Uint8Array[] {
 const bodies = fc.array(fc.uint8Array({ minLength: 1, maxLength: 200 }), { maxLength: 20 })
 
 describe('frames', () => {
-  it('are length, checksum, body', () => {
+  it('consist of length, checksum and body', () => {
     const body = Uint8Array.of(7, 8, 9)
     const frame = encodeFrame(body, crc32)
     expect([...frame.subarray(0, 4)]).toEqual([3, 0, 0, 0])
@@ -25,7 +25,7 @@ describe('frames', () => {
     expect(frame.subarray(8)).toEqual(body)
   })
 
-  it('are the same bytes by every way to write them', () => {
+  it('are identical from every encoder function', () => {
     fc.assert(
       fc.property(fc.nat({ max: 255 }), fc.uint8Array({ maxLength: 100 }), (type, content) => {
         const expected = encodeFrame(Uint8Array.of(type, ...content), crc32)
@@ -43,7 +43,7 @@ describe('frames', () => {
 })
 
 describe('FrameDecoder', () => {
-  it('gives the same frames however the stream is cut, with and without a magic', () => {
+  it('returns the same frames however the stream is split, with and without a magic', () => {
     fc.assert(
       fc.property(bodies, fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1 }), fc.boolean(), (sent, cuts, withMagic) => {
         const frames = encodeFrames(sent, crc32)
@@ -62,7 +62,7 @@ describe('FrameDecoder', () => {
     )
   })
 
-  it('keeps bodies intact that it gave out earlier', () => {
+  it('does not modify bodies that it has returned', () => {
     const sent = [Uint8Array.of(1, 1), Uint8Array.of(2, 2), Uint8Array.of(3, 3)]
     const stream = encodeFrames(sent, crc32)
     const frames = decoder()
@@ -112,7 +112,7 @@ describe('FrameDecoder', () => {
     expect(frames.next()?.length).toBe(100)
   })
 
-  it('copies no whole frame and gathers a partial one in memory of its own size', () => {
+  it('does not copy a complete frame, and buffers a partial one in at most twice its size', () => {
     const frames = decoder()
     const one = encodeFrame(new Uint8Array(1000), crc32)
     frames.push(one)
@@ -122,7 +122,7 @@ describe('FrameDecoder', () => {
     for (let at = 0; at < big.length; at += 64) frames.push(big.slice(at, at + 64))
     const body = frames.next()
     expect(body?.length).toBe(1 << 20)
-    // Doubling may leave twice the bytes, never more.
+    // The buffer grows by doubling.
     expect(body?.buffer.byteLength).toBeLessThanOrEqual(2 * big.length)
   })
 
@@ -132,7 +132,7 @@ describe('FrameDecoder', () => {
     expect(() => decoder(100, PEER_MAGIC).push(CLIENT_MAGIC)).toThrowError(expect.objectContaining({ code: 'MALFORMED' }))
   })
 
-  it('tells another framing version from garbage', () => {
+  it('distinguishes another framing version from garbage', () => {
     const frames = decoder(100, PEER_MAGIC)
     frames.push(PEER_MAGIC.subarray(0, 7))
     expect(frames.started).toBe(false)

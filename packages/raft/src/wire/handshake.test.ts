@@ -27,12 +27,12 @@ const hello: PeerHello = {
 const malformed = expect.objectContaining({ code: 'MALFORMED' })
 
 describe('peer handshake', () => {
-  it('begins with letters that tell the port apart', () => {
+  it('starts with a magic that distinguishes the peer port from the client port', () => {
     expect(new TextDecoder().decode(PEER_MAGIC)).toBe('BALSAP\0\x01')
     expect(new TextDecoder().decode(CLIENT_MAGIC)).toBe('BALSAC\0\x01')
   })
 
-  it('gives back hello, welcome and refusal', () => {
+  it('round-trips hello, welcome and refusal', () => {
     const id = fc.maxSafeNat().map((value) => Math.max(1, value))
     fc.assert(
       fc.property(id, id, fc.constantFrom(...LANES), fc.string({ maxLength: 200 }), (clusterId, member, lane, text) => {
@@ -52,7 +52,7 @@ describe('peer handshake', () => {
     expect(commonVersion({ min: 4, max: 9 }, { min: 1, max: 3 })).toBeNull()
   })
 
-  it('lets a newer version say more', () => {
+  it('accepts extra bytes only from a newer version', () => {
     const newer = encodeHello({ ...hello, protocol: { min: 1, max: 5 } })
     expect(decodePeerHandshake(Uint8Array.of(...newer, 1, 2, 3))).toMatchObject({ type: 'hello', hello: { protocol: { max: 5 } } })
     expect(() => decodePeerHandshake(Uint8Array.of(...encodeHello(hello), 1))).toThrowError(malformed)
@@ -72,7 +72,7 @@ describe('peer handshake', () => {
     expect(() => decodePeerHandshake(body)).toThrowError(malformed)
   })
 
-  it('survives any bytes', () => {
+  it('decodes arbitrary bytes or fails with MALFORMED', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (body) => {
         try {

@@ -21,7 +21,7 @@ const memberId = number.map((value) => asMemberId(Math.max(1, value)))
 const leaderTerm = number.map((value) => asTerm(Math.max(1, value)))
 const envelope = { from: memberId, to: memberId, term: number.map(asTerm) }
 
-/** A term of the log that may stand beside `term`, and an index that fits it. */
+/** Generates a log position whose term is at most `term`. */
 const position = (term: number) =>
   fc.oneof(
     fc.constant({ index: asIndex(0), term: asTerm(0) }),
@@ -186,7 +186,7 @@ const refuses = (bytes: Uint8Array, field: string) => {
 }
 
 describe('message codec', () => {
-  it.each(Object.entries(ARBITRARIES))('gives back every %s', (_type, arbitrary) => {
+  it.each(Object.entries(ARBITRARIES))('round-trips every %s', (_type, arbitrary) => {
     fc.assert(
       fc.property(arbitrary, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message)
@@ -194,7 +194,7 @@ describe('message codec', () => {
     )
   })
 
-  it('either refuses mutated bytes or decodes them to what encodes to exactly them', () => {
+  it('refuses mutated bytes, or decodes them to a message with exactly that encoding', () => {
     fc.assert(
       fc.property(
         anyMessage,
@@ -238,19 +238,19 @@ describe('message codec', () => {
     expect(decoded.type === 'appendEntries' && decoded.entries[0]?.payload.buffer).toBe(bytes.buffer)
   })
 
-  it('hands on a configuration that it cannot read: whether to go on without is for consensus to say', () => {
+  it('passes on an unreadable configuration, and leaves the decision to the core', () => {
     const unreadable = { ...entry(1, 1, 0, Uint8Array.of(9)), type: EntryType.configuration }
     expect(decodeMessage(encodeMessage(append({ entries: [unreadable] })))).toMatchObject({ entries: [unreadable] })
   })
 
-  it('gives every message bytes of its own', () => {
+  it('does not overwrite an earlier encoded message', () => {
     const first = encodeMessage(append({ round: 1 }))
     const copy = first.slice()
     encodeMessage(append({ round: 2, entries: [entry(1, 1, 0, new Uint8Array(100_000))] }))
     expect(first).toEqual(copy)
   })
 
-  it('writes pieces of a snapshot into memory that a transport is done with, and only there', () => {
+  it('encodes snapshot chunks only into buffers that the transport has released', () => {
     const [piece] = fc.sample(installSnapshot, 1)
     if (piece?.type !== 'installSnapshot') throw new Error('an InstallSnapshot was asked for')
     const snapshot = { ...piece.snapshot, sizeBytes: 1_000_000 }
@@ -264,12 +264,12 @@ describe('message codec', () => {
     expect(Buffer.from(third).includes(Buffer.alloc(100_000, 3))).toBe(true)
     expect(encode(4).buffer).not.toBe(first.buffer)
     expect(second).toEqual(copy)
-    // What is too small is left alone.
+    // A released buffer that is too small is not used.
     reuseMessage(third)
     expect(encodeMessage({ ...piece, snapshot, data: new Uint8Array(200_000) }).length).toBeGreaterThan(200_000)
   })
 
-  it('puts votes and heart-beats before bulk', () => {
+  it('puts votes and heartbeats in the control lane, apart from bulk data', () => {
     const lanes = Object.values(ARBITRARIES)
       .map((arbitrary) => fc.sample(arbitrary, 1)[0])
       .map((m) => (m === undefined ? [] : [m.type, laneOf(m)]))
@@ -318,19 +318,19 @@ describe('the same entries for several peers', () => {
   const letters = Array.from('abcdefgh', (letter, at) => entry(at + 1, 1, at, Uint8Array.of(letter.charCodeAt(0))))
   const sent = (fields: Partial<AppendEntries>) => decodeMessage(encodeMessage(append(fields)))
 
-  it('arrive at each, whatever else differs', () => {
+  it('are encoded correctly when the other fields differ', () => {
     const first = sent({ entries: letters })
     expect(sent({ entries: [...letters], to: asMemberId(7), round: 99, leaderCommit: asIndex(8) })).toMatchObject({ entries: letters })
     expect(first).toMatchObject({ entries: letters })
   })
 
-  it('are others when one of them is another, as for a witness', () => {
+  it('are encoded again when one entry differs, as for a witness', () => {
     const stripped = letters.map((from, at) => (at === 3 ? { ...from, type: EntryType.stripped, payload: new Uint8Array(0) } : from))
     for (const entries of [letters, stripped, letters, letters.slice(0, 5), letters.slice(0, 4), letters])
       expect(sent({ entries })).toMatchObject({ entries })
   })
 
-  it('count from the entry before them, and never stand above the term of the message', () => {
+  it('are encoded relative to the preceding entry, and never exceed the term of the message', () => {
     const later = letters.map((from) => ({ ...from, term: asTerm(2), index: asIndex(from.index + 10) }))
     for (const prevLogTerm of [1, 2, 1].map(asTerm))
       expect(sent({ entries: later, prevLogIndex: asIndex(10), prevLogTerm })).toMatchObject({ prevLogTerm, entries: later })
@@ -341,7 +341,7 @@ describe('the same entries for several peers', () => {
   })
 })
 
-describe('what a member must never send', () => {
+describe('invalid outgoing messages', () => {
   it.each<[string, Entry[]]>([
     ['a gap before the first', [entry(2, 1, 0)]],
     ['a gap', [entry(1, 1, 0), entry(3, 1, 0)]],
@@ -353,9 +353,9 @@ describe('what a member must never send', () => {
   })
 })
 
-describe('what a peer may try', () => {
+describe('invalid incoming messages', () => {
   const MAX = Number.MAX_SAFE_INTEGER
-  /** from 1, to 2, then the given varints behind the type. */
+  /** Builds a message of this type from member 1 to member 2, followed by `fields` as varints. */
   const message = (type: number, ...fields: number[]): Uint8Array => {
     const writer = new ByteWriter()
     writer.u8(type)
