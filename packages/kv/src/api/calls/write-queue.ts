@@ -9,7 +9,8 @@
  * results, so that only a leader change in the middle of a batch can reorder them.
  *
  * After a failure, new writes wait and only the oldest write retries. Each result then lets two more go, so a failure costs a number of
- * attempts that is linear in the writes in flight.
+ * attempts that is linear in the writes in flight. The exception is a member that reports a timeout: it still has the proposals, and a
+ * retry joins them only until they are applied. All writes then follow the oldest at once, in order, so that none enters the log twice.
  *
  * A full disk refuses only writes that add data. If they kept retrying, the deletes that free space and release locks would never leave.
  */
@@ -49,6 +50,8 @@ export class WriteQueue {
   readonly #inFlight = new CallMap<Call, Write>()
   /** How many of them are `failed` or `held`. */
   #retrying = 0
+  /** The oldest write has retried after a member's timeout, and no attempt has failed in another way since. */
+  #isRejoining = false
   #session: ClientSession | null = null
   /** Changes only while no write is in flight: the state machine's check relies on the preceding write having passed it too. */
   #isOrdered = false
@@ -135,6 +138,7 @@ export class WriteQueue {
     const write = this.#inFlight.get(call)
     if (write === undefined) return
     this.#setStage(write, 'failed')
+    if (call === this.#oldest || !timedOutAtMember(call)) this.#isRejoining = false
     if (call === this.#oldest && call.lastError?.code === 'NO_SPACE') this.#makeWayForDeletes(call.lastError)
   }
 
@@ -143,6 +147,7 @@ export class WriteQueue {
     if (write === undefined) return call.retry()
     if (call === this.#oldest) this.#retryOldest(call, write)
     else this.#setStage(write, 'held')
+    if (this.#isRejoining) this.#release(Number.POSITIVE_INFINITY)
   }
 
   /** Sends what may be sent now. `hasProgressed`: the cluster has just responded to a write. */
@@ -224,6 +229,7 @@ export class WriteQueue {
 
   #retryOldest(call: Call, write: Write): void {
     this.#setStage(write, 'failed')
+    this.#isRejoining = timedOutAtMember(call)
     // Otherwise the bytes stay the same, so that a member can match the retry with its pending proposal.
     if (call.lastError?.code !== 'OUT_OF_ORDER' || call.stamp === null) return call.retry()
     call.retry(this.#request(write, call.stamp.session, call.stamp.sequence))
@@ -241,6 +247,9 @@ export class WriteQueue {
 }
 
 const isRetrying = (stage: Write['stage']): boolean => stage === 'failed' || stage === 'held'
+
+/** A lost connection gives the same code, with a cause. */
+const timedOutAtMember = ({ lastError }: Call): boolean => lastError?.code === 'OUTCOME_UNKNOWN' && lastError.cause === undefined
 
 const addsData = (draft: Draft): boolean =>
   draft.type === 'txn' ? hasPut(draft.txn) : draft.type !== 'delete' && draft.type !== 'leaseRevoke' && draft.type !== 'compact'
