@@ -19,13 +19,12 @@ export interface AppInstanceOptions {
 export class AppInstance implements EventOwner {
   alive = true
   paused = false
-  /** How often it has been frozen. */
-  freezes = 0
   readonly store: Client
   readonly #world: World
   readonly #clock: Clock
   readonly #connections: Connection[] = []
   #held: ScheduledEvent[] = []
+  #resumedMs = -Infinity
 
   constructor(world: World, streams: SimStreams, { number, wallStartMs, jobs }: AppInstanceOptions) {
     const random = world.random.fork()
@@ -47,6 +46,11 @@ export class AppInstance implements EventOwner {
     }
     const endpoints = random.shuffle(world.members.map(({ id }) => `m${id}:client`))
     this.store = Client.open({ endpoints, dialer, clock: this.#clock, random, crc32, jobs, deadlineMs: 3000 })
+  }
+
+  /** Whether it is running, and has fired the timers that fell due while it was frozen. */
+  get isAwake(): boolean {
+    return this.alive && !this.paused && this.#world.nowMs > this.#resumedMs
   }
 
   hold(event: ScheduledEvent): void {
@@ -72,9 +76,9 @@ export class AppInstance implements EventOwner {
     if (this.paused) return
     const { scheduler } = this.#world
     this.paused = true
-    this.freezes += 1
     scheduler.after(ms, null, () => {
       this.paused = false
+      this.#resumedMs = scheduler.nowMs
       for (const event of this.#held.splice(0)) scheduler.after(0, this, () => event.run?.(event.what))
     })
   }

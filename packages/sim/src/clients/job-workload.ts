@@ -27,7 +27,6 @@ interface Added {
 interface Running {
   readonly line: string
   readonly instance: AppInstance
-  readonly freezes: number
   readonly signal: AbortSignal
 }
 
@@ -71,6 +70,8 @@ export class JobWorkload {
   readonly #returned = new Set<number>()
   readonly #ran = new Set<number>()
   readonly #running = new Set<Running>()
+  /** The additions that have no outcome yet, and their senders. */
+  readonly #adding = new Map<number, AppInstance>()
   #lives = 0
   #isRunning = true
 
@@ -138,6 +139,8 @@ export class JobWorkload {
     const lastTick = async (): Promise<number> => numbersIn((await store.get('log/ticks', options))?.text()).at(-1) ?? 0
     for (let left = 100; left > 0 && (await lastTick()) < ticksUntilMs; left--) await sleep(this.#world, 500)
     await Promise.all(this.#instances.map(async (instance) => this.#schedules.get(instance)?.close()))
+    // An empty queue proves nothing while an addition is still on its way.
+    while ([...this.#adding.values()].some(({ alive }) => alive)) await sleep(this.#world, 100)
     while (await isBusy()) await sleep(this.#world, 500)
     const { entries } = await store.range({ prefix: 'log/' }, options)
     await Promise.all([store, ...this.#instances.map((instance) => instance.store)].map((each) => each.close()))
@@ -194,9 +197,14 @@ export class JobWorkload {
       const payloads = Array.from({ length: 1 + random.int(2) }, () => this.#payload(group, kind === 'shared'))
       const note = ({ n }: Payload, adding: Promise<unknown>): void => {
         const added = this.#added.get(n) as Added
+        const settle = (outcome: Added['outcome']): void => {
+          added.outcome = outcome
+          this.#adding.delete(n)
+        }
+        this.#adding.set(n, instance)
         adding.then(
-          () => (added.outcome = 'ok'),
-          (error: unknown) => (added.outcome = error instanceof BalsaError && error.family === 'refused' ? 'refused' : 'unknown'),
+          () => settle('ok'),
+          (error: unknown) => settle(error instanceof BalsaError && error.family === 'refused' ? 'refused' : 'unknown'),
         )
       }
       if (kind === 'shared') {
@@ -226,7 +234,7 @@ export class JobWorkload {
     const { data, group, signal } = job
     const { n, next } = data
     this.#ran.add(n)
-    await this.#exclusively({ line: group ?? job.id, instance, freezes: instance.freezes, signal })
+    await this.#exclusively({ line: group ?? job.id, instance, signal })
     if (this.#random.bool(0.1)) throw new Error('the job has failed')
     if (!data.commits) return void this.#returned.add(n)
     const writes = [append(`log/done/${group ?? 'alone'}`, n)]
@@ -238,7 +246,7 @@ export class JobWorkload {
   async #tick(instance: AppInstance, tick: Tick): Promise<void> {
     const [timeMs, nowMs] = [tick.scheduledAt.getTime(), WALL_START_MS + this.#world.nowMs]
     if (timeMs > nowMs) this.#world.fail(new Violation('tick-early', `a tick ran ${timeMs - nowMs} ms before its time`))
-    await this.#exclusively({ line: 'tick', instance, freezes: instance.freezes, signal: tick.signal })
+    await this.#exclusively({ line: 'tick', instance, signal: tick.signal })
     await this.#commit(tick, [append('log/ticks', timeMs)])
   }
 
@@ -253,12 +261,12 @@ export class JobWorkload {
   }
 
   /**
-   * Simulates a job's work and checks its exclusivity. A run is live until its signal aborts, or its instance dies or freezes. Some runs
-   * ignore their signal.
+   * Simulates a job's work and checks its exclusivity. A run is live until its signal aborts or its instance dies. A frozen instance
+   * cannot abort a signal, so its runs are exempt until it resumes. Some runs ignore their signal.
    */
   async #exclusively(run: Running): Promise<void> {
-    const isLive = ({ instance, freezes, signal }: Running): boolean => instance.alive && instance.freezes === freezes && !signal.aborted
-    const others = isLive(run) ? [...this.#running].filter(isLive) : []
+    const isLive = ({ instance, signal }: Running): boolean => instance.isAwake && !signal.aborted
+    const others = run.instance.alive && !run.signal.aborted ? [...this.#running].filter(isLive) : []
     if (others.some(({ line }) => line === run.line)) this.#world.fail(new Violation('job-exclusive', `${run.line} runs twice at once`))
     if (run.line !== 'tick' && others.filter(({ line }) => line !== 'tick').length >= this.#limit)
       this.#world.fail(new Violation('job-exclusive', `more than ${this.#limit} jobs run at once`))
