@@ -332,6 +332,32 @@ it('counts the crashes of a job that follows a cancelled one in its group', asyn
   expect(await site.done(queue.get(poison?.id ?? ''))).toMatchObject({ state: 'dead', crashes: 3 })
 })
 
+it.each([
+  { cancelled: 1, when: 'after', crashes: 1 },
+  { cancelled: 0, when: 'before', crashes: 0 },
+])(
+  'charges a crash to the job that ran, if job $cancelled of its group is cancelled $when recovery',
+  async ({ cancelled, when, crashes }) => {
+    const site = new Deployment(undefined, 1)
+    const queue = site.start().store.queue<number>('q')
+    const ids = (await site.done(Promise.all([0, 1].map((n) => queue.add(n, { group: 'g' }))))).map(({ id }) => id)
+    const victim = site.start()
+    victim.store.queue('q').work(() => {
+      victim.kill()
+      return victim.sleep(1)
+    }, FAST)
+    await site.until(() => !victim.alive)
+    if (when === 'before') await site.done(queue.cancel(ids[cancelled] ?? ''))
+    await site.pass(3 * FAST.ttlMs)
+    const heir = site.start()
+    heir.store.queue('q').work(() => heir.sleep(60_000), FAST)
+    await site.pass(500)
+    if (when === 'after') await site.done(queue.cancel(ids[cancelled] ?? ''))
+    await site.pass(3000)
+    expect(await site.done(queue.get(ids[1 - cancelled] ?? ''))).toMatchObject({ state: 'running', crashes })
+  },
+)
+
 it("keeps running jobs and ticks after a worker's lease is revoked externally", async () => {
   const site = new Deployment(undefined, 1)
   const { store } = site.start()

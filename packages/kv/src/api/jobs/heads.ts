@@ -1,3 +1,4 @@
+import { hasCode } from '../convenience/budget.js'
 import type { KeyValue, Operation } from '../store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, entriesIn, groupOf, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
@@ -69,6 +70,19 @@ export class Heads {
         // A restore or migration may have changed the revisions since the token was written.
         after = undefined
       }
+    }
+  }
+
+  /** The id of the group's first job when its token was claimed. Undefined if the store cannot tell any more. */
+  async claimedFor({ name, revision }: TokenEntry): Promise<string | undefined> {
+    const layout = this.#layout
+    try {
+      const first = { revision, sortBy: 'createRevision', limit: 1, keysOnly: true } as const
+      const [entry] = (await this.#environment.store.range(layout.under(`job/${groupOf(name)}`), first)).entries
+      return entry && lastPart(layout.pathOf(entry.key))
+    } catch (error) {
+      if (hasCode(error, 'COMPACTED', 'TOO_LARGE')) return undefined
+      throw error
     }
   }
 

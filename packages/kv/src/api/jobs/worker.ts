@@ -5,7 +5,7 @@ import type { Condition, Operation } from '../store-types.js'
 import type { BatchResult } from './batcher.js'
 import { type JobEnvironment, Reporter } from './environment.js'
 import { Heads } from './heads.js'
-import { type JobRecord, type Layout, placeOf, resultsIn, succeeded, type Token, type TokenEntry, when } from './layout.js'
+import { groupOf, type JobRecord, type Layout, placeOf, resultsIn, succeeded, type Token, type TokenEntry, when } from './layout.js'
 import { claim, enqueue, ifHeld, type NewJob, park, storeJob } from './moves.js'
 import { graceOf, type Policy, type WorkSettings } from './options.js'
 import { isSuspect, pick, STEAL_AFTER_MS } from './picker.js'
@@ -198,7 +198,7 @@ export class QueueWorker implements Worker {
 
   /** Moves back the tokens of dead workers, and with `includesOwn` those of this worker that have no run. */
   async #recover(view: QueueView, includesOwn: boolean): Promise<void> {
-    const { store, writes } = this.#environment
+    const { store } = this.#environment
     const { layout } = this
     const moves: Promise<unknown>[] = []
     const orphans: TokenEntry[] = []
@@ -208,21 +208,28 @@ export class QueueWorker implements Worker {
       const { worker = '' } = held.token
       const isOwn = worker === this.#id
       if (inUse.has(identity(held)) || (isOwn ? !includesOwn : view.workers.includes(worker))) continue
-      const nowMs = this.#environment.wallMs()
-      const crashed = afterCrash(held.token, nowMs)
-      const operation = isOwn
-        ? ifHeld(layout, held, park(layout, held, placeOf('now', nowMs), held.token))
-        : when(
-            [layout.unchanged(`worker/${worker}`, 0)],
-            [ifHeld(layout, held, park(layout, held, placeOf('at', crashed.retryMs), crashed))],
-          )
-      const move = writes.send({ build: () => operation }).catch((error: unknown) => {
-        if (!hasCode(error, 'NO_SPACE')) throw error
-        this.#keep(isOwn ? held : { ...held, token: crashed }, 0)
-      })
-      moves.push(move)
+      moves.push(this.#moveBack(held, worker))
     }
     await Promise.all(moves)
+  }
+
+  async #moveBack(held: TokenEntry, worker: string): Promise<void> {
+    const { layout } = this
+    const isOwn = worker === this.#id
+    // A crash count must name its job. Otherwise cancelling a job of the group would clear the count, or pass it to the next job.
+    const isUnnamed = !isOwn && held.token.job === undefined && groupOf(held.name) !== ''
+    const job = isUnnamed ? await this.#context.heads.claimedFor(held) : held.token.job
+    const nowMs = this.#environment.wallMs()
+    const crashed = afterCrash({ ...held.token, job }, nowMs)
+    const operation = isOwn
+      ? ifHeld(layout, held, park(layout, held, placeOf('now', nowMs), held.token))
+      : when([layout.unchanged(`worker/${worker}`, 0)], [ifHeld(layout, held, park(layout, held, placeOf('at', crashed.retryMs), crashed))])
+    try {
+      await this.#environment.writes.send({ build: () => operation })
+    } catch (error) {
+      if (!hasCode(error, 'NO_SPACE')) throw error
+      this.#keep(isOwn ? held : { ...held, token: crashed }, 0)
+    }
   }
 
   #keep(held: TokenEntry, dueMs: number): void {
