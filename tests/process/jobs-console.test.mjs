@@ -77,6 +77,11 @@ test('balsactl and the metrics show jobs, and balsactl retries and cancels them'
   const cancelled = await jobs('cancel', 'mail', running, waiting, 'nothing')
   assert.deepEqual(cancelled, { code: 3, out: 'cancelled 2 jobs\n', err: 'balsactl jobs cancel: no job nothing in mail\n' })
   assert.equal((await jobs('retry', 'mail')).code, 2)
+  for (const [action, ...flags] of [['show'], ['retry', '--all']]) {
+    const { code, err } = await jobs(action, 'mial', ...flags)
+    assert.deepEqual([code, err], [3, `balsactl jobs ${action}: no queue mial has jobs or workers; see balsactl jobs list\n`])
+    assert.equal((await jobs(action, 'cron:report', ...flags)).code, 0)
+  }
   await until(() => seen.retried && seen.aborted, { what: 'the retry and the abort' })
   await close()
   assert.deepEqual(await queue.counts(), { waiting: 0, running: 0, dead: 0, workers: 0, oldestMs: 0 })

@@ -30,6 +30,17 @@ function withQueue<T>(name: string, flags: JobFlags, options: CommonOptions, wor
   return withTransact(options, (transact) => work(new QueueManager(transact, new Layout(name, namespaceOf(flags)), Date.now)))
 }
 
+/** A queue exists only while it has keys, so a mistyped name looks like a queue without jobs or workers. */
+async function isUnknown(queue: QueueManager): Promise<boolean> {
+  const { waiting, running, dead, workers, schedule } = await queue.summary()
+  return waiting + running + dead + workers === 0 && schedule === null
+}
+
+function reportUnknown(action: string, name: string, io: Io): ExitCode {
+  io.err(`balsactl jobs ${action}: no queue ${escapeControl(name)} has jobs or workers; see balsactl jobs list\n`)
+  return EXIT.notFound
+}
+
 export async function list(flags: JobFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io, 'table')
   const queues = await withTransact(options, (transact) => summarize(transact, namespaceOf(flags), Date.now))
@@ -54,11 +65,12 @@ export async function show(name: string, flags: JobFlags, io: Io): Promise<ExitC
   const limit = Number(flags.limit ?? 100)
   if (!(Number.isSafeInteger(limit) && limit >= 1)) throw new UsageError(`--limit must be a whole number of at least 1, not ${flags.limit}`)
   const jobs: JobInfo<unknown>[] = []
-  await withQueue(name, flags, options, async (queue) => {
+  const isMissing = await withQueue(name, flags, options, async (queue) => {
     for (const state of flags.state === undefined ? (['running', 'dead', 'waiting'] as const) : [flags.state]) {
       const end = jobs.length + limit
       for await (const job of queue.list(state)) if (jobs.push(job) >= end) break
     }
+    return jobs.length === 0 && isUnknown(queue)
   })
   const titles = ['ID', 'STATE', 'TIME', 'FAILURES', 'CRASHES', 'GROUP', 'ERROR']
   const columns = titles.map((title) => ({ title, right: title === 'FAILURES' || title === 'CRASHES' }))
@@ -66,7 +78,7 @@ export async function show(name: string, flags: JobFlags, io: Io): Promise<ExitC
     [id, state, timeText(atMs), failures, crashes, group ?? '', String(error ?? '').split('\n')[0]].map(String),
   )
   await io.out(listing(options.output, columns, rows, jobs, tableWidth(io)))
-  return EXIT.ok
+  return isMissing ? reportUnknown('show', name, io) : EXIT.ok
 }
 
 export function retry(name: string, ids: readonly string[], flags: JobFlags, io: Io): Promise<ExitCode> {
@@ -81,16 +93,18 @@ export const cancel = (name: string, ids: readonly string[], flags: JobFlags, io
 async function change(action: 'retry' | 'cancel', name: string, ids: readonly string[] | null, flags: JobFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const [done, missing]: [string[], string[]] = [[], []]
-  await withQueue(name, flags, options, async (queue) => {
+  const isMissing = await withQueue(name, flags, options, async (queue) => {
     for await (const id of ids ?? queue.deadIds()) {
       if (await queue[action](id)) done.push(id)
       else if (ids !== null) missing.push(id)
     }
+    return ids === null && done.length === 0 && isUnknown(queue)
   })
   const verb = action === 'retry' ? 'retried' : 'cancelled'
   await io.out(
     options.output === 'json' ? json({ [verb]: done, missing }) : `${verb} ${done.length} ${done.length === 1 ? 'job' : 'jobs'}\n`,
   )
+  if (isMissing) return reportUnknown(action, name, io)
   for (const id of missing)
     io.err(`balsactl jobs ${action}: no ${action === 'retry' ? 'dead ' : ''}job ${escapeControl(id)} in ${escapeControl(name)}\n`)
   return missing.length === 0 ? EXIT.ok : EXIT.notFound
