@@ -13,10 +13,15 @@ type NodeSite = Awaited<ReturnType<typeof nodeSite>>
 const namesOf = async (site: NodeSite, member: string, pattern: RegExp): Promise<string[]> =>
   (await readdir(site.path(member), { recursive: true })).filter((name) => pattern.test(name))
 
+/** The member itself removes a snapshot as soon as it has a newer one, which can happen just after the test has listed it. */
+const unlessSuperseded = (path: string) => (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'ENOENT' || !/snapshot-\d[^/]*$/.test(path)) throw error
+}
+
 const TOUCHES = {
-  removed: (path: string) => rm(path),
+  removed: (path: string) => rm(path).catch(unlessSuperseded(path)),
   replaced: (path: string) => writeFile(`${path}.new`, 'other').then(() => rename(`${path}.new`, path)),
-  cut: (path: string) => truncate(path, 0),
+  cut: (path: string) => truncate(path, 0).catch(unlessSuperseded(path)),
 }
 
 /** Starts a single member and restarts it, so that its log and snapshot files have their final names. */
@@ -142,8 +147,8 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     const writeUntil = async (pattern: RegExp) => {
       while ((await namesOf(site, 'm1', pattern)).length === 0) await store.put('large', Buffer.alloc(1_000_000))
     }
-    await writeUntil(/^spare-/)
-    const [spare = ''] = (await namesOf(site, 'm1', /^spare-/)).map((name) => site.path('m1', name))
+    await writeUntil(/^spare-[1-9]/)
+    const [spare = ''] = (await namesOf(site, 'm1', /^spare-[1-9]/)).map((name) => site.path('m1', name))
     await expect.poll(async () => (await stat(spare)).size, PATIENT).toBe(16 * 1024 * 1024)
     await TOUCHES.cut(spare)
     await writeUntil(/^wal-0+[2-9]\./)

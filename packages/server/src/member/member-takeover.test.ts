@@ -111,7 +111,7 @@ describe('tables that do not belong to the log', () => {
     await expect(Member.start({ ...optionsOf(cluster), dataDir: old })).rejects.toMatchObject({
       code: 'CORRUPT',
       message: expect.stringMatching(/holds everything up to index \d+, but the log ends at index \d+/),
-      hint: expect.stringContaining('balsactl snapshot restore'),
+      hint: expect.stringContaining('balsactl salvage'),
     })
   })
 
