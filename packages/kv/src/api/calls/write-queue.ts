@@ -147,7 +147,7 @@ export class WriteQueue {
     if (write === undefined) return call.retry()
     if (call === this.#oldest) this.#retryOldest(call, write)
     else this.#setStage(write, 'held')
-    if (this.#isRejoining) this.#release(Number.POSITIVE_INFINITY)
+    if (this.#isRejoining) this.#release(Number.POSITIVE_INFINITY, timedOutAtMember)
   }
 
   /** Sends what may be sent now. `hasProgressed`: the cluster has just responded to a write. */
@@ -209,8 +209,8 @@ export class WriteQueue {
     for (const { key, value } of writes.sort((a, b) => a.value.number - b.value.number)) this.#waiting.add(key, value)
   }
 
-  /** Retries the oldest write if it is held, and up to `limit` others, none ahead of one that still waits for its delay. */
-  #release(limit: number): void {
+  /** Retries the oldest write if it is held, and up to `limit` others, none ahead of one that waits for its delay or may not retry. */
+  #release(limit: number, mayRetry: (call: Call) => boolean = () => true): void {
     const oldest = this.#oldest
     let left = limit
     for (let next = this.#inFlight.first; next !== null; next = this.#inFlight.after(next.key)) {
@@ -220,6 +220,7 @@ export class WriteQueue {
       } else if (left === 0 || write.stage === 'failed') {
         return
       } else if (write.stage === 'held') {
+        if (!mayRetry(call)) return
         left -= 1
         this.#setStage(write, 'sent')
         call.retry()
