@@ -242,7 +242,8 @@ test("the presence, cron and job examples survive an outage that is longer than 
   assert.equal(await example('jobs', {}, ['add', 'a job before']).exited, 0)
   await worker.says('done: a job before')
   for (const member of members) await cluster.kill(member)
-  await Promise.all([guest.says('retrying: '), worker.says('retrying: ')])
+  // By then a call has reached its deadline. The queue's worker waits for the cluster without a message.
+  await guest.says('retrying: ')
   for (const member of members) await cluster.start(member)
   for (const member of members) await cluster.ready(member)
   await until(async () => (await answer('get', '--prefix', 'presence/')).text.includes('carl'), { what: 'carl' })
