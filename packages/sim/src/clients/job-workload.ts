@@ -1,6 +1,6 @@
 import type { Job, Operation, Queue, Tick, Worker } from '@balsa/kv'
 import type { Calendar } from '@balsa/kv/internal'
-import { BalsaError, type SeededRandom } from '@balsa/raft'
+import { BalsaError, type SeededRandom, messageOf } from '@balsa/raft'
 import { violate } from '../invariants/violate.js'
 import type { SimStreams } from '../network/sim-streams.js'
 import { Violation } from '../world/violation.js'
@@ -148,7 +148,11 @@ export class JobWorkload {
   }
 
   #open(wallStartMs: number): AppInstance {
-    return new AppInstance(this.#world, this.#streams, { number: 200 + this.#lives++, wallStartMs, jobs: { calendar: CALENDAR } })
+    return new AppInstance(this.#world, this.#streams, {
+      number: 200 + this.#lives++,
+      wallStartMs,
+      jobs: { calendar: CALENDAR, describeError: messageOf },
+    })
   }
 
   #launch(at: number): void {

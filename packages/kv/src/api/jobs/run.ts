@@ -210,7 +210,7 @@ export class Run {
       return this.#park(crashed, crashed.retryMs)
     }
     const failures = (token.failures ?? 0) + 1
-    const failed = { ...token, failures, error: describe(outcome.error) }
+    const failed = { ...token, failures, error: environment.ports.describeError?.(outcome.error) ?? describe(outcome.error) }
     if (failures >= policy.attempts) return this.#bury(job, failed, outcome.error)
     reporter.jobError(outcome.error, job.id, false)
     const retryMs = environment.wallMs() + this.#backoffMs(failures)

@@ -197,6 +197,8 @@ export interface JobPorts {
   readonly calendar?: Calendar
   /** Reports a problem for which the application has no `onError`. */
   warn?(message: string): void
+  /** Returns the text to store for a failed run. Default: the error's stack, which depends on the host and the build. */
+  describeError?(error: unknown): string
   /**
    * Set by a store whose time a test advances. It is given each running handler. Workers then set no periodic timers, so that a month
    * passes in a few steps.
