@@ -9,7 +9,7 @@ export const storage = [
   {
     key: 'SG1',
     title: 'a member that has spent its reserve accepts puts',
-    patches: [['service/background/disk-keeper', '!this.isStuck && !addsData(command)', '!this.isStuck']],
+    patches: [['service/background/disk-keeper', '!this.isStuck && !mayAddData(command)', '!this.isStuck']],
     tests: KEEPER,
   },
   {

@@ -23,6 +23,7 @@ import {
   SWEPT_BLOCKS_PER_COMMAND,
 } from '../model/limits.js'
 import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js'
+import { ADDING } from '../model/adds-data.js'
 import { type AlarmKind, alarmsWith, saysFull } from '../model/alarms.js'
 import { isOverrun, keepUp, sweep } from './compaction.js'
 import { type Counters, readCounters, writeCounters } from './counters.js'
@@ -40,9 +41,6 @@ import { LeaseWrites } from './lease-writes.js'
 import { isKeyLease, queueKey } from '../model/lease-ids.js'
 import { withReading } from './key-clock.js'
 import { behindPrefix } from './table-keys.js'
-
-/** The commands that a full store refuses. A transaction is refused only if it puts. */
-const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
 
 /** The commands that a CORRUPT alarm blocks. Leases can still be renewed, and still expire. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])

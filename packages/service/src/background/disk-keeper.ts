@@ -8,7 +8,8 @@
  *
  * Every member decides for its own disk. A compaction is an ordinary command, so it needs no cluster version and applies everywhere.
  */
-import { decodeCommand, type KvStateMachine, type Txn } from '@balsa/kv'
+import { decodeCommand, type KvStateMachine } from '@balsa/kv'
+import { addsData } from '@balsa/kv/internal'
 import { BalsaError, type Clock, type DiskSpace, type Timer } from '@balsa/raft'
 import type { Logger } from '../ports/logger.js'
 import type { DiskReserve } from './disk-reserve.js'
@@ -45,15 +46,9 @@ export const HISTORY_GAVE_WAY = 'the disk is nearly full: compacted the history 
 /** Enough for a log segment, the changes in flight and the live part of a data file. A small store has little to free. */
 const reserveFor = (storeBytes: number): number => Math.max(MIB, Math.min(storeBytes / 2, 24 * MIB + storeBytes / 8, 96 * MIB))
 
-const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
-
-const adds = ({ success, failure }: Txn): boolean =>
-  [...success, ...failure].some((operation) => (operation.type === 'txn' ? adds(operation.txn) : ADDING.has(operation.type)))
-
-function addsData(encoded: Uint8Array): boolean {
+function mayAddData(encoded: Uint8Array): boolean {
   try {
-    const command = decodeCommand(encoded)
-    return command.type === 'txn' ? adds(command.txn) : ADDING.has(command.type)
+    return addsData(decodeCommand(encoded))
   } catch {
     return true
   }
@@ -96,7 +91,7 @@ export class DiskKeeper {
     this.#reserving = new Task(options.clock)
     this.#compacting = new Task(options.clock)
     this.#defragmenting = new Task(options.clock)
-    options.space.admits = (command) => !this.isStuck && !addsData(command)
+    options.space.admits = (command) => !this.isStuck && !mayAddData(command)
     this.#poll()
   }
 

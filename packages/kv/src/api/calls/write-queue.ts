@@ -15,10 +15,10 @@
  * A full disk refuses only writes that add data. If they kept retrying, the deletes that free space and release locks would never leave.
  */
 import type { BalsaError } from '@balsa/raft'
+import { addsData } from '../../model/adds-data.js'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
 import { isKeyLease } from '../../model/lease-ids.js'
 import { MAX_SESSION_RESULTS } from '../../model/limits.js'
-import type { Txn } from '../../model/txn.js'
 import type { StoreRequest } from './backend.js'
 import type { Call, CallEnvironment } from './call.js'
 import { CallMap } from './call-map.js'
@@ -251,9 +251,3 @@ const isRetrying = (stage: Write['stage']): boolean => stage === 'failed' || sta
 
 /** A lost connection gives the same code, with a cause. */
 const timedOutAtMember = ({ lastError }: Call): boolean => lastError?.code === 'OUTCOME_UNKNOWN' && lastError.cause === undefined
-
-const addsData = (draft: Draft): boolean =>
-  draft.type === 'txn' ? hasPut(draft.txn) : draft.type !== 'delete' && draft.type !== 'leaseRevoke' && draft.type !== 'compact'
-
-const hasPut = ({ success, failure }: Txn): boolean =>
-  [...success, ...failure].some((step) => (step.type === 'txn' ? hasPut(step.txn) : step.type === 'put' || step.type === 'append'))
