@@ -1,6 +1,7 @@
 /** Watches commands in a Node.js process. */
 import { isDeepStrictEqual } from 'node:util'
 import { type Context, createContext, Script } from 'node:vm'
+import { codeOf } from '@balsa/raft/internal'
 import type { Supervisor } from './member-context.js'
 
 /** One listener on `process` serves all members, because Node.js warns of more than ten. */
@@ -22,7 +23,7 @@ export const nodeSupervisor: Supervisor = {
       sandbox.script.runInContext(sandbox.context, { timeout: limitMs })
       return true
     } catch (error) {
-      if ((error as { code?: unknown } | null)?.code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return false
+      if (codeOf(error) === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return false
       throw error
     } finally {
       sandbox.context['run'] = undefined

@@ -14,7 +14,7 @@
 import { createHash } from 'node:crypto'
 import { realpath } from 'node:fs/promises'
 import { BalsaError } from '@balsa/raft'
-import { codeOf } from '../runtime/code-of.js'
+import { codeOf } from '@balsa/raft/internal'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 import { Claims, listen, newClaimName, pidOf } from './lock-claim.js'
 import { fileError } from './node-file-system.js'

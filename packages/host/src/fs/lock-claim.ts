@@ -18,7 +18,7 @@ import * as fs from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { codeOf } from '../runtime/code-of.js'
+import { codeOf } from '@balsa/raft/internal'
 import type { Release, SystemLock } from './system-lock.js'
 
 const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/

@@ -13,7 +13,7 @@ import * as fs from 'node:fs'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { codeOf } from '../runtime/code-of.js'
+import { codeOf } from '@balsa/raft/internal'
 
 export type Release = () => Promise<void>
 

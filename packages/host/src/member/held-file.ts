@@ -3,8 +3,7 @@
  * cached, and they must not wait behind the application in the thread pool.
  */
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs'
-import type { HeldFile } from '@balsa/raft/internal'
-import { codeOf } from '../runtime/code-of.js'
+import { codeOf, type HeldFile } from '@balsa/raft/internal'
 
 function orNull<Result>(call: () => Result): Result | null {
   try {

@@ -4,9 +4,9 @@ import { lstat, unlink } from 'node:fs/promises'
 import { connect, createServer, isIP, type ListenOptions, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
+import { codeOf } from '@balsa/raft/internal'
 import { formatAddress, type HostPort, type ListenAddress } from './address.js'
 import type { DataDirectory } from '../fs/data-directory.js'
-import { codeOf } from '../runtime/code-of.js'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 
 /** The options of every connection. TCP keep-alive detects a dead peer on an idle connection. With traffic, pings detect it sooner. */

@@ -1,6 +1,6 @@
 /** Node's permission model (`--permission`). What it denies is a matter of configuration, so errors name the missing flag. */
 import { BalsaError } from '@balsa/raft'
-import { codeOf } from './code-of.js'
+import { codeOf } from '@balsa/raft/internal'
 
 const FLAGS: Readonly<Record<string, string>> = {
   FileSystemRead: '--allow-fs-read',

@@ -1,6 +1,6 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { hasRule, LATEST_VERSION, RULE_VERSIONS } from '../version-rules.js'
-export { isErrorNamed } from '../is-error.js'
+export { codeOf, isErrorNamed } from '../is-error.js'
 export { LostLogError } from '../core/lost-log.js'
 export { readIdentity } from '../log/identity-file.js'
 export { acceptRollback } from '../repair/accept-rollback.js'

@@ -2,6 +2,7 @@
  * For adapters of the FileSystem port: repeats operations that failed without changing anything, for errors that tend to pass. Writes and
  * fsyncs are never repeated: after a failed fsync the system may have dropped the data, and would report success the next time.
  */
+import { codeOf } from '../is-error.js'
 
 export interface RetryPolicy {
   readonly codes: readonly string[]
@@ -23,8 +24,6 @@ export interface RetryClock {
   sleep(ms: number): Promise<void>
   block(ms: number): void
 }
-
-const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown } | null | undefined)?.code
 
 /** The retries of one file system. Each method is called after a first attempt has failed with `error`, and throws the last error. */
 export class Retries {

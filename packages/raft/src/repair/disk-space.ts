@@ -5,6 +5,7 @@
  * is repeated whole at the same position. A failed sync is never repeated, because the kernel may have dropped the pages.
  */
 import { BalsaError } from '../errors.js'
+import { codeOf } from '../is-error.js'
 import type { Clock } from '../ports/clock.js'
 
 const RETRY_MS = 250
@@ -20,7 +21,7 @@ export const diskFullRefusal = (): BalsaError =>
 /** The process or the system is out of file descriptors. The failed call has had no effect. */
 export function isOutOfDescriptors(error: unknown): error is BalsaError {
   if (!(error instanceof BalsaError)) return false
-  const code = (error.cause as { readonly code?: unknown } | null | undefined)?.code
+  const code = codeOf(error.cause)
   return code === 'EMFILE' || code === 'ENFILE' || isOutOfDescriptors(error.cause)
 }
 

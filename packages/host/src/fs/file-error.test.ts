@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
-import { codeOf } from './code-of.js'
-import { fileError } from '../fs/node-file-system.js'
+import { codeOf } from '@balsa/raft/internal'
+import { fileError } from './node-file-system.js'
 
 const foreign = (code: string | number): unknown => runInNewContext('Object.assign(new Error("foreign"), { code })', { code })
 

@@ -1,5 +1,0 @@
-/**
- * Returns the `code` of a thrown value, or undefined. It avoids `instanceof Error`, because code in a separate VM context, such as a Jest
- * test, has a different `Error` from Node's.
- */
-export const codeOf = (thrown: unknown): unknown => (thrown as { readonly code?: unknown } | null | undefined)?.code
