@@ -73,4 +73,10 @@ export const jobs = [
     patches: [['kv/api/jobs/run', 'if (job.isLast)', 'if (true)']],
     tests: COST,
   },
+  {
+    key: 'J12',
+    title: 'a worker that lost its lease during a recovery runs jobs without a claim',
+    patches: [['kv/api/jobs/worker', 'if (signal.aborted)', 'if (false)']],
+    tests: SCENARIOS,
+  },
 ]

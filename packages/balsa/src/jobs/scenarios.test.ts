@@ -2,7 +2,7 @@
 import type { CronOptions, Job, Operation } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import type { AppInstance } from '@balsa/sim/internal'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { Deployment } from './instances.test-support.js'
 
 const append = (key: string, value: unknown): Operation => ({ type: 'append', key, value: `${String(value)} ` })
@@ -431,4 +431,27 @@ it('aborts a handler before its lease can expire', async () => {
   site.world.crash(site.world.member(1), 'test')
   await site.pass(FAST.ttlMs)
   expect(signals[0]?.reason).toMatchObject({ code: 'LEASE_LOST' })
+})
+
+it('claims its jobs after it has lost its lease while recovering those of a dead worker', async () => {
+  const site = new Deployment()
+  const dead = site.start()
+  dead.store.queue('q').work(() => dead.kill(), FAST)
+  await site.done(site.start().store.queue('q').add('orphan', { deadlineMs: 10_000 }))
+  await site.until(() => !dead.alive)
+  await site.pass(2 * FAST.ttlMs)
+  const instance = site.start()
+  const queue = instance.store.queue<string>('q')
+  await site.done(queue.add('waiting'))
+  // The worker's first transaction moves the orphan back.
+  const transaction = instance.store.transaction.bind(instance.store)
+  vi.spyOn(instance.store, 'transaction').mockImplementationOnce((...args) => {
+    instance.freeze(FAST.ttlMs)
+    return transaction(...args)
+  })
+  const states: Record<string, string | undefined> = {}
+  queue.work(async (job) => void (states[job.data] = (await queue.get(job.id))?.state), FAST)
+  await site.until(() => instance.paused)
+  await site.pass(20_000)
+  expect(states).toEqual({ waiting: 'running', orphan: 'running' })
 })

@@ -186,14 +186,13 @@ export class QueueWorker implements Worker {
     await view.load()
     if (this.#presence.lease !== null && !view.workers.includes(this.#id)) return this.#presence.lose()
     await this.#recover(view, true)
+    // A view must not outlive its session: a worker that has one but no lease assumes a full store, and runs jobs without a claim.
+    if (signal.aborted) return
+    signal.addEventListener('abort', () => (this.#view = null))
     this.#view = view
     this.#countedRevision = 0
     this.#wake()
-    try {
-      await view.follow()
-    } finally {
-      this.#view = null
-    }
+    await view.follow()
   }
 
   /** Moves back the tokens of dead workers, and with `includesOwn` those of this worker that have no run. */
