@@ -105,7 +105,8 @@ await check('lease: put, keep-alive, revoke', async () => {
   await lease.put('leased').value('x')
   await lease.keepaliveOnce()
   assert.equal(await client.get('leased').string(), 'x')
-  assert.ok((await lease.leases?.()) ?? true)
+  const { leases } = await client.leaseClient.leaseLeases()
+  assert.ok(leases.map(({ ID }) => ID).includes(await lease.grant()))
   await lease.revoke()
   assert.equal(await client.get('leased').string(), null)
 })
@@ -114,7 +115,7 @@ await check('lease: a keep-alive fails after another call has revoked it', async
   const id = await lease.grant()
   await client.leaseClient.leaseRevoke({ ID: id })
   await assert.rejects(lease.keepaliveOnce(), EtcdLeaseInvalidError)
-  await lease.release?.()
+  lease.release()
 })
 await check('lock: held by one, released for the next', async () => {
   const order = []

@@ -182,7 +182,9 @@ async function watches({ checks }, ctl) {
     const watch = ctl.start('watch', 'old', `--rev=${header.revision}`)
     await watch.ended
     includes(watch.err, 'required revision has been compacted')
-    await ctl.run(['compaction', '--physical', String(header.revision + 1 + 0)]).catch(() => '')
+    const { revision } = (await ctl.json('put', 'old', '3')).header
+    includes(await ctl.run(['compaction', '--physical', String(revision)]), `compacted revision ${revision}`)
+    await ctl.refused(['get', 'old', `--rev=${revision - 1}`], 'required revision has been compacted')
   })
 }
 
@@ -220,7 +222,7 @@ async function coordination({ checks }, ctl) {
     const first = ctl.start('lock', 'mutex')
     await first.until('mutex/')
     const second = ctl.start('lock', 'mutex', 'echo', 'mine')
-    await ctl.run(['put', 'elsewhere', '1'])
+    await until(async () => (await ctl.json('get', 'mutex/', '--prefix')).count === 2, { what: 'the second client to queue' })
     equal(second.out, '')
     await first.end()
     await second.until('mine')
