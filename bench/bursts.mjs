@@ -16,7 +16,7 @@ const VALUE = new Uint8Array(100)
 const DEADLINE_MS = 60_000
 const LEASE_MS = 3_600_000
 /** Keep measuring after a burst, because later commands remove the old revisions that it created. */
-const AFTERMATH_MS = 500
+const AFTER_BURST_MS = 500
 
 const keyOf = (/** @type {number} */ at) => `key/${String(at).padStart(9, '0')}`
 let failed = 0
@@ -26,7 +26,7 @@ const atOnce = (length, call) => Promise.all(Array.from({ length }, (_, at) => c
 
 const cluster = await LocalCluster.start({ directory: await mkdtemp(join(root, '.bench-')) })
 const options = { endpoints: cluster.endpoints, deadlineMs: DEADLINE_MS }
-const [store, other, ...crowd] = await Promise.all([
+const [store, other, ...clients] = await Promise.all([
   connect(options),
   connect(options),
   ...Array.from({ length: 20 }, () => connect(options)),
@@ -77,7 +77,7 @@ async function measure(what, burst) {
   const waits = Promise.all([longestOf(() => other.get('other', { consistency: 'stale' })), longestOf(() => other.put('other', VALUE))])
   await done
   const tookMs = performance.now() - startMs
-  await sleep(AFTERMATH_MS)
+  await sleep(AFTER_BURST_MS)
   isOver = true
   const figures = [tookMs, ...(await waits), (await term()) - termBefore, failed]
   row(what, figures.map(Math.round))
@@ -95,7 +95,7 @@ try {
   await measure('2,000 transactions of 100 puts', () => fill(store))
   await measure('the same over etcd’s interface', () => fill(overEtcd))
   await measure('20 clients with 5,000 puts each', () =>
-    Promise.all(crowd.map((client, at) => atOnce(5000, (step) => client.put(`put/${at}/${step}`, VALUE)))),
+    Promise.all(clients.map((client, at) => atOnce(5000, (step) => client.put(`put/${at}/${step}`, VALUE)))),
   )
   await measure('20 transactions that compare all keys', () =>
     atOnce(20, () =>
@@ -112,6 +112,6 @@ try {
     Promise.all(leases.map((lease) => store.revokeLease(lease).catch(countFailure))),
   )
 } finally {
-  await Promise.allSettled([store, other, overEtcd, ...crowd].map((client) => client.close()))
+  await Promise.allSettled([store, other, overEtcd, ...clients].map((client) => client.close()))
   await cluster.destroy()
 }

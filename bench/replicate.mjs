@@ -53,8 +53,8 @@ const statuses = (/** @type {App[]} */ apps, reset = false) => Promise.all(apps.
 
 async function cluster(release = 'balsa') {
   const members = Object.fromEntries(await Promise.all(IDS.map(async (id) => [id, `127.0.0.1:${await pickPort()}`])))
-  const home = await mkdtemp(join(directory, 'cluster-'))
-  return Promise.all(IDS.map((id) => start({ release, id, members, dataDir: join(home, id) })))
+  const clusterDirectory = await mkdtemp(join(directory, 'cluster-'))
+  return Promise.all(IDS.map((id) => start({ release, id, members, dataDir: join(clusterDirectory, id) })))
 }
 
 /** @param {App[]} apps @param {string} where */

@@ -115,11 +115,11 @@ function skewedKeys() {
 }
 
 /**
- * Proposes commands while `goesOn` is true, and returns how many were applied. `rate` paces them per second and catches up after a stall; 0
+ * Proposes commands while `shouldContinue` is true, and returns how many were applied. `rate` paces them per second and catches up after a stall; 0
  * is unlimited.
- * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} goesOn
+ * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} shouldContinue
  */
-async function keepProposing(member, command, goesOn, { rate = 0, inFlight = IN_FLIGHT } = {}) {
+async function keepProposing(member, command, shouldContinue, { rate = 0, inFlight = IN_FLIGHT } = {}) {
   let sent = 0
   let applied = 0
   let due = rate === 0 ? Number.POSITIVE_INFINITY : 0
@@ -128,11 +128,11 @@ async function keepProposing(member, command, goesOn, { rate = 0, inFlight = IN_
   const began = performance.now()
   const pace = () => {
     due = (rate * (performance.now() - began)) / 1000
-    for (const wake of early.splice(0, goesOn() ? Math.ceil(due - sent) : inFlight)) wake()
+    for (const wake of early.splice(0, shouldContinue() ? Math.ceil(due - sent) : inFlight)) wake()
   }
   const timer = rate === 0 ? undefined : setInterval(pace, 1)
   const one = async () => {
-    while (goesOn()) {
+    while (shouldContinue()) {
       if (sent >= due) await new Promise((resolve) => early.push(() => resolve(null)))
       else {
         await member.replica.propose(command(sent++))
@@ -315,8 +315,8 @@ async function write(member, which, draw) {
   let isOver = false
   setTimeout(() => (isOver = true), SECONDS * 1000)
   const command = (/** @type {number} */ sent) => putOf(draw(), sent)
-  const goesOn = () => !isOver
-  const { result, seconds, cpuUs, delays } = await watched(() => keepProposing(member, command, goesOn, { rate: RATE }))
+  const shouldContinue = () => !isOver
+  const { result, seconds, cpuUs, delays } = await watched(() => keepProposing(member, command, shouldContinue, { rate: RATE }))
   const rate = result / seconds
   console.log(
     `  writes   ${count(rate)} applied puts/s for ${SECONDS} s to ${which}, ${(cpuUs / result).toFixed(1)} us of CPU each in all threads; ${delays}; ${memory()}`,
@@ -382,9 +382,9 @@ async function follow(member, directory, ports, alone) {
   const began = performance.now()
   await member.replica.changeMembership([{ type: 'add', member: { id, ...address }, promote: false, witness: false }])
   let there = false
-  const arrived = restored.then((told) => {
+  const arrived = restored.then((message) => {
     there = true
-    return { ...told, took: (performance.now() - began) / 1000 }
+    return { ...message, took: (performance.now() - began) / 1000 }
   })
   const { result, seconds, delays } = await watched(() =>
     keepProposing(
@@ -438,12 +438,17 @@ async function place(kept) {
   if (kept === undefined)
     return { directory: mkdtempSync(join(root, '.bench-')), ports: await pickPorts(), isLoaded: false, loaded: () => undefined }
   mkdirSync(kept, { recursive: true })
-  const note = join(kept, 'bench.json')
+  const metadataFile = join(kept, 'bench.json')
   // Reuse the ports, because an initial member's address is part of the cluster ID.
-  const found = existsSync(note) ? JSON.parse(readFileSync(note, 'utf8')) : null
+  const found = existsSync(metadataFile) ? JSON.parse(readFileSync(metadataFile, 'utf8')) : null
   if (found !== null && found.keys !== KEYS) throw new Error(`${kept} was loaded with ${found.keys} keys`)
   const ports = found?.ports ?? (await pickPorts())
-  return { directory: kept, ports, isLoaded: found !== null, loaded: () => writeFileSync(note, JSON.stringify({ keys: KEYS, ports })) }
+  return {
+    directory: kept,
+    ports,
+    isLoaded: found !== null,
+    loaded: () => writeFileSync(metadataFile, JSON.stringify({ keys: KEYS, ports })),
+  }
 }
 
 async function main() {

@@ -48,14 +48,14 @@ class Probe {
   #running = true
 
   constructor() {
-    const look = () => {
+    const sample = () => {
       if (!this.#running) return
       const nowMs = cpuMs()
       this.turns.push(nowMs - this.#last)
       this.#last = nowMs
-      setImmediate(look)
+      setImmediate(sample)
     }
-    setImmediate(look)
+    setImmediate(sample)
   }
 
   /** @param {string} what */

@@ -52,13 +52,13 @@ async function watchers() {
     for (let watch = 0; watch < WATCHES; watch++) void follow(store, keyOf(Math.floor((at * WATCHES + watch) / perKey)))
   }
   let before = process.cpuUsage()
-  process.on('message', (asked) => {
-    if (asked === 'begin') {
+  process.on('message', (request) => {
+    if (request === 'begin') {
       latencies = []
       before = process.cpuUsage()
     }
     const { user, system } = process.cpuUsage(before)
-    process.send?.({ begun, latencies: asked === 'end' ? latencies : [], seen: latencies.length, cpuMs: (user + system) / 1000 })
+    process.send?.({ begun, latencies: request === 'end' ? latencies : [], seen: latencies.length, cpuMs: (user + system) / 1000 })
   })
   process.send?.('open')
 }

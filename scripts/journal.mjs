@@ -8,7 +8,7 @@ import { connect } from '../packages/balsa/dist/index.js'
 /** @typedef {'acknowledged' | 'unknown' | 'refused'} Outcome */
 
 /** A record holds its writer and its number: `w3:17;`. @param {number} writer @param {number} number */
-const piece = (writer, number) => `w${writer}:${number};`
+const token = (writer, number) => `w${writer}:${number};`
 
 export class Journal {
   /** Times of all acknowledgements, in order (ms, monotonic). @type {number[]} */
@@ -49,7 +49,7 @@ export class Journal {
     const outcomes = this.outcomes[writer] ?? []
     for (let number = 0; !this.#stop; number++) {
       try {
-        await store.append(this.key(writer), piece(writer, number), { deadlineMs: 20_000 })
+        await store.append(this.key(writer), token(writer, number), { deadlineMs: 20_000 })
         outcomes.push('acknowledged')
         this.acknowledgedAt.push(performance.now())
       } catch (error) {
@@ -125,7 +125,7 @@ function check(writer, outcomes, text, total) {
   let previous = -1
   for (const part of text.split(';').slice(0, -1)) {
     const number = Number(/^w(\d+):(\d+)$/.exec(part)?.[2] ?? Number.NaN)
-    if (part !== piece(writer, number).slice(0, -1) || number >= outcomes.length || outcomes[number] === 'refused') {
+    if (part !== token(writer, number).slice(0, -1) || number >= outcomes.length || outcomes[number] === 'refused') {
       total.foreign++
       total.problems.push(`writer ${writer}: found ${JSON.stringify(part)}, which was never accepted`)
       continue

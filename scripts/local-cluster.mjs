@@ -73,7 +73,7 @@ const tlsFlags = (tls) =>
   tls === undefined
     ? []
     : ['', 'peer-']
-        .flatMap((door) => [`--${door}cert-file`, tls.cert, `--${door}key-file`, tls.key, `--${door}trusted-ca-file`, tls.ca])
+        .flatMap((side) => [`--${side}cert-file`, tls.cert, `--${side}key-file`, tls.key, `--${side}trusted-ca-file`, tls.ca])
         .concat('--client-cert-auth')
 
 export class LocalCluster {
@@ -123,7 +123,7 @@ export class LocalCluster {
     return new Promise((resolve) => {
       const call = (tls === undefined ? request : secureRequest)(`${this.#scheme}://${endpoint}${path}`, options, (response) => {
         let text = ''
-        response.on('data', (piece) => (text += piece))
+        response.on('data', (chunk) => (text += chunk))
         response.on('end', () => resolve(response.statusCode === 200 ? text : null))
         response.on('error', () => resolve(null))
       })
@@ -211,13 +211,13 @@ export class LocalCluster {
 
   /**
    * Starts a member's process, without waiting until it is ready.
-   * @param {LocalMember} member @param {readonly string[]} [front] a wrapper command to run balsad under
+   * @param {LocalMember} member @param {readonly string[]} [wrapper] a wrapper command to run balsad under
    */
-  async start(member, front = []) {
+  async start(member, wrapper = []) {
     if (member.child !== null) throw new Error(`${member.name} is running`)
     await mkdir(this.#options.directory, { recursive: true })
     const log = createWriteStream(member.logFile, { flags: 'a' })
-    const [program = '', ...args] = [...front, process.execPath, member.program, ...this.flags(member)]
+    const [program = '', ...args] = [...wrapper, process.execPath, member.program, ...this.flags(member)]
     const child = spawn(program, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: this.#options.detached ?? false,
@@ -243,7 +243,7 @@ export class LocalCluster {
     await until(
       async () => {
         if (member.child === null)
-          throw new Error(`${member.name} ended while it was started; ${member.logFile} ends with:\n${await this.lastWords(member)}`)
+          throw new Error(`${member.name} ended while it was started; ${member.logFile} ends with:\n${await this.logTail(member)}`)
         return this.#page(member.endpoint, '/readyz', 1_000)
       },
       { what: `${member.name} to be ready`, timeoutMs, intervalMs: 30 },
@@ -273,7 +273,7 @@ export class LocalCluster {
   }
 
   /** Returns the last lines of a member's log. @param {LocalMember} member @param {number} [lines] */
-  lastWords(member, lines = 5) {
+  logTail(member, lines = 5) {
     return lastLines(member.logFile, lines)
   }
 

@@ -23,7 +23,7 @@ import { fileURLToPath } from 'node:url'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.mjs'
 import { DEPLOY, runProfile } from './sim/profiles.mjs'
-import { makeWhole } from './sim/whole.mjs'
+import { bundleSimulator } from './sim/bundle.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
 /** @typedef {import('./sim/profiles.mjs').Report} SeedReport */
@@ -174,7 +174,7 @@ async function spread(from, count, take) {
   // Pinning helps only when the batch has the whole machine.
   const placed = (/** @type {number} */ number) =>
     workers < availableParallelism() ? { execArgv: NODE_FLAGS } : onCore(number, NODE_FLAGS)
-  const whole = await makeWhole()
+  const whole = await bundleSimulator()
   await Promise.all(
     Array.from(
       { length: workers },

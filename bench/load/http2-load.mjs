@@ -90,8 +90,8 @@ function callOnOne({ endpoint, path, streams, message }, { fromMs, untilMs }, ti
       } else if ((type === FrameType.DATA || type === FrameType.HEADERS) && (flags & Flag.END_STREAM) !== 0) answered(stream)
     }
     let rest = Buffer.alloc(0)
-    socket.on('data', (piece) => {
-      rest = rest.length === 0 ? piece : Buffer.concat([rest, piece])
+    socket.on('data', (chunk) => {
+      rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
       let at = 0
       while (rest.length - at >= FRAME_HEADER_BYTES) {
         const end = at + FRAME_HEADER_BYTES + rest.readUIntBE(at, 3)

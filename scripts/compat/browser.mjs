@@ -56,7 +56,7 @@ export class Browser {
   }
 
   /** @param {number} width @param {number} height @param {'light' | 'dark'} colorScheme */
-  async look(width, height, colorScheme) {
+  async setAppearance(width, height, colorScheme) {
     await this.page.setViewportSize({ width, height })
     await this.page.emulateMedia({ colorScheme })
   }

@@ -131,17 +131,17 @@ export class Running {
     const has = () => (typeof part === 'string' ? this.out.includes(part) : part.test(this.out))
     if (has()) return
     await new Promise((resolve, reject) => {
-      const look = () => {
+      const poll = () => {
         if (!has()) return
         clearTimeout(timer)
-        this.#waiters.delete(look)
+        this.#waiters.delete(poll)
         resolve(undefined)
       }
       const timer = setTimeout(() => {
-        this.#waiters.delete(look)
+        this.#waiters.delete(poll)
         reject(new Error(`waited ${timeoutMs} ms for ${part}; output so far:\n${this.out}\n${this.err}`))
       }, timeoutMs)
-      this.#waiters.add(look)
+      this.#waiters.add(poll)
       void this.ended.then((code) => {
         clearTimeout(timer)
         reject(new Error(`exited with ${code} before printing ${part}:\n${this.out}\n${this.err}`))
@@ -158,6 +158,6 @@ export class Running {
   /** @param {() => void} add */
   #add(add) {
     add()
-    for (const look of this.#waiters) look()
+    for (const poll of this.#waiters) poll()
   }
 }

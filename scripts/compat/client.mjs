@@ -31,9 +31,11 @@ export async function run({ cluster, checks, directory }) {
   await checks.check('etcd: a non-root user, a restart and a re-creation', () => restrictedUser(folder()))
   await checks.check('etcd: with certificates on both sides', () => certificates(folder()))
   await checks.check('etcd, three members: a watch misses nothing when its member is killed', () => onEtcd(folder(), 3, failover))
-  await checks.check('etcd, three members: reported write outcomes are correct while members are killed', () => onEtcd(folder(), 3, truth))
+  await checks.check('etcd, three members: reported write outcomes are correct while members are killed', () =>
+    onEtcd(folder(), 3, reportedOutcomes),
+  )
   await checks.check('Balsa, three members: reported write outcomes are correct while members are killed', () =>
-    truth(balsaServers(cluster)),
+    reportedOutcomes(balsaServers(cluster)),
   )
   await checks.check('Balsa, three members: a watch misses nothing when its member is killed', () => failover(balsaServers(cluster)))
 }
@@ -223,10 +225,10 @@ const ROUND_MS = 1500
  * Checks, while members are killed, that every acknowledged write is present and no refused write is. Unknown outcomes may go either way.
  * @param {Servers} servers
  */
-async function truth({ endpoints, kill, start }) {
+async function reportedOutcomes({ endpoints, kill, start }) {
   await withStore(endpoints, async (store) => {
     /** @type {Map<string, string>} */
-    const said = new Map()
+    const outcomes = new Map()
     let ended = false
     const writers = Array.from({ length: WRITERS }, async (_, writer) => {
       for (let at = 0; !ended; at++) {
@@ -234,7 +236,7 @@ async function truth({ endpoints, kill, start }) {
         const answer = await answerOf(
           at % 4 === 3 ? store.append(key, 'x') : store.put(key, 'x', { ifAbsent: at % 2 === 1, deadlineMs: 3000 }),
         )
-        said.set(key, answer)
+        outcomes.set(key, answer)
       }
     })
     for (let round = 0; round < ROUNDS; round++) {
@@ -247,12 +249,14 @@ async function truth({ endpoints, kill, start }) {
     await Promise.all(writers)
     const present = new Map()
     for await (const { key, value } of store.entries({ prefix: 'truth/' })) present.set(Buffer.from(key).toString(), value.length)
-    const lost = [...said].filter(([key, answer]) => answer === 'no error' && present.get(key) !== 1)
-    const undead = [...said].filter(([key, answer]) => answer !== 'no error' && answer !== 'OUTCOME_UNKNOWN' && present.has(key))
+    const lost = [...outcomes].filter(([key, answer]) => answer === 'no error' && present.get(key) !== 1)
+    const appliedDespiteError = [...outcomes].filter(
+      ([key, answer]) => answer !== 'no error' && answer !== 'OUTCOME_UNKNOWN' && present.has(key),
+    )
     /** @type {Record<string, number>} */
     const counts = {}
-    for (const answer of said.values()) counts[answer] = (counts[answer] ?? 0) + 1
+    for (const answer of outcomes.values()) counts[answer] = (counts[answer] ?? 0) + 1
     process.stdout.write(`        ${JSON.stringify(counts)}\n`)
-    equal([lost, undead], [[], []])
+    equal([lost, appliedDespiteError], [[], []])
   })
 }

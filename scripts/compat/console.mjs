@@ -13,7 +13,7 @@ export const prepare = (/** @type {string} */ _directory) => installed('chromium
 export async function run({ cluster, checks, directory }) {
   const browser = await Browser.start()
   try {
-    await looks({ cluster, checks, directory }, browser)
+    await checkPages({ cluster, checks, directory }, browser)
     await changes({ cluster, checks, directory }, browser)
     await leases({ cluster, checks, directory }, browser)
     await rightKeys({ cluster, checks, directory }, browser)
@@ -43,7 +43,7 @@ const valueOf = async (endpoint, key) =>
   Buffer.from((await call(endpoint, 'kv/range', { key: b(key) })).kvs?.[0]?.value ?? '', 'base64').toString()
 
 /** @param {Context} context @param {Browser} browser */
-async function looks({ cluster, checks }, browser) {
+async function checkPages({ cluster, checks }, browser) {
   const [first = '', second = ''] = cluster.endpoints
   for (let at = 0; at < 250; at++) await call(first, 'kv/put', { key: b(`many/${String(at).padStart(3, '0')}`), value: b('x') })
   await call(first, 'kv/put', { key: b('<img src=x onerror=alert(1)>'), value: b('{"a":1}') })
@@ -81,14 +81,14 @@ async function looks({ cluster, checks }, browser) {
   })
   for (const width of [390, 1280])
     await checks.check(`nothing is wider than a window of ${width}`, async () => {
-      await browser.look(width, 800, 'dark')
+      await browser.setAppearance(width, 800, 'dark')
       for (const screen of ['Cluster', 'Metrics', 'Keys', 'Watch', 'Leases', 'Jobs']) {
         await browser.click(screen)
         equal([screen, await browser.evaluate('document.documentElement.scrollWidth - innerWidth <= 0')], [screen, true])
       }
     })
   await checks.check('on a phone a key hides the list, and Back brings it', async () => {
-    await browser.look(390, 800, 'dark')
+    await browser.setAppearance(390, 800, 'dark')
     await browser.click('Keys')
     const listIsThere = `document.querySelector('.keys').checkVisibility()`
     for (const back of ['history.back()', `document.querySelector('.back').click()`]) {
@@ -98,7 +98,7 @@ async function looks({ cluster, checks }, browser) {
       await browser.until(listIsThere)
     }
     await browser.reads('251 keys in the store.')
-    await browser.look(1280, 800, 'dark')
+    await browser.setAppearance(1280, 800, 'dark')
   })
 }
 

@@ -11,13 +11,13 @@ export { prepare } from './etcd-server.mjs'
 
 /** @param {{ cluster: import('../local-cluster.mjs').LocalCluster, checks: import('./checks.mjs').Checks, directory: string }} context */
 export async function run({ cluster, checks, directory }) {
-  /** @param {string} name @param {object} options @param {() => Promise<unknown>} harmStore */
-  const check = (name, options, harmStore) =>
+  /** @param {string} name @param {object} options @param {() => Promise<unknown>} disruptStore */
+  const check = (name, options, disruptStore) =>
     checks.check(`on ${name}, no tick or job is skipped or repeated through kills, freezes, a deploy and the loss of members`, async () => {
       /** @type {Function[]} */
       const cleanups = []
       try {
-        const ticks = await survivesFaults({ after: (cleanup) => void cleanups.push(cleanup ?? Boolean) }, () => options, harmStore)
+        const ticks = await survivesFaults({ after: (cleanup) => void cleanups.push(cleanup ?? Boolean) }, () => options, disruptStore)
         process.stdout.write(`        ${ticks} ticks\n`)
       } finally {
         for (const cleanup of cleanups) await cleanup()

@@ -25,7 +25,7 @@ const MAPS = '/api/v1/namespaces/default/configmaps'
 const SECRETS = '/api/v1/namespaces/default/secrets'
 const ETCD = 'https://127.0.0.1:2379'
 const CHURN_MB = 200
-const PATIENT = { timeoutMs: 120_000, intervalMs: 200 }
+const LONG_WAIT = { timeoutMs: 120_000, intervalMs: 200 }
 
 /** This suite starts its own members. */
 export const size = 0
@@ -69,7 +69,7 @@ const contents = ({ items }) => items.map(({ metadata, data }) => [metadata.name
 function cacheShows(api, expected) {
   const matches = async () =>
     JSON.stringify(contents(await api.call('GET', `${SECRETS}?resourceVersion=0`))) === JSON.stringify(contents(expected))
-  return until(() => matches().catch(() => false), { what: 'the watch cache', ...PATIENT })
+  return until(() => matches().catch(() => false), { what: 'the watch cache', ...LONG_WAIT })
 }
 
 /**
@@ -143,13 +143,13 @@ async function churn({ api, plane, checks }) {
     for (let at = 0; at < CHURN_MB / 2; at++) {
       const object = { metadata: { name: 'big' }, data: { blob: randomBytes(750_000).toString('base64') } }
       // Repeating an update that took effect changes nothing, and returns the same resource version.
-      const result = await until(() => api.call('PUT', `${MAPS}/big`, object).catch(() => null), { what: 'an update', ...PATIENT })
+      const result = await until(() => api.call('PUT', `${MAPS}/big`, object).catch(() => null), { what: 'an update', ...LONG_WAIT })
       written.push(result.metadata.resourceVersion)
     }
   }
   /** @param {typeof open} watch */
   const sawAll = async ({ events, close }) => {
-    await until(() => events.length >= CHURN_MB || events.at(-1)?.startsWith('error'), { what: 'all events', ...PATIENT })
+    await until(() => events.length >= CHURN_MB || events.at(-1)?.startsWith('error'), { what: 'all events', ...LONG_WAIT })
     close()
     assert.deepEqual(events, written)
   }
@@ -208,7 +208,7 @@ async function restoreByRecipe({ api, plane, checks, directory }) {
     await node.host.run([process.execPath, BALSACTL, '--data-dir', node.dataDir, 'snapshot', 'restore', join(directory, 'backup')])
     await plane.start(node)
     const listed = async () => (await plane.etcdctl(['member', 'list'])).includes(`node1, https://${node.host.ip}:2380`)
-    await until(listed, { what: 'the member list', ...PATIENT })
+    await until(listed, { what: 'the member list', ...LONG_WAIT })
     await api.start(plane.endpoints)
     assert.deepEqual(
       (await api.call('GET', SECRETS)).items.map((/** @type {any} */ { metadata }) => metadata.name),
@@ -241,7 +241,7 @@ async function moveToEtcd({ api, plane, checks, directory }) {
     assert.deepEqual((await api.call('GET', SECRETS)).items, secrets.items)
     const watch = await api.watch(MAPS, maps.metadata.resourceVersion)
     const next = await api.call('PUT', `${MAPS}/last-on-balsa`, { ...last, data: { on: 'etcd' } })
-    await until(() => watch.events.length >= 2, { what: 'both events', ...PATIENT })
+    await until(() => watch.events.length >= 2, { what: 'both events', ...LONG_WAIT })
     watch.close()
     assert.deepEqual(watch.events, [last.metadata.resourceVersion, next.metadata.resourceVersion])
   })

@@ -39,7 +39,7 @@ const FIELDS = { VERSION: 'version', CREATE: 'create_revision', MOD: 'mod_revisi
 const STATE = /key not found|lease not found|has been compacted|is a future revision/
 
 /** Generates requests, as a function of the seed and the store's current revision. */
-class Asking {
+class RequestGenerator {
   #state
 
   constructor(/** @type {number} */ seed) {
@@ -62,9 +62,9 @@ class Asking {
     return this.number(times) === 0
   }
 
-  /** @template T @param {number} most @param {() => T} make */
-  some(most, make) {
-    return Array.from({ length: this.number(most + 1) }, make)
+  /** @template T @param {number} limit @param {() => T} make */
+  some(limit, make) {
+    return Array.from({ length: this.number(limit + 1) }, make)
   }
 
   value() {
@@ -191,7 +191,7 @@ function shown({ path, body }, answer) {
   if (answer.status !== 200)
     return path === 'kv/txn' && STATE.test(answer.body.message) ? 'refused' : { code: answer.body.code, message: answer.body.message }
   const given = comparable(answer.body)
-  if (path === 'kv/range') return sortless(body, given)
+  if (path === 'kv/range') return withoutOrder(body, given)
   if (path === 'kv/txn') return { ...given, responses: results(body, answer.body) }
   if (path === 'lease/leases') return { ...given, leases: sorted(given.leases ?? []) }
   if (path === 'lease/timetolive') return { ...given, keys: sorted(given.keys ?? []) }
@@ -204,20 +204,20 @@ const sorted = (/** @type {any[]} */ some) => some.map((one) => JSON.stringify(o
 function results(txn, answer) {
   const branch = answer.succeeded ? txn.success : txn.failure
   return (answer.responses ?? []).map((/** @type {any} */ response, /** @type {number} */ at) => {
-    const asked = branch[at]
-    if (asked.request_range !== undefined) return sortless(asked.request_range, comparable(response.response_range))
-    if (asked.request_txn === undefined) return comparable(response)
+    const request = branch[at]
+    if (request.request_range !== undefined) return withoutOrder(request.request_range, comparable(response.response_range))
+    if (request.request_txn === undefined) return comparable(response)
     const { responses: _, ...rest } = comparable(response.response_txn)
-    return { ...rest, responses: results(asked.request_txn, response.response_txn) }
+    return { ...rest, responses: results(request.request_txn, response.response_txn) }
   })
 }
 
-/** Normalizes the order of entries with equal sort values, which is unspecified. @param {any} asked @param {any} answer */
-function sortless(asked, answer) {
-  if (asked.sort_target === 'KEY' || answer.kvs === undefined) return answer
-  const field = FIELDS[/** @type {keyof typeof FIELDS} */ (asked.sort_target)]
+/** Normalizes the order of entries with equal sort values, which is unspecified. @param {any} request @param {any} answer */
+function withoutOrder(request, answer) {
+  if (request.sort_target === 'KEY' || answer.kvs === undefined) return answer
+  const field = FIELDS[/** @type {keyof typeof FIELDS} */ (request.sort_target)]
   // A keys-only response has no values, so an order by value cannot be compared.
-  const order = asked.keys_only && field === 'value' ? null : answer.kvs.map((/** @type {any} */ kv) => kv[field] ?? null)
+  const order = request.keys_only && field === 'value' ? null : answer.kvs.map((/** @type {any} */ kv) => kv[field] ?? null)
   return { ...answer, kvs: sorted(answer.kvs), order }
 }
 
@@ -247,9 +247,10 @@ export async function run({ cluster, checks, directory }) {
 
 /** @param {string} etcd @param {readonly string[]} members */
 async function compareAnswers(etcd, members) {
-  const asking = new Asking(SEED)
+  const generator = new RequestGenerator(SEED)
   let revision = 1
-  for (let step = 0; step < STEPS; step++) revision = await compareAnswer(etcd, asking.one(members), asking.question(revision), revision)
+  for (let step = 0; step < STEPS; step++)
+    revision = await compareAnswer(etcd, generator.one(members), generator.question(revision), revision)
 }
 
 /**
@@ -267,12 +268,12 @@ async function compareAnswer(etcd, member, question, revision) {
 
 /** Creates and cancels watches between random requests. @param {string} etcd @param {readonly string[]} members */
 async function compareWatches(etcd, members) {
-  const asking = new Asking(SEED + 1)
-  const pair = new WatchPair(etcd, asking.one(members))
+  const generator = new RequestGenerator(SEED + 1)
+  const pair = new WatchPair(etcd, generator.one(members))
   let revision = 1
   let compacted = 0
   const compare = async (/** @type {Question} */ question) => {
-    revision = await compareAnswer(etcd, asking.one(members), question, revision)
+    revision = await compareAnswer(etcd, generator.one(members), question, revision)
     if (question.path === 'kv/compaction') compacted = Math.max(compacted, Number(question.body.revision))
   }
   const settle = async () => {
@@ -284,14 +285,14 @@ async function compareWatches(etcd, members) {
     await compare({ path: 'kv/compaction', body: { revision: String(revision) } })
     for (let count = 0; count < WATCHES; count++) {
       await settle()
-      const id = await pair.create(asking.watch(revision, compacted))
-      for (const question of asking.some(20, () => asking.question(revision))) {
+      const id = await pair.create(generator.watch(revision, compacted))
+      for (const question of generator.some(20, () => generator.question(revision))) {
         // Whether a compaction cancels a lagging watch depends on timing, so let all watches catch up first.
         if (question.path === 'kv/compaction') await settle()
         await compare(question)
       }
       await settle()
-      if (asking.rarely(3)) await pair.cancel(id)
+      if (generator.rarely(3)) await pair.cancel(id)
     }
   } finally {
     pair.close()

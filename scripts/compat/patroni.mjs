@@ -82,7 +82,7 @@ postgresql:
     this.#ended = new Promise((resolve) => child.once('close', () => resolve(undefined)))
   }
 
-  get lastWords() {
+  get logTail() {
     return this.#log.slice(-3000)
   }
 
@@ -125,7 +125,7 @@ const leaderOf = (nodes, name) =>
       return null
     },
     {
-      what: `a leader${name === undefined ? '' : `, ${name}`}; logs end with:\n${nodes.map(({ lastWords }) => lastWords).join('\n---\n')}`,
+      what: `a leader${name === undefined ? '' : `, ${name}`}; logs end with:\n${nodes.map(({ logTail }) => logTail).join('\n---\n')}`,
       timeoutMs: 120_000,
       intervalMs: 500,
     },

@@ -42,13 +42,13 @@ class WatchStream {
     return new Promise((resolve, reject) => {
       const end = (/** @type {() => void} */ settle) => {
         clearTimeout(timer)
-        this.#waiters.delete(look)
+        this.#waiters.delete(poll)
         settle()
       }
-      const look = () => isSo() && end(resolve)
+      const poll = () => isSo() && end(resolve)
       const timer = setTimeout(() => end(() => reject(new Error(`waited ${TIMEOUT_MS} ms for ${what}`))), TIMEOUT_MS)
-      this.#waiters.add(look)
-      look()
+      this.#waiters.add(poll)
+      poll()
     })
   }
 
@@ -65,7 +65,7 @@ class WatchStream {
       this.#record(etcdserverpb.decodeWatchResponse(this.#bytes.subarray(PREFIX_BYTES, end)))
       this.#bytes = this.#bytes.subarray(end)
     }
-    for (const look of this.#waiters) look()
+    for (const poll of this.#waiters) poll()
   }
 
   /** Records a response. How events are grouped into messages is not compared. @param {etcdserverpb.WatchResponse} response */

@@ -10,7 +10,7 @@ import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage
 /** @typedef {{ what: string, gapMs: number }} Fault */
 
 /** How long the writers run undisturbed between two faults. */
-const CALM_MS = 2_500
+const QUIET_MS = 2_500
 const PAUSE_MS = 3_000
 const CAN_PAUSE = process.platform !== 'win32'
 
@@ -24,7 +24,7 @@ export async function playDemo({ cluster, view, writers, directory }) {
   view.watch(cluster, journal)
   journal.start()
   await until(() => journal.acknowledged > 0, { what: 'the first acknowledged write' })
-  await sleep(CALM_MS)
+  await sleep(QUIET_MS)
 
   /** @type {Fault[]} */
   const faults = []
@@ -32,7 +32,7 @@ export async function playDemo({ cluster, view, writers, directory }) {
   faults.push(
     await fault({ cluster, view, journal }, `kill -9 of the leader ${leader.name} (pid ${leader.child?.pid})`, () => cluster.kill(leader)),
   )
-  await bringBack(cluster, view, leader)
+  await restart(cluster, view, leader)
 
   const follower = await someFollower(cluster)
   faults.push(
@@ -40,7 +40,7 @@ export async function playDemo({ cluster, view, writers, directory }) {
       cluster.kill(follower),
     ),
   )
-  await bringBack(cluster, view, follower)
+  await restart(cluster, view, follower)
 
   if (CAN_PAUSE) faults.push(await pauseLeader({ cluster, view, journal }))
   else view.say('- skipped: the pause of the leader, because Windows has no SIGSTOP')
@@ -68,7 +68,7 @@ async function fault({ view, journal }, what, happen) {
   await happen()
   const acknowledged = journal.acknowledged
   await until(() => journal.acknowledged > acknowledged, { what: `writes to go on after ${what}` })
-  await sleep(CALM_MS)
+  await sleep(QUIET_MS)
   const gapMs = journal.longestGapMs(from)
   view.say(`  writes went on; longest interruption ${gapMs.toFixed(0)} ms`)
   return { what, gapMs }
@@ -96,12 +96,12 @@ async function someFollower(cluster) {
 }
 
 /** @param {LocalCluster} cluster @param {DemoView} view @param {LocalMember} member */
-async function bringBack(cluster, view, member) {
+async function restart(cluster, view, member) {
   view.say(`+ restart of ${member.name} on its own data`)
   const from = performance.now()
   await cluster.start(member)
   await cluster.ready(member)
   await caughtUp(cluster, member)
   view.say(`  ${member.name} has caught up after ${(performance.now() - from).toFixed(0)} ms`)
-  await sleep(CALM_MS / 2)
+  await sleep(QUIET_MS / 2)
 }

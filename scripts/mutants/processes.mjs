@@ -75,14 +75,14 @@ export class SeedRunner {
       env: { ...process.env, BALSA_MUTANT: this.#mutant },
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
-    let complaint = ''
-    child.stderr?.on('data', (data) => (complaint = (complaint + data).slice(-4000)))
+    let stderr = ''
+    child.stderr?.on('data', (data) => (stderr = (stderr + data).slice(-4000)))
     return new Promise((resolve, reject) => {
       child.once('message', () => {
         child.removeAllListeners()
         resolve(child)
       })
-      child.once('exit', () => reject(new Error(`the runner of ${this.#mutant || 'the clean build'} does not start:\n${complaint}`)))
+      child.once('exit', () => reject(new Error(`the runner of ${this.#mutant || 'the clean build'} does not start:\n${stderr}`)))
     })
   }
 

@@ -4,10 +4,10 @@
  * uses production defaults without faults, and checks all invariants and client histories; see steady-load.ts. Each load runs for the given
  * CPU time, after a warm-up of the same length.
  */
-import { makeWhole } from './whole.mjs'
+import { bundleSimulator } from './bundle.mjs'
 
 /** @type {typeof import('@balsa/sim')} */
-const { runSeed, steadyLoad, USUAL_LOAD } = await import(await makeWhole())
+const { runSeed, steadyLoad, USUAL_LOAD } = await import(await bundleSimulator())
 
 /** Total client calls per virtual second. Each load gets its own process, because V8 optimizes differently for each. */
 export const LOADS = [0.1, 10, 50, 200]

@@ -13,9 +13,9 @@ async function runForADay(code) {
   const store = await testStore({ now: 0 })
   /** @type {unknown[]} */
   const calls = []
-  const note = (/** @type {unknown} */ first) => calls.push(first)
+  const record = (/** @type {unknown} */ first) => calls.push(first)
   const process = new EventEmitter()
-  await evaluate(code, { store, process, send: note, report: note, encode: note })
+  await evaluate(code, { store, process, send: record, report: record, encode: record })
   await store.queue('video').add('film')
   await store.advance(86_400_000)
   const credits = (await store.get('credits/ann'))?.text()

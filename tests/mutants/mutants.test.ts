@@ -43,7 +43,7 @@ describe('every check of the simulator', () => {
 
 describe('the mutants', () => {
   it('all fit the built code: each text to be replaced is there exactly once', () => {
-    const misfits = catalogue.flatMap((mutant) => {
+    const mismatches = catalogue.flatMap((mutant) => {
       try {
         patchedFiles(mutant)
         return []
@@ -51,7 +51,7 @@ describe('the mutants', () => {
         return [(error as Error).message]
       }
     })
-    expect(misfits).toEqual([])
+    expect(mismatches).toEqual([])
   })
 
   it('cover every entry of the bug list, at least a hundred of them with a patch', () => {

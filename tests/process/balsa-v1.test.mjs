@@ -83,8 +83,8 @@ test('applies a write with a request ID once, although it is retried on other me
     assert.equal(result.value.length, sequence)
   }
   assert.ok(attempts > writes, 'some answers were lost')
-  const isTold = async () => told !== null && told === (await call(watcher, NodeService.methods.Status, {})).leaderId
-  await until(() => isTold().catch(() => false), { what: 'the event of the new leader' })
+  const wasNotified = async () => told !== null && told === (await call(watcher, NodeService.methods.Status, {})).leaderId
+  await until(() => wasNotified().catch(() => false), { what: 'the event of the new leader' })
   events?.cancel()
 
   await cluster.start(leader)

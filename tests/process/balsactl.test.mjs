@@ -77,7 +77,7 @@ async function output(...args) {
 const parsed = async (...args) => JSON.parse(await output(...args, '-o', 'json'))
 
 /** @param {ReturnType<typeof start>} run @param {RegExp} pattern */
-const says = (run, pattern) => until(() => pattern.test(run.out), { what: `${pattern} in ${run.out}${run.err}` })
+const waitForOutput = (run, pattern) => until(() => pattern.test(run.out), { what: `${pattern} in ${run.out}${run.err}` })
 
 test('put, append, get and del handle keys, prefixes and old revisions, and return exit codes for scripts', async () => {
   assert.equal(await output('put', 'app/name', 'shop'), 'OK\n')
@@ -133,12 +133,12 @@ test("watch prints each change once, survives the leader's shutdown, and exits a
   // The watch starts at an unknown moment, so write until it reports a change.
   await until(async () => (await output('put', 'w/begin', 'x'), watching.out !== ''), { what: 'a first event', intervalMs: 50 })
   await output('put', 'w/a', '1')
-  await says(watching, /\tput\tw\/a\t1\n/)
+  await waitForOutput(watching, /\tput\tw\/a\t1\n/)
   const leader = await until(() => cluster?.leader(), { what: 'a leader' })
   await cluster?.stop(leader)
   await output('put', 'w/a', '2')
   await output('del', 'w/a')
-  await says(watching, /\tput\tw\/a\t2\n\d+\tdelete\tw\/a\t-\n$/)
+  await waitForOutput(watching, /\tput\tw\/a\t2\n\d+\tdelete\tw\/a\t-\n$/)
   await cluster?.start(leader)
   watching.child.kill('SIGINT')
   assert.equal(await watching.exited, 0, watching.err)
@@ -193,7 +193,7 @@ test('leases are granted, listed, kept alive until Ctrl-C, and revoked with thei
   assert.deepEqual((await parsed('lease', 'info', lease)).keys, [{ key: 'leased/a', keyEncoding: 'utf8' }])
   assert.equal(await output('lease', 'keep-alive', '--once', lease), 'kept alive for 60.0s\n')
   const keeping = start(['lease', 'keep-alive', lease])
-  await says(keeping, /^kept alive for 60.0s\n/)
+  await waitForOutput(keeping, /^kept alive for 60.0s\n/)
   keeping.child.kill('SIGINT')
   assert.equal(await keeping.exited, 0)
   assert.equal(await output('lease', 'revoke', lease), 'revoked, 1 key deleted\n')
@@ -221,7 +221,7 @@ for (const command of ['lock', 'elect']) {
         '-c',
         `trap 'echo told; exit 5' ${signal.slice(3)}; echo ready; while :; do sleep 0.05; done`,
       ])
-      await says(holder, /^ready\n/)
+      await waitForOutput(holder, /^ready\n/)
       holder.child.kill(signal)
       assert.equal(await holder.exited, 5, holder.err)
       assert.equal(holder.out, 'ready\ntold\n')
@@ -236,7 +236,7 @@ for (const command of ['lock', 'elect']) {
 
   test(`${command}: Ctrl-C releases at once, and --wait times out and names the holder`, async () => {
     const holder = start([command, 'busy', '--ttl', '60m'])
-    await says(holder, /^busy\/[0-9a-f]+\n/)
+    await waitForOutput(holder, /^busy\/[0-9a-f]+\n/)
     for (const wait of ['0', '100ms']) {
       const late = await balsactl(command, '--wait', wait, 'busy', '--', 'true')
       assert.equal(late.code, 4)
@@ -248,11 +248,11 @@ for (const command of ['lock', 'elect']) {
     const next = start([command, 'busy', '--', 'echo', 'mine'])
     await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '2\n', { what: 'the next one in the queue' })
     // An interrupted waiter leaves the queue.
-    const impatient = start([command, 'busy', '--', 'echo', 'never'])
+    const waiter = start([command, 'busy', '--', 'echo', 'never'])
     await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '3\n', { what: 'another one in the queue' })
-    impatient.child.kill('SIGINT')
-    assert.equal(await impatient.exited, 128 + 2)
-    assert.equal(impatient.out, '')
+    waiter.child.kill('SIGINT')
+    assert.equal(await waiter.exited, 128 + 2)
+    assert.equal(waiter.out, '')
     holder.child.kill('SIGINT')
     assert.equal(await holder.exited, 0)
     // The holder's lease lasts an hour, so only an explicit release lets the next one finish.
@@ -274,7 +274,7 @@ for (const command of ['lock', 'elect']) {
       '-c',
       `trap '' TERM; echo ready; while :; do date > ${file}; sleep 0.05; done`,
     ])
-    await says(holder, /^ready\n/)
+    await waitForOutput(holder, /^ready\n/)
     const [row = ''] = (await output('get', '--prefix', 'lost/', '--keys-only')).split('\n')
     await output('lease', 'revoke', row.slice('lost/'.length))
     assert.equal(await holder.exited, 1)
@@ -316,7 +316,7 @@ test('keeps a failure exit code when the reader of its pipe has closed', async (
 test('SIGTERM ends a watch, and the command that it runs', async () => {
   const { revision } = JSON.parse(await output('put', 'slow', 'x', '-o', 'json'))
   const watching = start(['watch', 'slow', '--rev', String(revision), '--', 'sh', '-c', 'echo ready; exec sleep 1000'])
-  await says(watching, /^ready\n/)
+  await waitForOutput(watching, /^ready\n/)
   watching.child.kill('SIGTERM')
   await until(() => !running.has(watching.child), { what: 'the end of the watch' })
   assert.equal(await watching.exited, 0)
@@ -324,7 +324,7 @@ test('SIGTERM ends a watch, and the command that it runs', async () => {
 
 test('lease keep-alive does not renew a months-long lease in a busy loop', async () => {
   const keeping = start(['lease', 'keep-alive', (await output('lease', 'grant', '2000h')).trim()])
-  await says(keeping, /^kept alive/)
+  await waitForOutput(keeping, /^kept alive/)
   await output('put', 'after', 'a while')
   keeping.child.kill('SIGTERM')
   assert.deepEqual([await keeping.exited, keeping.out.split('\n').length, keeping.err], [0, 2, ''])
@@ -332,7 +332,7 @@ test('lease keep-alive does not renew a months-long lease in a busy loop', async
 
 test('ignores Ctrl-Z while a command holds a lock', async () => {
   const holder = start(['lock', 'unstopped', '--', 'sh', '-c', 'echo ready; exec sleep 1000'])
-  await says(holder, /^ready\n/)
+  await waitForOutput(holder, /^ready\n/)
   holder.child.kill('SIGTSTP')
   // A stopped process would not handle this signal.
   holder.child.kill('SIGTERM')
@@ -343,7 +343,7 @@ test('ignores Ctrl-Z while a command holds a lock', async () => {
 test('lease keep-alive resumes when the cluster recovers', async () => {
   const lease = (await output('lease', 'grant', '15s')).trim()
   const keeping = start(['lease', 'keep-alive', lease, '--timeout', '1s'])
-  await says(keeping, /kept alive/)
+  await waitForOutput(keeping, /kept alive/)
   const frozen = cluster?.members.slice(1) ?? []
   for (const member of frozen) cluster?.pause(member)
   await until(() => keeping.err !== '', { what: 'a renewal that fails' })

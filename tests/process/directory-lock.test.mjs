@@ -13,7 +13,7 @@ const hasNamespaces = spawnSync('unshare', ['--net', '--pid', '--mount-proc', '-
 const CONTAINERS = { ...OPTIONS, skip: skip || (hasNamespaces ? false : 'needs unshare and root') }
 
 /** @type {Record<string, import('./lock-holder.mjs').Surroundings>} */
-const SURROUNDINGS = {
+const ENVIRONMENTS = {
   Linux: { imitate: 'short-queue' },
   'Linux without a shell': { imitate: 'short-queue', noShell: true },
   'Linux without sockets': { imitate: 'no-sockets' },
@@ -22,15 +22,15 @@ const SURROUNDINGS = {
   'macOS without a shell': { imitate: 'darwin short-queue', noShell: true },
 }
 
-for (const [name, surroundings] of Object.entries(SURROUNDINGS)) {
+for (const [name, environment] of Object.entries(ENVIRONMENTS)) {
   test(`${name}: a paused owner keeps the directory, and a killed one frees it`, OPTIONS, async (context) => {
     const directory = newDirectory()
-    const owner = await contend(context, directory, surroundings)
+    const owner = await contend(context, directory, environment)
     assert.equal(owner.outcome, 'held')
     owner.child.kill('SIGSTOP')
-    assert.match((await contend(context, directory, surroundings)).outcome, new RegExp(`^LOCKED .* by process ${owner.child.pid} `))
+    assert.match((await contend(context, directory, environment)).outcome, new RegExp(`^LOCKED .* by process ${owner.child.pid} `))
     await owner.kill()
-    const next = await contend(context, directory, surroundings)
+    const next = await contend(context, directory, environment)
     assert.equal(next.outcome, 'held')
     await next.exit()
     assert.deepEqual(readdirSync(directory), [])

@@ -107,7 +107,7 @@ const closed = (/** @type {import('node:net').Socket} */ socket) =>
   new Promise((resolve) => socket.on('error', () => {}).once('close', () => resolve(undefined)))
 
 /** Waits until the server has no connections. It sees a close slightly later than the client. */
-async function nobodyLeft() {
+async function noConnectionsLeft() {
   while (server.connections > 0) await new Promise((resolve) => setImmediate(resolve))
 }
 
@@ -115,29 +115,29 @@ test('disconnects a client that never sends or never reads, and buffers little f
   const silent = connect(port, '127.0.0.1')
   silent.resume()
   await closed(silent)
-  await nobodyLeft()
+  await noConnectionsLeft()
   assert.equal(ends.at(-1)?.reason, 'no preface in time')
 
   ends.length = 0
-  const deaf = connect(port, '127.0.0.1')
+  const nonReader = connect(port, '127.0.0.1')
   const wideWindow = Buffer.from([0, 4, 0x7f, 0xff, 0xff, 0xff])
-  deaf.write(Buffer.concat([PREFACE, frame(4, 0, 0, wideWindow), frame(8, 0, 0, Buffer.from([0x7f, 0xfe, 0, 0]))]))
+  nonReader.write(Buffer.concat([PREFACE, frame(4, 0, 0, wideWindow), frame(8, 0, 0, Buffer.from([0x7f, 0xfe, 0, 0]))]))
   const path = Buffer.from('/t.T/Echo')
   const type = Buffer.from('application/grpc')
   const block = Buffer.concat([Buffer.from([0x83, 0x86, 0x04, path.length]), path, Buffer.from([0x0f, 0x10, type.length]), type])
   const body = message(16_000)
-  const gone = closed(deaf)
+  const gone = closed(nonReader)
   const before = process.memoryUsage().rss
   let peak = before
-  deaf.pause()
-  for (let id = 1; id < 40_000 && !deaf.destroyed; id += 2) {
-    const free = deaf.write(Buffer.concat([frame(1, 4, id, block), frame(0, 1, id, body)]))
-    if (!free) await Promise.race([new Promise((resolve) => deaf.once('drain', resolve)), gone])
+  nonReader.pause()
+  for (let id = 1; id < 40_000 && !nonReader.destroyed; id += 2) {
+    const free = nonReader.write(Buffer.concat([frame(1, 4, id, block), frame(0, 1, id, body)]))
+    if (!free) await Promise.race([new Promise((resolve) => nonReader.once('drain', resolve)), gone])
     peak = Math.max(peak, process.memoryUsage().rss)
   }
-  deaf.resume()
+  nonReader.resume()
   await gone
-  await nobodyLeft()
+  await noConnectionsLeft()
   assert.equal(ends.length, 1)
   assert.ok(peak - before < 150 * 2 ** 20, `${peak - before} bytes more`)
 })
@@ -150,7 +150,7 @@ test('closes a connection that sends a bad preface', async () => {
     socket.resume()
     await closed(socket)
   }
-  await nobodyLeft()
+  await noConnectionsLeft()
   assert.deepEqual(new Set(ends.map(({ reason }) => reason)), new Set(['bad preface']))
   assert.equal(ends.length, 4)
 })

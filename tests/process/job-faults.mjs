@@ -40,9 +40,9 @@ console.log('ready')
 /**
  * @param {Pick<import('node:test').TestContext, 'after'>} context
  * @param {(id: string, members: Record<string, string>) => object} optionsOf the options of `openStore` or `connect`
- * @param {() => Promise<unknown>} [harmStore] a further fault
+ * @param {() => Promise<unknown>} [disruptStore] a further fault
  */
-export async function survivesFaults(context, optionsOf, harmStore) {
+export async function survivesFaults(context, optionsOf, disruptStore) {
   const site = await appDirectory(/** @type {import('node:test').TestContext} */ (context))
   site.write('app.js', APP)
   const start = (/** @type {string} */ id, version = 'old') => site.start(['app.js', JSON.stringify(optionsOf(id, site.members)), version])
@@ -91,7 +91,7 @@ export async function survivesFaults(context, optionsOf, harmStore) {
     await sleep(round * TTL_MS)
     apps[frozen].child.kill('SIGCONT')
   }
-  await harmStore?.()
+  await disruptStore?.()
   for (const id of ids) {
     await catchUp()
     apps[id].child.kill('SIGTERM')

@@ -93,9 +93,9 @@ test('the console shows jobs, and retries and cancels them', { skip: chromiumPat
   t.after(() => browser.close())
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } })
   page.setDefaultTimeout(120_000)
-  const complaints = []
-  page.on('pageerror', (error) => complaints.push(error.stack))
-  page.on('console', (message) => message.type() === 'error' && complaints.push(message.text()))
+  const pageErrors = []
+  page.on('pageerror', (error) => pageErrors.push(error.stack))
+  page.on('console', (message) => message.type() === 'error' && pageErrors.push(message.text()))
   const row = (table, text) => page.getByRole('table', { name: table, exact: true }).getByRole('row').filter({ hasText: text })
 
   await page.goto(`http://${endpoint}/console#jobs`)
@@ -125,5 +125,5 @@ test('the console shows jobs, and retries and cancels them', { skip: chromiumPat
   await until(() => seen.retried && seen.aborted, { what: 'the retry and the abort' })
   await close()
   assert.deepEqual(await queue.counts(), { waiting: 0, running: 0, dead: 0, workers: 0, oldestMs: 0 })
-  assert.deepEqual(complaints, [])
+  assert.deepEqual(pageErrors, [])
 })

@@ -50,12 +50,12 @@ const program = (directory, { imitate = '', noShell = false, checkout = root }) 
 
 /**
  * Starts a process that tries to lock `directory`. `outcome` is `held`, or the error's code, message and hint.
- * @param {import('node:test').TestContext} context @param {string} directory @param {Surroundings} surroundings
+ * @param {import('node:test').TestContext} context @param {string} directory @param {Surroundings} environment
  */
-export async function contend(context, directory, surroundings = {}) {
-  const node = [process.execPath, '--input-type=module', '-e', program(directory, surroundings)]
-  const [command = '', ...args] = surroundings.container ? ['unshare', '--net', '--pid', '--mount-proc', '--kill-child', ...node] : node
-  const env = { ...process.env, LD_PRELOAD: shim, LOCK_SHIM: surroundings.imitate ?? '', UV_USE_IO_URING: '0' }
+export async function contend(context, directory, environment = {}) {
+  const node = [process.execPath, '--input-type=module', '-e', program(directory, environment)]
+  const [command = '', ...args] = environment.container ? ['unshare', '--net', '--pid', '--mount-proc', '--kill-child', ...node] : node
+  const env = { ...process.env, LD_PRELOAD: shim, LOCK_SHIM: environment.imitate ?? '', UV_USE_IO_URING: '0' }
   const child = spawn(command, args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
   const closed = once(child, 'close')
   const kill = async () => void (child.kill('SIGKILL'), await closed)

@@ -116,12 +116,12 @@ test(`adds and removes ${ROUNDS} members with kill -9 or SIGSTOP during each cha
       const member = { id: asMemberId(0), name: spare.name, address: `127.0.0.1:${spare.peerPort}`, clientAddress: spare.endpoint }
       await become(stage, spare, () => ({ type: 'add', member, promote: true, witness: false }))
       // Any member may be removed, including the leader.
-      const goes = random.pick(cluster.members)
-      await become(stage, goes, (id) => ({ type: 'remove', id }))
-      if (goes.child === null) await cluster.start(goes)
-      await goes.exited
-      cluster.forget(goes)
-      await rm(goes.dataDir, { recursive: true, force: true })
+      const leaving = random.pick(cluster.members)
+      await become(stage, leaving, (id) => ({ type: 'remove', id }))
+      if (leaving.child === null) await cluster.start(leaving)
+      await leaving.exited
+      cluster.forget(leaving)
+      await rm(leaving.dataDir, { recursive: true, force: true })
     }
     await client.close()
     assert.equal(cluster.members.length, 3)
@@ -171,7 +171,7 @@ test('a removed leader exits, and refuses to start again from its directory', as
     await until(() => journal.acknowledged > before, { what: 'writes without the removed leader' })
     await cluster.start(leader)
     await leader.exited
-    assert.match(await cluster.lastWords(leader), /REMOVED/)
+    assert.match(await cluster.logTail(leader), /REMOVED/)
     cluster.forget(leader)
   })
 })

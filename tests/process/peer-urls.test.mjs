@@ -10,7 +10,7 @@ import { TestAuthority } from '../../scripts/certificates.mjs'
 import { until } from '../../scripts/local-cluster.mjs'
 import { balsad, call, credentials, freeUrl, request, scratch, tlsFlags, writeEverywhere } from './deployment.mjs'
 
-const PATIENT = { ETCD_HEARTBEAT_INTERVAL: '100', ETCD_ELECTION_TIMEOUT: '1000' }
+const LONG_TIMEOUTS = { ETCD_HEARTBEAT_INTERVAL: '100', ETCD_ELECTION_TIMEOUT: '1000' }
 
 /** @type {Record<string, (directory: string) => readonly string[]>} */
 const SECURITY = {
@@ -37,12 +37,12 @@ for (const [name, prepare] of Object.entries(SECURITY))
     await balsad(
       directory,
       ['--name=a', `--listen-client-urls=${first}`, `--listen-peer-urls=${await freeUrl(scheme)}`, ...security],
-      PATIENT,
+      LONG_TIMEOUTS,
     )
     /** @type {{ member: { ID: string }, members: { name?: string, peerURLs: string[] }[] }} */
     const { member: added, members } = await call(first, 'cluster/member/add', { peerURLs })
     await balsad(directory, [`--listen-client-urls=${second}`, `--listen-peer-urls=${peerURLs.join()}`, ...security], {
-      ...PATIENT,
+      ...LONG_TIMEOUTS,
       ETCD_NAME: 'b',
       ETCD_INITIAL_CLUSTER: members.flatMap((member) => member.peerURLs.map((url) => `${member.name ?? 'b'}=${url}`)).join(),
       ETCD_INITIAL_ADVERTISE_PEER_URLS: peerURLs.join(),
@@ -84,9 +84,9 @@ test('members connect over Unix sockets, and use a second URL if the first is un
         '--initial-advertise-peer-urls=unix://localhost:1,unix://localhost:2',
         cluster,
       ],
-      PATIENT,
+      LONG_TIMEOUTS,
     ),
-    balsad(directory, ['--name=b', `--listen-client-urls=${b}`, '--listen-peer-urls=unix://localhost:3', cluster], PATIENT),
+    balsad(directory, ['--name=b', `--listen-client-urls=${b}`, '--listen-peer-urls=unix://localhost:3', cluster], LONG_TIMEOUTS),
   ])
   await writeEverywhere([a, b])
 })
@@ -98,7 +98,7 @@ test('a running cluster moves to peer TLS member by member', async (t) => {
   const cluster = `--initial-cluster=${members.map(({ name, peer }) => `${name}=${peer}`).join()}`
   /** @param {(typeof members)[number]} member @param {readonly string[]} flags */
   const start = ({ name, client, peer }, flags) =>
-    balsad(directory, [`--name=${name}`, `--listen-client-urls=${client}`, `--listen-peer-urls=${peer}`, cluster, ...flags], PATIENT)
+    balsad(directory, [`--name=${name}`, `--listen-client-urls=${client}`, `--listen-peer-urls=${peer}`, cluster, ...flags], LONG_TIMEOUTS)
   const running = await Promise.all(members.map((member) => start(member, [])))
   for (const scheme of ['http', 'https'])
     for (const [at, member] of members.entries()) {

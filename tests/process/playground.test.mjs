@@ -37,12 +37,12 @@ function browserTest(name, body) {
     const context = await browser.newContext({ viewport: { width: 1280, height: 800 } })
     t.after(() => context.close())
     context.setDefaultTimeout(120_000)
-    const complaints = []
-    context.on('weberror', (error) => complaints.push(error.error().stack))
-    context.on('console', (message) => message.type() === 'error' && complaints.push(message.text()))
+    const pageErrors = []
+    context.on('weberror', (error) => pageErrors.push(error.error().stack))
+    context.on('console', (message) => message.type() === 'error' && pageErrors.push(message.text()))
     context.on(
       'request',
-      (request) => request.isNavigationRequest() || /^(blob|data):/.test(request.url()) || complaints.push(request.url()),
+      (request) => request.isNavigationRequest() || /^(blob|data):/.test(request.url()) || pageErrors.push(request.url()),
     )
     await body(async (address = '') => {
       const page = await context.newPage()
@@ -50,7 +50,7 @@ function browserTest(name, body) {
       await idle(page)
       return page
     })
-    assert.deepEqual(complaints, [])
+    assert.deepEqual(pageErrors, [])
   })
 }
 

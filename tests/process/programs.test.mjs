@@ -66,20 +66,20 @@ async function memberFlags(name) {
 }
 
 /** Waits for a text in the output. @param {ReturnType<typeof start>} run @param {RegExp} pattern */
-async function said(run, pattern) {
-  const isSaid = () => {
+async function printed(run, pattern) {
+  const hasPrinted = () => {
     if (pattern.test(run.out + run.err)) return true
     assert.equal(run.child.exitCode, null, 'it has ended')
     return false
   }
-  await until(isSaid, { what: `${pattern}` }).catch((error) => assert.fail(`${error.message}; it said:\n${run.out}${run.err}`))
+  await until(hasPrinted, { what: `${pattern}` }).catch((error) => assert.fail(`${error.message}; it said:\n${run.out}${run.err}`))
 }
 
 test('balsad prints a ready line, exits with 0 at SIGTERM or SIGINT, and unlocks its directory', async () => {
   const { flags, endpoint, dataDir } = await memberFlags('one')
   for (const signal of /** @type {const} */ (['SIGTERM', 'SIGINT'])) {
     const daemon = start('balsad', flags)
-    await said(
+    await printed(
       daemon,
       /^ready: default \(member 6e7b3532385e, cluster [0-9a-f]{12} of 1\), clients and web console at http:\/\/\S+, peers at \S+, data in \S+, pid \d+\n/m,
     )
@@ -132,7 +132,7 @@ test('balsad exits with 0 when it is stopped while it waits for a cluster to joi
 test('a second balsad on the same data directory exits with 1 and one line, and the first keeps running', async () => {
   const { flags, endpoint, dataDir } = await memberFlags('locked')
   const first = start('balsad', flags)
-  await said(first, /^ready: /m)
+  await printed(first, /^ready: /m)
   const second = await finish('balsad', flags)
   assert.equal(second.code, 1)
   assert.match(
@@ -144,7 +144,7 @@ test('a second balsad on the same data directory exits with 1 and one line, and 
   first.child.kill('SIGKILL')
   await first.exited
   const third = start('balsad', flags)
-  await said(third, /^ready: /m)
+  await printed(third, /^ready: /m)
   assert.equal((await finish('balsactl', ['--endpoints', endpoint, 'get', 'a'])).out, 'b\n')
   third.child.kill('SIGTERM')
   assert.equal(await third.exited, 0)
@@ -183,7 +183,7 @@ test('--help and --version of both programs need no cluster and exit with 0', as
 test('balsactl exits quietly when the reader of its pipe closes', async () => {
   const { flags, endpoint } = await memberFlags('pipe')
   const daemon = start('balsad', flags)
-  await said(daemon, /^ready: /m)
+  await printed(daemon, /^ready: /m)
   const big = await finish('balsactl', ['--endpoints', endpoint, 'put', 'big', 'x'.repeat(100_000)])
   assert.equal(big.code, 0, big.err)
   for (let at = 0; at < 12; at++) await finish('balsactl', ['--endpoints', endpoint, 'append', 'big', 'x'.repeat(100_000)])

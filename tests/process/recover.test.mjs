@@ -63,10 +63,10 @@ test('recovers the last of three members with all its data, and adds two new mem
     first.joins = true
     await cluster.start(first)
     await first.exited
-    assert.match(await cluster.lastWords(first), new RegExp(`IDENTITY_MISMATCH: .* of cluster ${clusterId}`))
+    assert.match(await cluster.logTail(first), new RegExp(`IDENTITY_MISMATCH: .* of cluster ${clusterId}`))
     first.joins = false
     await cluster.start(first)
-    await until(async () => /CLUSTER_MISMATCH/.test(await cluster.lastWords(third, 200)), { what: 'the old member to be refused' })
+    await until(async () => /CLUSTER_MISMATCH/.test(await cluster.logTail(third, 200)), { what: 'the old member to be refused' })
     await cluster.kill(first)
     cluster.forget(first)
     assert.equal(JSON.parse((await cluster.balsactl(['member', 'list', '-o', 'json'])).out).members.length, 3)

@@ -155,7 +155,7 @@ test('two members that are beyond repair stop, and recover keeps the third', asy
   for (const member of cluster.members) await cluster.start(member)
   for (const member of lost) {
     await until(() => member.child === null, { what: `${member.name} to stop`, timeoutMs: TIMEOUT_MS })
-    await until(async () => /CORRUPT.*balsactl recover/.test(await cluster.lastWords(member, 1)), { what: 'its advice' })
+    await until(async () => /CORRUPT.*balsactl recover/.test(await cluster.logTail(member, 1)), { what: 'its advice' })
   }
   await stopAll(cluster)
   const recover = ['recover', '--output', 'json', ...cluster.members.flatMap(({ dataDir }) => ['--data-dir', dataDir])]

@@ -41,7 +41,7 @@ after(async () => {
 })
 
 /** Fails at once if the member dies. @template T @param {Promise<T>} work */
-const alive = (work) => Promise.race([work, member.exited.then(async () => assert.fail(await cluster.lastWords(member)))])
+const alive = (work) => Promise.race([work, member.exited.then(async () => assert.fail(await cluster.logTail(member)))])
 
 /** @param {number} count @param {number} perTxn @param {number} keyBytes */
 async function fill(count, perTxn, keyBytes, lease = 0n) {
@@ -57,10 +57,10 @@ async function fill(count, perTxn, keyBytes, lease = 0n) {
 
 /** The command may outlast the member's request timeout, and still completes. @param {() => Promise<unknown>} send */
 async function emptiesInOneRevision(send) {
-  const look = () => alive(client.call(Range, { ...all, countOnly: true }))
-  const before = (await look()).header?.revision ?? 0
+  const poll = () => alive(client.call(Range, { ...all, countOnly: true }))
+  const before = (await poll()).header?.revision ?? 0
   await alive(send().catch((error) => assert.equal(error.code, 'OUTCOME_UNKNOWN')))
-  const { count, header } = await look()
+  const { count, header } = await poll()
   assert.deepEqual([count, header?.revision], [0, before + 1])
 }
 

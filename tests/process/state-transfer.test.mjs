@@ -84,7 +84,7 @@ async function startAndKill(given, afterMs) {
     /** @type {NodeJS.Timeout | undefined} */
     let last
     child.once('message', () => (last = setTimeout(kill, LONGEST_ROUND_MS)))
-    const look = async () => {
+    const poll = async () => {
       // A start removes an incomplete state, so count from the lowest number seen.
       const { length } = await statesIn(given.directory)
       fewest = Math.min(fewest, length)
@@ -92,7 +92,7 @@ async function startAndKill(given, afterMs) {
       clearInterval(watching)
       setTimeout(kill, afterMs)
     }
-    const watching = setInterval(() => void look(), 2)
+    const watching = setInterval(() => void poll(), 2)
     child.on('message', (told) => (restored ||= told === 'restored'))
     child.once('exit', (code, signal) => {
       clearInterval(watching)

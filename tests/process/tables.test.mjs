@@ -32,7 +32,7 @@ function expected(index) {
 const open = (/** @type {string} */ directory) => LmdbBackend.open({ fileSystem: new NodeFileSystem(), directory, maxDelayMs: 5 })
 
 /** @param {string} directory */
-async function writeForEver(directory) {
+async function writeForever(directory) {
   const backend = await open(directory)
   for (let index = backend.appliedIndex + 1; ; index++) {
     backend.write(index, (batch) => {
@@ -65,7 +65,7 @@ function writeAndKill(directory, afterMs) {
 }
 
 const { BALSA_TABLES } = process.env
-if (BALSA_TABLES !== undefined) await writeForEver(BALSA_TABLES)
+if (BALSA_TABLES !== undefined) await writeForever(BALSA_TABLES)
 else {
   test('the tables hold whole batches after SIGKILL at any moment', async (context) => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))

@@ -61,7 +61,7 @@ for (const release of RELEASES) {
     await cluster.start(Object.assign(member, old))
     await until(() => member.child === null, { what: `${release} to refuse the directory` })
     const refusal = release === '0.1.0' ? /CORRUPT/ : /NEWER_VERSION/
-    await until(async () => refusal.test(await cluster.lastWords(member, 5)), { what: `${refusal} in the log` })
+    await until(async () => refusal.test(await cluster.logTail(member, 5)), { what: `${refusal} in the log` })
     assert.deepEqual(checksums(member.dataDir), before)
     await cluster.start(Object.assign(member, { program: BALSAD }))
     await cluster.ready(member)

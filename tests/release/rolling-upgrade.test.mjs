@@ -50,11 +50,11 @@ for (const name of RELEASES) {
       await until(isCompacted, { what: 'log compaction' })
     }
     const transfers = async (member) =>
-      (await cluster.lastWords(member, 10_000)).match(/snapshot[\w ]* installed|installed[\w ]* snapshot/g)?.length ?? 0
+      (await cluster.logTail(member, 10_000)).match(/snapshot[\w ]* installed|installed[\w ]* snapshot/g)?.length ?? 0
 
     await fallBehind(a)
     await restart(a, BALSAD, hold)
-    assert.ok((await transfers(a)) > 0, await cluster.lastWords(a, 30))
+    assert.ok((await transfers(a)) > 0, await cluster.logTail(a, 30))
     for (const member of [b, c]) await restart(member, BALSAD, hold)
     await lead(a)
     assert.equal(await version(a), oldVersion)
@@ -62,7 +62,7 @@ for (const name of RELEASES) {
     const before = await transfers(c)
     await fallBehind(c)
     await restart(c, release.balsad)
-    assert.ok((await transfers(c)) > before, await cluster.lastWords(c, 30))
+    assert.ok((await transfers(c)) > before, await cluster.logTail(c, 30))
     await lead(c)
     await verify()
     await store.close()

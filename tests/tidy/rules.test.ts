@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type Manifest, manifestFaults } from './manifests.js'
 import { commentWidth, leftOutTests } from './shape.js'
 import type { Finding, Source } from './source.js'
-import { brokenLinks, machinePaths, mockedModules, privatePapers, sharedHooks, unfinishedMarks } from './texts.js'
+import { brokenLinks, machinePaths, mockedModules, workingNotes, sharedHooks, unfinishedMarks } from './texts.js'
 
 const file = (path: string, text: string): Source => ({ path, text })
 const inRaft = (text: string): Source => file('packages/raft/src/core/sample.ts', text)
@@ -90,9 +90,9 @@ describe('the text rules', () => {
   )
 
   it('report references to documents outside the repository', () => {
-    expect(privatePapers(inRaft(`\n// so the log goes (${'LES' + 'SONS'} C9)`))[0]).toMatchObject({ line: 2 })
-    expect(privatePapers(file('README.md', 'MIS' + 'SION.md'))).toHaveLength(1)
-    expect(privatePapers(inRaft('// the lessons of C9, a mission, FAULTS'))).toEqual([])
+    expect(workingNotes(inRaft(`\n// so the log goes (${'LES' + 'SONS'} C9)`))[0]).toMatchObject({ line: 2 })
+    expect(workingNotes(file('README.md', 'MIS' + 'SION.md'))).toHaveLength(1)
+    expect(workingNotes(inRaft('// the lessons of C9, a mission, FAULTS'))).toEqual([])
   })
 
   const documents = new Map([

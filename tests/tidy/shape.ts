@@ -4,7 +4,7 @@ import type { Finding, Source } from './source.js'
 import { hasTests, isCode, isGenerated, isSuite, lineOf, parse, walk } from './source.js'
 
 const RUNNERS = new Set(['it', 'test', 'describe', 'suite', 'bench'])
-const OUTSIDERS = new Set(['only', 'skip', 'todo', 'fails'])
+const SKIP_MODIFIERS = new Set(['only', 'skip', 'todo', 'fails'])
 const SHORT_FORMS = new Set(['xit', 'fit', 'xtest', 'xdescribe', 'fdescribe'])
 
 /** Reports unconditional `skip`, `only` and similar modifiers, which silently drop tests. `skipIf(condition)` is allowed. */
@@ -16,7 +16,7 @@ export function leftOutTests(source: Source): Finding[] {
     findings.push({ path: source.path, line: lineOf(tree, node.getStart(tree)), message: `${what} leaves tests out` })
   }
   walk(tree, (node) => {
-    if (ts.isPropertyAccessExpression(node) && OUTSIDERS.has(node.name.text)) {
+    if (ts.isPropertyAccessExpression(node) && SKIP_MODIFIERS.has(node.name.text)) {
       const runner = firstName(node.expression)
       if (runner !== undefined && RUNNERS.has(runner)) find(node, `${runner}.${node.name.text}`)
     }
@@ -25,7 +25,7 @@ export function leftOutTests(source: Source): Finding[] {
     if (called === undefined) return
     if (SHORT_FORMS.has(called) && ts.isIdentifier(node.expression)) find(node, called)
     if (RUNNERS.has(called))
-      for (const argument of node.arguments) for (const option of outsiderOptions(argument)) find(option, option.getText(tree))
+      for (const argument of node.arguments) for (const option of skipOptions(argument)) find(option, option.getText(tree))
   })
   return findings
 }
@@ -38,11 +38,11 @@ function firstName(node: ts.Expression): string | undefined {
 }
 
 /** node:test and vitest also take `{ skip: true }`. A computed value is a condition, which is allowed. */
-function outsiderOptions(argument: ts.Expression): readonly ts.PropertyAssignment[] {
+function skipOptions(argument: ts.Expression): readonly ts.PropertyAssignment[] {
   if (!ts.isObjectLiteralExpression(argument)) return []
   return argument.properties.filter(ts.isPropertyAssignment).filter((property) => {
     const constant = property.initializer.kind === ts.SyntaxKind.TrueKeyword || ts.isStringLiteralLike(property.initializer)
-    return ts.isIdentifier(property.name) && OUTSIDERS.has(property.name.text) && constant
+    return ts.isIdentifier(property.name) && SKIP_MODIFIERS.has(property.name.text) && constant
   })
 }
 

@@ -100,10 +100,10 @@ function readEndpoints(given: unknown): { readonly endpoints: readonly string[];
 async function whenReachable<Store extends { close(): Promise<void> }>(
   store: Store,
   credentials: ClientCredentials,
-  ask: () => Promise<unknown>,
+  probe: () => Promise<unknown>,
 ): Promise<Store> {
   try {
-    await ask()
+    await probe()
     return store
   } catch (error) {
     await store.close()

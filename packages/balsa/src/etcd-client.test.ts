@@ -41,15 +41,15 @@ describe('EtcdClient calls', () => {
   })
 
   it('fail over to the next endpoint when one is unreachable', async () => {
-    const [nobody] = await freePorts(1)
-    await using client = open([`127.0.0.1:${nobody}`, 'not an address', ...cluster.endpoints])
+    const [unusedPort] = await freePorts(1)
+    await using client = open([`127.0.0.1:${unusedPort}`, 'not an address', ...cluster.endpoints])
     expect((await client.call(MaintenanceService.methods.Status, {})).version).toMatch(/^3\./)
     expect((await client.call(KVService.methods.Put, { key: bytes('b'), value: bytes('1') })).header?.revision).toBeGreaterThan(1)
   })
 
   it('end at their deadline, on abort, and when the client closes', async () => {
-    const [nobody] = await freePorts(1)
-    await using client = open([`127.0.0.1:${nobody}`], 200)
+    const [unusedPort] = await freePorts(1)
+    await using client = open([`127.0.0.1:${unusedPort}`], 200)
     expect(await codeOf(client.call(KVService.methods.Put, { key: bytes('a') }))).toBe('DEADLINE')
     const controller = new AbortController()
     const aborted = client.call(KVService.methods.Put, { key: bytes('a') }, { signal: controller.signal, deadlineMs: 60_000 })

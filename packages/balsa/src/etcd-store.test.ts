@@ -110,7 +110,7 @@ describe('the store over the etcd API', () => {
   it('applies confirmed writes once and refused writes never, while members restart', () =>
     withCluster(3, async (cluster) => {
       await using store = await connect({ endpoints: cluster.endpoints, protocol: 'etcd' })
-      const said = new Map<string, string>()
+      const outcomes = new Map<string, string>()
       let confirmed = 0
       let awaited: { readonly count: number; readonly reached: () => void } | null = null
       const ended = { yes: false }
@@ -118,7 +118,7 @@ describe('the store over the etcd API', () => {
         for (let at = 0; !ended.yes; at++) {
           const key = `truth/${writer}/${at}`
           const answer = await codeOf(at % 2 === 0 ? store.append(key, 'x') : store.put(key, 'x', { ifAbsent: true }))
-          said.set(key, answer)
+          outcomes.set(key, answer)
           if (answer === 'no error') confirmed += 1
           if (awaited !== null && confirmed >= awaited.count) awaited.reached()
         }
@@ -138,10 +138,10 @@ describe('the store over the etcd API', () => {
       await Promise.all(writers)
       const present = new Map<string, number>()
       for await (const { key, value } of store.entries({ prefix: 'truth/' })) present.set(Buffer.from(key).toString(), value.length)
-      const untrue = [...said].filter(([key, answer]) =>
+      const misreported = [...outcomes].filter(([key, answer]) =>
         answer === 'no error' ? present.get(key) !== 1 : answer !== 'OUTCOME_UNKNOWN' && present.has(key),
       )
-      expect(untrue).toEqual([])
+      expect(misreported).toEqual([])
       expect([...present.values()].every((length) => length === 1)).toBe(true)
     }))
 })

@@ -1,7 +1,7 @@
 import { request } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
-import { acceptNamesakeCas } from '@balsa/host/internal'
+import { acceptSameNameCas } from '@balsa/host/internal'
 
 export interface HttpResponse {
   readonly code: number
@@ -27,7 +27,7 @@ export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: 
         response.on('error', reject)
       },
     )
-    call.on('socket', (socket) => acceptNamesakeCas(socket, tls ?? {}))
+    call.on('socket', (socket) => acceptSameNameCas(socket, tls ?? {}))
     call.on('error', (error: NodeJS.ErrnoException) => {
       reject(
         error.name === 'AbortError' || error.name === 'TimeoutError'

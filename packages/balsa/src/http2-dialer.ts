@@ -2,7 +2,7 @@ import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Strea
 import { connect as connectTcp, type LookupFunction } from 'node:net'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
-import { acceptNamesakeCas } from '@balsa/host/internal'
+import { acceptSameNameCas } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import { rotatingLookup } from './rotating-lookup.js'
 
@@ -47,7 +47,7 @@ class NodeSession implements Http2Session {
       ...secureContextOptions(tls),
       ...(plain ? { createConnection: () => connectTcp({ host, port: Number(url.port || 80), noDelay: true, lookup }) } : {}),
     })
-    acceptNamesakeCas(this.#session.socket, tls)
+    acceptSameNameCas(this.#session.socket, tls)
     this.#session.on('error', (error: Error) => this.#failed(error))
     const closed = (): void => {
       if (this.#isClosed) return

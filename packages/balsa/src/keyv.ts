@@ -66,7 +66,7 @@ export class KeyvBalsa extends EventEmitter {
     this.on('newListener', (event) => {
       if (event !== 'error') return
       if (this.#attaching?.step === 'probed') this.#attachKeyv6()
-      else this.#note('subscribed')
+      else this.#recordAttachStep('subscribed')
     })
   }
 
@@ -92,11 +92,11 @@ export class KeyvBalsa extends EventEmitter {
 
   /** Read by Keyv 6. It is false for every instance but the first, so that those add their namespace to each key. */
   get capabilities(): { readonly expires: boolean } {
-    this.#note('probed')
+    this.#recordAttachStep('probed')
     return { expires: this.#major === null }
   }
 
-  #note(step: 'probed' | 'subscribed'): void {
+  #recordAttachStep(step: 'probed' | 'subscribed'): void {
     this.#attaching = { step, namespace: this.#namespace }
     void Promise.resolve().then(() => (this.#attaching = null))
   }

@@ -51,14 +51,16 @@ const migrate = (...args: readonly string[]) => {
   const [from = '', to = ''] = clusters.map(({ endpoints }) => endpoints.join(','))
   return run(['migrate', '--from', from, '--to', to, ...args])
 }
-const NOTE = '__balsa_migration__'
+const PROGRESS_KEY = '__balsa_migration__'
 const pairs = async (store: Store, prefix = ''): Promise<readonly string[]> =>
-  (await store.range({ prefix })).entries.filter(({ key }) => text(key) !== NOTE).map(({ key, value }) => `${text(key)}=${text(value)}`)
+  (await store.range({ prefix })).entries
+    .filter(({ key }) => text(key) !== PROGRESS_KEY)
+    .map(({ key, value }) => `${text(key)}=${text(value)}`)
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
 /** Keys in the order in which they were last written. */
 const order = async (store: Store): Promise<readonly string[]> =>
   [...(await store.range({ prefix: '' })).entries]
-    .filter(({ key }) => text(key) !== NOTE)
+    .filter(({ key }) => text(key) !== PROGRESS_KEY)
     .sort((a, b) => a.modRevision - b.modRevision)
     .map(({ key }) => text(key))
 
@@ -76,14 +78,14 @@ describe('balsactl migrate', () => {
     expect(JSON.parse(first.out)).toMatchObject({ equal: true, copied: 5, from: { keys: 5 }, to: { keys: 5 }, differing: [] })
     expect(await pairs(target)).toEqual(await pairs(source))
     expect(await order(target)).toEqual(await order(source))
-    expect((await target.get(NOTE))?.key).toBeDefined()
+    expect((await target.get(PROGRESS_KEY))?.key).toBeDefined()
     await source.put('b', 'again')
     await source.delete('m')
     const second = await migrate('--once', '--finish')
     expect(second).toMatchObject({ code: 0, out: expect.stringMatching(/^copied 1 keys, deleted 1, .*\n.*\n.*\nboth are equal\n$/) })
     expect(second.err).toContain('resuming after revision')
     expect(await order(target)).toEqual(await order(source))
-    expect(await target.get(NOTE)).toBeNull()
+    expect(await target.get(PROGRESS_KEY)).toBeNull()
   })
 
   it('copies only a prefix, and keeps the lease IDs', async () => {
@@ -104,10 +106,10 @@ describe('balsactl migrate', () => {
     await target.put('foreign', '1', { lease: id })
     expect((await migrate('--prefix', 'app/', '--once')).code).toBe(0)
     await target.revokeLease(id)
-    const standIn = (await target.get('app/x'))?.lease
-    expect(await target.leases()).toEqual([standIn])
+    const targetLease = (await target.get('app/x'))?.lease
+    expect(await target.leases()).toEqual([targetLease])
     expect((await migrate('--prefix', 'app/', '--once', '--finish')).out).toMatch(/^copied 0 keys, .* mapped 1 leases/)
-    expect(await target.leases()).toEqual([standIn])
+    expect(await target.leases()).toEqual([targetLease])
   })
 
   it('keeps one lease for keys that migrate in separate runs', async () => {
@@ -125,9 +127,9 @@ describe('balsactl migrate', () => {
     expect((await migrate('--once', '--force', '--finish')).code).toBe(0)
     expect(await pairs(target)).toEqual(await pairs(source))
     await target.delete({ prefix: '' })
-    await target.put(NOTE, JSON.stringify({ source: 'abc', prefix: '', revision: 1, run: 1, step: 1 }))
+    await target.put(PROGRESS_KEY, JSON.stringify({ source: 'abc', prefix: '', revision: 1, run: 1, step: 1 }))
     expect((await migrate('--once')).err).toContain('in the middle of a migration from cluster abc')
-    await target.put(NOTE, 'something')
+    await target.put(PROGRESS_KEY, 'something')
     expect((await migrate('--once')).err).toContain('not a migration progress record')
     const endpoints = clusters[0]?.endpoints.join(',') ?? ''
     expect((await run(['migrate', '--from', endpoints, '--to', endpoints])).err).toContain('the same cluster')

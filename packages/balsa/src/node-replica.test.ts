@@ -113,9 +113,9 @@ describe('Replica.open', () => {
     const ports = await freePorts(4)
     const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}`, c: `127.0.0.1:${ports[2]}` }
     const open = (id: string, own = {}) => Replica.open({ id, dataDir: join(directory, id), members, stateMachine: new Sum(), ...own })
-    const founders = await Promise.all([open('a'), open('b'), open('c')])
-    await Promise.all(founders.map((replica) => replica.waitFor('caught-up')))
-    const leader = founders.find((replica) => replica.role === 'leader') ?? founders[0]
+    const initial = await Promise.all([open('a'), open('b'), open('c')])
+    await Promise.all(initial.map((replica) => replica.waitFor('caught-up')))
+    const leader = initial.find((replica) => replica.role === 'leader') ?? initial[0]
     await leader.propose(Uint8Array.of(7))
     const joinAs = `127.0.0.1:${ports[3]}`
     const joining = await open('d', { joinAs })
@@ -131,7 +131,7 @@ describe('Replica.open', () => {
     const late = await open('d', { joinAs })
     expect(await late.closed).toMatchObject({ code: 'REMOVED', family: 'fatal' })
     expect(late.status().state).toBe('failed')
-    await Promise.all(founders.map((replica) => replica.close()))
+    await Promise.all(initial.map((replica) => replica.close()))
   })
 
   it('switches to the new file extensions once the cluster version excludes earlier releases', async () => {
@@ -188,8 +188,8 @@ describe('Replica.open', () => {
     await replica.waitFor('caught-up', { timeoutMs: 20_000 })
     expect((await replica.propose(Uint8Array.of(2), { timeoutMs: 20_000 })).result).toBe(2)
     // `deadlineMs` used to be an absolute time here, which callers mistook for a duration.
-    const misled = replica.propose(Uint8Array.of(2), { deadlineMs: 20_000 } as object)
-    await expect(misled).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('timeoutMs') })
+    const withWrongOption = replica.propose(Uint8Array.of(2), { deadlineMs: 20_000 } as object)
+    await expect(withWrongOption).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('timeoutMs') })
   })
 
   it('grows from one member to three', async () => {

@@ -20,10 +20,10 @@ afterEach(() => rm(directory, { recursive: true, force: true }))
 
 describe('openStore', () => {
   it('keeps acknowledged writes across restarts', async () => {
-    for (let life = 1; life <= 3; life++) {
+    for (let start = 1; start <= 3; start++) {
       const store = await openStore({ dataDir })
-      expect((await store.append('lives', 'x')).valueBytes).toBe(life)
-      expect((await store.get('lives'))?.text()).toBe('x'.repeat(life))
+      expect((await store.append('lives', 'x')).valueBytes).toBe(start)
+      expect((await store.get('lives'))?.text()).toBe('x'.repeat(start))
       await store.close()
       await store.close()
     }

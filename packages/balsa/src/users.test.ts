@@ -12,8 +12,8 @@ const ROOT: Login = { user: 'root', password: 'r00t' }
 const ANN: Login = { user: 'ann', password: 'ännä' }
 
 const balsactl = async (line: string, input = '', login: Login | null = ROOT) => {
-  const who = login === null ? [] : ['--user', `${login.user}:${login.password}`]
-  return run([...line.split(' '), '--endpoints', cluster.endpoints.join(','), '--timeout', '20s', ...who], { stdin: input })
+  const loginFlags = login === null ? [] : ['--user', `${login.user}:${login.password}`]
+  return run([...line.split(' '), '--endpoints', cluster.endpoints.join(','), '--timeout', '20s', ...loginFlags], { stdin: input })
 }
 const done = async (line: string, input = '', login: Login | null = ROOT) => {
   const ran = await balsactl(line, input, login)

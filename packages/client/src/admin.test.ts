@@ -5,31 +5,31 @@ import { Admin } from './admin.js'
 import type { Client } from './client.js'
 import { type Reaction, ScriptedCluster } from './scripted-cluster.test-support.js'
 
-function adminRespondingWith(answer: unknown): { readonly admin: Admin; readonly asked: LeaderRequest[] } {
-  const asked: LeaderRequest[] = []
+function adminRespondingWith(answer: unknown): { readonly admin: Admin; readonly requests: LeaderRequest[] } {
+  const requests: LeaderRequest[] = []
   const admin = new Admin((request) => {
-    asked.push(request)
+    requests.push(request)
     return Promise.resolve(answer as StoreAnswer)
   })
-  return { admin, asked }
+  return { admin, requests }
 }
 
 describe('the admin calls of a client', () => {
   it('send all changes in one request, with force off by default', async () => {
-    const { admin, asked } = adminRespondingWith({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
+    const { admin, requests: requests } = adminRespondingWith({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
     const changes = [{ type: 'remove', id: asMemberId(2) }] as const
     expect(await admin.changeMembership(changes)).toEqual({ index: 9, ids: [3] })
     await admin.changeMembership(changes, { force: true })
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       { type: 'change', changes, force: false },
       { type: 'change', changes, force: true },
     ])
   })
 
   it('leave the transfer target to the leader when none is given', async () => {
-    const { admin, asked } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
+    const { admin, requests: requests } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     expect(await admin.transferLeadership()).toBe(4)
-    expect(asked).toEqual([{ type: 'transfer', target: null }])
+    expect(requests).toEqual([{ type: 'transfer', target: null }])
   })
 
   it('reject with OUTCOME_UNKNOWN when the response has the wrong type', async () => {
@@ -39,7 +39,7 @@ describe('the admin calls of a client', () => {
 })
 
 /** Applies `reaction` to the call's first attempt. Returns the call's outcome, and whether the client retried. */
-async function afterFirst(reaction: Reaction, ask: (client: Client) => Promise<unknown>): Promise<readonly [unknown, boolean]> {
+async function afterFirst(reaction: Reaction, call: (client: Client) => Promise<unknown>): Promise<readonly [unknown, boolean]> {
   const cluster = new ScriptedCluster()
   const client = cluster.client()
   let attempts = 0
@@ -48,7 +48,7 @@ async function afterFirst(reaction: Reaction, ask: (client: Client) => Promise<u
     attempts += 1
     return attempts === 1 ? reaction : 'serve'
   })
-  const outcome = await cluster.outcome(ask(client))
+  const outcome = await cluster.outcome(call(client))
   await cluster.settle(client.close())
   return [outcome, attempts > 1]
 }

@@ -15,17 +15,17 @@ export interface MembershipChanged {
   readonly ids: readonly number[]
 }
 
-type Ask = (request: LeaderRequest, options: CallOptions) => Promise<StoreAnswer>
+type SendRequest = (request: LeaderRequest, options: CallOptions) => Promise<StoreAnswer>
 
 /**
  * Cluster administration, served by the leader. A change is applied at most once: if its response is lost, the call rejects with
  * OUTCOME_UNKNOWN, and `members` shows the result. Every call can reject with DEADLINE, ABORTED or STOPPED.
  */
 export class Admin {
-  readonly #ask: Ask
+  readonly #send: SendRequest
 
-  constructor(ask: Ask) {
-    this.#ask = ask
+  constructor(send: SendRequest) {
+    this.#send = send
   }
 
   /**
@@ -77,7 +77,7 @@ export class Admin {
     request: LeaderRequest,
     options: CallOptions,
   ): Promise<Extract<AdminAnswer, { readonly type: T }>> {
-    const answer = await this.#ask(request, options)
+    const answer = await this.#send(request, options)
     if (answer.type === 'admin' && isOf(answer.admin, type)) return answer.admin
     throw new BalsaError('OUTCOME_UNKNOWN', `unexpected response: ${answer.type}`)
   }

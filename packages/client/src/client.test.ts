@@ -334,7 +334,7 @@ describe('outcomes', () => {
     const client = cluster.client()
     await cluster.settle(client.put('k', 'before'))
     const { clock } = cluster
-    for (const [lastsMs, limitMs, asked] of [
+    for (const [durationMs, limitMs, asked] of [
       [6, 15, 4],
       [250, 500, 12],
     ] as const) {
@@ -342,8 +342,8 @@ describe('outcomes', () => {
       const beganMs = clock.now()
       const before = cluster.member(from).requests.length
       cluster.member(from).script = () =>
-        clock.now() < beganMs + lastsMs ? { refuse: new BalsaError('TRANSFER_IN_PROGRESS', 'moving') } : 'serve'
-      clock.setTimer(lastsMs, () => {
+        clock.now() < beganMs + durationMs ? { refuse: new BalsaError('TRANSFER_IN_PROGRESS', 'moving') } : 'serve'
+      clock.setTimer(durationMs, () => {
         cluster.leader = to
       })
       await cluster.settle(client.put('k', 'after'))

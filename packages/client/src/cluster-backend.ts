@@ -142,7 +142,7 @@ export class ClusterBackend implements StoreBackend {
       onAnswer: (answer) => {
         this.#abandoned.answered(endpoint)
         if (provesLeader) this.#finder.succeeded(endpoint)
-        guard.noteAnswer(request, answer)
+        guard.recordAnswer(request, answer)
         this.#clusterVersion = Math.max(this.#clusterVersion ?? 1, connection.cluster?.version ?? 1)
         if (guard.isVerified) this.#learn(answer)
         handlers.onAnswer(withVersions(answer, connection))
@@ -202,7 +202,7 @@ export class ClusterBackend implements StoreBackend {
     const sent = connection.watch(request, credit, {
       onEvents: (watched) => {
         heardMs = clock.now()
-        guard.noteEvents(request, watched)
+        guard.recordEvents(request, watched)
         handlers.onEvents(watched)
       },
       onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, false, false)),
@@ -311,16 +311,16 @@ export class ClusterBackend implements StoreBackend {
     // An open connection loses nothing: a working member has the write, and will respond to it.
     if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < Math.max(MIN_WRITE_WAIT_MS, LOST_AFTER_TIMEOUTS * attemptTimeoutMs))
       return null
-    const unheardMs = nowMs - connection.lastProgressMs
+    const silentMs = nowMs - connection.lastProgressMs
     // On a slow link, a retry would compete with the original for bandwidth.
-    const isAnswering = unheardMs < attemptTimeoutMs
+    const isAnswering = silentMs < attemptTimeoutMs
     const leavesForMs = (isAnswering ? leaving.all : leaving.own) / MIN_BYTES_PER_MS
     if (!connection.closed && ((isAnswering && connection.isReceiving) || nowMs - beganMs < leavesForMs)) return null
     // The member responds to other requests, so this one is queued. Retries would lengthen the queue and cause more retries.
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / MIN_BYTES_PER_MS
-    if (unheardMs >= deadAfterMs && !pinger.isWorking) connection.close('requests on this connection timed out')
+    if (silentMs >= deadAfterMs && !pinger.isWorking) connection.close('requests on this connection timed out')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
   }
 }

@@ -156,11 +156,11 @@ export class ServerConnection {
       onData: (bytes) => this.#received(bytes),
       onClose: (reason) => {
         // Common causes: the peer port was given, only one side uses TLS, or a certificate was rejected.
-        const doubt =
+        const hint =
           isOpen && this.#welcome === null
             ? ', before the handshake: check that this is a client port, and whether it needs https:// or a client certificate'
             : ''
-        this.#end(new BalsaError('UNAVAILABLE', `${endpoint}: ${reason}${doubt}`))
+        this.#end(new BalsaError('UNAVAILABLE', `${endpoint}: ${reason}${hint}`))
       },
     })
     if (this.#closed) connection.close()
@@ -200,8 +200,8 @@ export class ServerConnection {
    */
   get isReceiving(): boolean {
     const { bufferedBytes } = this.#decoder
-    const lastsMs = this.#options.clock.now() - this.#partSinceMs
-    return bufferedBytes > 0 && lastsMs < PARTIAL_RESPONSE_GRACE_MS + bufferedBytes / MIN_RECEIVED_BYTES_PER_MS
+    const elapsedMs = this.#options.clock.now() - this.#partSinceMs
+    return bufferedBytes > 0 && elapsedMs < PARTIAL_RESPONSE_GRACE_MS + bufferedBytes / MIN_RECEIVED_BYTES_PER_MS
   }
 
   /** Whether a password login is in flight. */
@@ -411,7 +411,7 @@ export class ServerConnection {
 
   #response(response: ServerResponse): void {
     if (response.type === 'error' && response.id === 0) throw errorFromWire(response.error)
-    if (response.type === 'welcome') return this.#welcomed(response.welcome)
+    if (response.type === 'welcome') return this.#onWelcome(response.welcome)
     if (this.#welcome === null) throw this.#malformed('a response before the handshake')
     if (response.type === 'cluster') {
       this.#cluster = response.cluster
@@ -466,7 +466,7 @@ export class ServerConnection {
     this.#failWatch(watch, errorFromWire(response.error))
   }
 
-  #welcomed(welcome: Welcome): void {
+  #onWelcome(welcome: Welcome): void {
     if (this.#welcome !== null) throw this.#malformed('a second welcome')
     if (welcome.protocol < CLIENT_PROTOCOL.min || welcome.protocol > CLIENT_PROTOCOL.max) {
       throw new BalsaError(

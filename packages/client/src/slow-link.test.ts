@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
 import { encodeResponse, ScriptedCluster } from './scripted-cluster.test-support.js'
 
-const PIECES = 10
-const PIECE_MS = 400
+const CHUNKS = 10
+const CHUNK_MS = 400
 const value = new Uint8Array(100_000).fill(1)
 const record = { createRevision: 2, modRevision: 2, version: 1, lease: 0n, value }
 
@@ -26,9 +26,9 @@ describe('on a slow link, the client', () => {
       const id = 'id' in request ? request.id : 0
       const [connection] = member.connections
       const answer = encodeResponse({ type: 'value', id, revision: 2, ageMs: 0, record })
-      const length = answer.length / PIECES
-      for (let at = 1; at < PIECES; at++)
-        cluster.clock.setTimer(at * PIECE_MS, () => connection?.write(answer.slice(Math.floor(at * length), Math.floor((at + 1) * length))))
+      const length = answer.length / CHUNKS
+      for (let at = 1; at < CHUNKS; at++)
+        cluster.clock.setTimer(at * CHUNK_MS, () => connection?.write(answer.slice(Math.floor(at * length), Math.floor((at + 1) * length))))
       return { send: answer.slice(0, Math.floor(length)) }
     }
     const client = cluster.client()
@@ -69,7 +69,7 @@ describe('on a slow link, the client', () => {
   it('waits for a partly received etcd response without retrying', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) =>
-      stream.answerSlowly(encodeRangeResponse({ header: HEADER(2), kvs: [{ key: value.slice(0, 1), ...record }] }), PIECES, PIECE_MS)
+      stream.answerSlowly(encodeRangeResponse({ header: HEADER(2), kvs: [{ key: value.slice(0, 1), ...record }] }), CHUNKS, CHUNK_MS)
     expect((await etcd.settle(etcd.store().get('k')))?.value.length).toBe(value.length)
     expect(etcd.log).toEqual(['a:1 Range'])
   })

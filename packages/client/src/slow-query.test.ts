@@ -5,7 +5,7 @@ import { HEADER, ScriptedEtcd } from './etcd/scripted-etcd.test-support.js'
 import { ScriptedCluster } from './scripted-cluster.test-support.js'
 
 const TAKES_MS = 20_000
-const PATIENT = { deadlineMs: 60_000 }
+const LONG_DEADLINE = { deadlineMs: 60_000 }
 const ALL = { prefix: '' }
 
 /** Makes the leader report progress on the first request of this type for `worksForMs`. */
@@ -20,21 +20,21 @@ function slow(worksForMs: number, type: 'query' | 'get' = 'query') {
       cluster.clock.setTimer(atMs, () => connection && leader.reply(connection, { type: 'working', id: request.id }))
     return { answerAfterMs: TAKES_MS }
   }
-  const asked = () => [...cluster.members.values()].map(({ requests }) => requests.filter((request) => request.type === type).length)
-  return { cluster, leader, client: cluster.client(), asked }
+  const queryCounts = () => [...cluster.members.values()].map(({ requests }) => requests.filter((request) => request.type === type).length)
+  return { cluster, leader, client: cluster.client(), asked: queryCounts }
 }
 
 describe('a slow query', () => {
   it('is not retried while the member reports progress', async () => {
-    const { cluster, leader, client, asked } = slow(TAKES_MS)
-    expect(await cluster.settle(client.range(ALL, PATIENT))).toMatchObject({ count: 0 })
-    expect([asked(), leader.connectionsSeen]).toEqual([[1, 0, 0], 1])
+    const { cluster, leader, client, asked: queryCounts } = slow(TAKES_MS)
+    expect(await cluster.settle(client.range(ALL, LONG_DEADLINE))).toMatchObject({ count: 0 })
+    expect([queryCounts(), leader.connectionsSeen]).toEqual([[1, 0, 0], 1])
   })
 
   it('is retried soon after the progress reports stop', async () => {
-    const { cluster, client, asked } = slow(8000)
-    await cluster.settle(client.range(ALL, PATIENT))
-    expect(asked()[0]).toBe(2)
+    const { cluster, client, asked: queryCounts } = slow(8000)
+    await cluster.settle(client.range(ALL, LONG_DEADLINE))
+    expect(queryCounts()[0]).toBe(2)
     expect(cluster.clock.now()).toBeGreaterThan(8000)
     expect(cluster.clock.now()).toBeLessThan(9500)
   })
@@ -68,7 +68,7 @@ describe('a slow query to etcd', () => {
 
   it('is sent once to each server', async () => {
     const etcd = slowEtcd()
-    await etcd.settle(etcd.store().range(ALL, PATIENT))
+    await etcd.settle(etcd.store().range(ALL, LONG_DEADLINE))
     expect(etcd.log).toEqual(['a:1 Range', 'b:1 Range'])
     expect(etcd.clock.now()).toBeLessThan(TAKES_MS + 100)
   })
@@ -76,7 +76,7 @@ describe('a slow query to etcd', () => {
   it('is retried when a server stops responding to pings', async () => {
     const etcd = slowEtcd()
     etcd.react = () => undefined
-    const page = etcd.store().range(ALL, PATIENT)
+    const page = etcd.store().range(ALL, LONG_DEADLINE)
     await etcd.clock.advanceAsync(TAKES_MS)
     etcd.mute.add('a:1')
     etcd.react = (stream) => stream.answer(ANSWER)

@@ -4,7 +4,7 @@ import { alarmTexts, healthOf, lagOf, logScale, placeOn, quorumVerdict, roleOf, 
 
 type Status = NonNullable<MemberReport['status']>
 
-const words = (role: Status['role'], lastIndex: number, appliedIndex = lastIndex): Status => ({
+const statusOf = (role: Status['role'], lastIndex: number, appliedIndex = lastIndex): Status => ({
   ...{ version: '1', role, term: 3, leaderId: 'a', commitIndex: appliedIndex, appliedIndex, firstIndex: 1, lastIndex, snapshotIndex: 0 },
   ...{ logBytes: 0, revision: 1, keys: 0, dataBytes: 0, sessions: 0, stateHash: '', stateHashIndex: appliedIndex },
 })
@@ -12,7 +12,7 @@ const words = (role: Status['role'], lastIndex: number, appliedIndex = lastIndex
 const FED = { lag: 0, healthy: true, heardMsAgo: 3, sending: 'replicate', stage: 'settled' } as const
 
 const member = (id: string, more: Partial<MemberReport> = {}): MemberReport => ({
-  ...{ id, name: `n-${id}`, kind: 'voter', peerAddress: '', clientAddress: '', status: words(id === 'a' ? 'leader' : 'follower', 100) },
+  ...{ id, name: `n-${id}`, kind: 'voter', peerAddress: '', clientAddress: '', status: statusOf(id === 'a' ? 'leader' : 'follower', 100) },
   ...{ error: null, toLeader: FED },
   ...more,
 })
@@ -56,7 +56,7 @@ describe('a member', () => {
       member('b', { toLeader: { ...FED, healthy: false, heardMsAgo: 4000 } }),
       member('b', { toLeader: { ...FED, sending: 'snapshot' } }),
       member('b', { toLeader: { ...FED, stage: 'joining' } }),
-      member('b', { status: { ...words('follower', 5), leaderId: null } }),
+      member('b', { status: { ...statusOf('follower', 5), leaderId: null } }),
     ].map((one) => healthOf(one, report([one])))
     expect(texts.map(({ level, text }) => `${level} ${text}`)).toEqual([
       'good healthy',
@@ -71,16 +71,22 @@ describe('a member', () => {
   })
 
   it('is labelled with its most specific role', () => {
-    const kinds = [member('a'), member('b'), member('b', { kind: 'learner' }), gone('b'), member('b', { status: words('preCandidate', 1) })]
+    const kinds = [
+      member('a'),
+      member('b'),
+      member('b', { kind: 'learner' }),
+      gone('b'),
+      member('b', { status: statusOf('preCandidate', 1) }),
+    ]
     expect(kinds.map(roleOf)).toEqual(['leader', 'follower', 'learner', 'voter', 'pre-candidate'])
   })
 })
 
 describe('positions in the log', () => {
   it('share one scale, wide enough that a lag of one entry looks small', () => {
-    const near = report([member('a', { status: words('leader', 1000) }), member('b', { status: words('follower', 999) })])
+    const near = report([member('a', { status: statusOf('leader', 1000) }), member('b', { status: statusOf('follower', 999) })])
     expect(logScale(near)).toEqual({ from: 950, to: 1000 })
-    const far = report([member('a', { status: words('leader', 1000) }), member('b', { status: words('follower', 600) }), gone('c')])
+    const far = report([member('a', { status: statusOf('leader', 1000) }), member('b', { status: statusOf('follower', 600) }), gone('c')])
     expect(logScale(far)).toEqual({ from: 500, to: 1000 })
     expect([500, 750, 1000, 1].map((index) => placeOn(logScale(far), index))).toEqual([0, 50, 100, 0])
     expect(far.members.map((one) => lagOf(one, far))).toEqual([0, 400, null])

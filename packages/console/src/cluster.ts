@@ -29,15 +29,15 @@ export function quorumVerdict(report: ClusterReport): Verdict {
   const down = voters.filter((member) => !isUp(member))
   const needed = Math.floor(voters.length / 2) + 1
   const spare = voters.length - down.length - needed
-  const whoIsDown = down.length === 0 ? '' : `${listed(down.map(({ name }) => name))} ${down.length === 1 ? 'is' : 'are'} missing. `
+  const downText = down.length === 0 ? '' : `${listed(down.map(({ name }) => name))} ${down.length === 1 ? 'is' : 'are'} missing. `
   if (report.leaderId === null || spare < 0) {
     const why = spare < 0 ? `${needed} of ${voters.length} voting members are needed.` : 'An election is in progress.'
-    return { level: 'bad', text: `${whoIsDown}No leader is known: writes and linearizable reads wait or are refused. ${why}` }
+    return { level: 'bad', text: `${downText}No leader is known: writes and linearizable reads wait or are refused. ${why}` }
   }
   if (voters.length === 1) return { level: 'warn', text: 'A single member: the cluster tolerates no failure.' }
-  if (spare === 0) return { level: 'warn', text: `${whoIsDown}The cluster is available, but cannot lose another member.` }
+  if (spare === 0) return { level: 'warn', text: `${downText}The cluster is available, but cannot lose another member.` }
   const margin = `can lose ${formatCount(spare)} more ${spare === 1 ? 'member' : 'members'}`
-  if (down.length > 0) return { level: 'warn', text: `${whoIsDown}The cluster is available and ${margin}.` }
+  if (down.length > 0) return { level: 'warn', text: `${downText}The cluster is available and ${margin}.` }
   return { level: 'good', text: `All ${voters.length} voting members are up. The cluster ${margin}.` }
 }
 

@@ -15,7 +15,7 @@ describe('following a prefix', () => {
     const abort = new AbortController()
     const seen: string[] = []
     const ended = follow(gateway, new Place(fromText('w/')), abort.signal, {
-      onTrouble: (reason) => {
+      onError: (reason) => {
         seen.push(`trouble: ${reason}`)
         void Promise.all(['v', 'w/1', 'w/2'].map((key) => putIfUnchanged(gateway, fromText(key), fromText('x'), 0)))
       },
@@ -40,7 +40,7 @@ describe('an interrupted watch', () => {
   /** Follows scripted streams, and returns the start revision that each one was requested with. */
   async function run(streams: readonly (readonly object[])[], place = new Place(fromText('k'))) {
     const asked: (string | undefined)[] = []
-    const troubles: (string | null)[] = []
+    const errors: (string | null)[] = []
     const gaps: (readonly [number, number])[] = []
     const abort = new AbortController()
     let listeners = 0
@@ -57,11 +57,11 @@ describe('an interrupted watch', () => {
     const ended = follow(gateway, place, abort.signal, {
       onEvents: () => {},
       onGap: (...gap) => void gaps.push(gap),
-      onTrouble: (reason) => void troubles.push(reason),
+      onError: (reason) => void errors.push(reason),
     })
     ended.catch(() => {})
     await vi.advanceTimersByTimeAsync(10_000)
-    return { asked, troubles, gaps, ended, listeners }
+    return { asked, errors, gaps, ended, listeners }
   }
 
   it("resumes after its last event, not at the store's revision", async () => {
@@ -73,8 +73,8 @@ describe('an interrupted watch', () => {
   })
 
   it('resumes at the compacted revision, and reports the reason', async () => {
-    const { asked, troubles } = await run([[{ canceled: true, compact_revision: '50', cancel_reason: 'compacted' }]])
-    expect([asked, troubles[0]]).toEqual([[undefined, '50'], 'compacted'])
+    const { asked, errors } = await run([[{ canceled: true, compact_revision: '50', cancel_reason: 'compacted' }]])
+    expect([asked, errors[0]]).toEqual([[undefined, '50'], 'compacted'])
   })
 
   it('reports the gap when missed events were compacted', async () => {

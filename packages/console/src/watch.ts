@@ -17,7 +17,7 @@ export interface Follower {
   /** The revisions from `from` to `to`, inclusive, were compacted before they could be read. */
   onGap(from: number, to: number): void
   /** Reports why the watch is interrupted, or null once it is running. */
-  onTrouble(reason: string | null): void
+  onError(reason: string | null): void
 }
 
 interface WireWatch {
@@ -57,18 +57,18 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
         if (place.from > 0 && oldest > place.from) follower.onGap(place.from, oldest - 1)
         place.from = Math.max(place.from, oldest)
         if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
-        if (message.created === true) follower.onTrouble(null)
+        if (message.created === true) follower.onError(null)
         const events = (message.events ?? []).map(eventOf)
         // The header has the store's revision, which is ahead of a lagging watch. Use it only to start a new watch.
         const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
         place.from = Math.max(place.from, last + 1)
         if (events.length > 0) follower.onEvents(events)
       }
-      follower.onTrouble('The member has ended the stream.')
+      follower.onError('The member has ended the stream.')
     } catch (error) {
       if (signal.aborted) return
       if (error instanceof Refused && (error.wantsLogin || (error.status > 0 && error.status < 500))) throw error
-      follower.onTrouble(messageOf(error))
+      follower.onError(messageOf(error))
     }
     await pause(signal)
   }

@@ -76,10 +76,10 @@ function watch({ machine, clock }: Setup): Promise<number> {
   return new Promise((resolve) => {
     let seen = 0
     const pull = (): void => {
-      for (let room = 64 * 1024; room > 0; ) {
-        const delivery = watcher.pull(room)
+      for (let remaining = 64 * 1024; remaining > 0; ) {
+        const delivery = watcher.pull(remaining)
         if (delivery?.type !== 'events') return
-        room -= delivery.bytes + delivery.passedBytes
+        remaining -= delivery.bytes + delivery.passedBytes
         seen += delivery.events.length
       }
       if (seen < KEYS) clock.defer(pull)

@@ -207,15 +207,15 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   ready(): Promise<void> | null {
-    if (this.#hasRoom()) return null
+    if (this.#hasBufferSpace()) return null
     const { clock } = this.#context
     const untilMs = clock.now() + MAX_WAIT_MS
-    return this.#context.until(() => this.#hasRoom() || clock.now() > untilMs)
+    return this.#context.until(() => this.#hasBufferSpace() || clock.now() > untilMs)
   }
 
-  #hasRoom(): boolean {
+  #hasBufferSpace(): boolean {
     const { state, checkpointer, reclaimer } = this.#usable()
-    return state.segments.hasRoom && !checkpointer.isBehind && !reclaimer.isBehind
+    return state.segments.hasBufferSpace && !checkpointer.isBehind && !reclaimer.isBehind
   }
 
   limitDurability(index: number): void {

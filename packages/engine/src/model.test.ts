@@ -114,7 +114,7 @@ test('commands give the same results and tables when the history shares its valu
     const fileSystem = new MemoryFileSystem()
     const model = new MemoryBackend({ persistent: true })
     const expected = new KvStateMachine({ backend: model })
-    for (let life = 0; life < 3; life++) {
+    for (let start = 0; start < 3; start++) {
       const engine = await open(fileSystem)
       const actual = new KvStateMachine({ backend: engine })
       for (let count = 0; count < 200; count++) {

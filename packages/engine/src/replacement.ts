@@ -50,7 +50,7 @@ export class Replacement implements BackendReplacement {
     await this.#writing
     await state.context.until(() => {
       this.#check()
-      return state.segments.hasRoom
+      return state.segments.hasBufferSpace
     })
   }
 

@@ -76,9 +76,9 @@ test('reclamation that ran out of space resumes without a further write', async 
 
 test('many restarts do not leave many files', async () => {
   const fileSystem = new MemoryFileSystem()
-  for (let life = 0; life < 100; life++) {
+  for (let start = 0; start < 100; start++) {
     const engine = await open(fileSystem, { limits: { chunkBytes: 4096 } })
-    await churn(engine, new SeededRandom(life), 1)
+    await churn(engine, new SeededRandom(start), 1)
     await engine.close()
   }
   await idle()

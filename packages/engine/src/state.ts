@@ -66,7 +66,7 @@ export class State {
   async writeNodes(cut: Cut, check: () => void): Promise<void> {
     await this.context.inSlices(this.#nodeSteps(cut), () => {
       check()
-      return this.segments.hasRoom
+      return this.segments.hasBufferSpace
     })
     await this.segments.writeSpares(null)
   }

@@ -5,9 +5,9 @@ import { offAbort, onAbort } from './abort-listeners.js'
 it('notifies every remaining callback through one listener, and removes it with the last callback', () => {
   const controller = new AbortController()
   const { signal } = controller
-  const told: number[] = []
+  const called: number[] = []
   const callbacks = Array.from({ length: 20 }, (_, at) => () => {
-    told.push(at)
+    called.push(at)
     // A callback may unregister others.
     if (at === 3) offAbort(signal, callbacks[4] ?? expect.fail())
   })
@@ -19,5 +19,5 @@ it('notifies every remaining callback through one listener, and removes it with 
   for (const callback of callbacks.slice(0, 7)) onAbort(signal, callback)
   offAbort(signal, callbacks[1] ?? expect.fail())
   controller.abort()
-  expect(told).toEqual([0, 2, 3, 5, 6])
+  expect(called).toEqual([0, 2, 3, 5, 6])
 })

@@ -1,5 +1,5 @@
 /** Behind so many gaps the rest moves up. */
-const TIDY_ABOVE = 1024
+const COMPACT_ABOVE = 1024
 
 /** First in, first out. An array does it too, but with some ten thousand items each `shift` moves all that are left. */
 export class Fifo<Item extends object> {
@@ -26,7 +26,7 @@ export class Fifo<Item extends object> {
     this.#items[this.#head] = undefined
     this.#head += 1
     if (this.#head === this.#items.length) this.clear()
-    else if (this.#head >= TIDY_ABOVE && this.#head * 2 > this.#items.length) {
+    else if (this.#head >= COMPACT_ABOVE && this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head)
       this.#head = 0
     }

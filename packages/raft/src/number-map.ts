@@ -60,7 +60,7 @@ export class NumberMap<Value> {
   /**
    * Where the search for `key` begins. Multiplication by 2^32 / golden ratio spreads consecutive keys and those with a common factor alike.
    */
-  #home(key: number): number {
+  #idealSlot(key: number): number {
     return Math.imul(key | 0, 0x9e3779b1) >>> this.#shift
   }
 
@@ -68,7 +68,7 @@ export class NumberMap<Value> {
   #slotOf(key: number): number {
     const keys = this.#keys
     const mask = keys.length - 1
-    let slot = this.#home(key)
+    let slot = this.#idealSlot(key)
     for (let found = keys[slot]; found !== key && found !== FREE; found = keys[slot]) slot = (slot + 1) & mask
     return slot
   }
@@ -82,7 +82,7 @@ export class NumberMap<Value> {
     for (let next = (gap + 1) & mask; ; next = (next + 1) & mask) {
       const key = keys[next] as number
       if (key === FREE) break
-      const distance = (next - this.#home(key)) & mask
+      const distance = (next - this.#idealSlot(key)) & mask
       if (distance < ((next - gap) & mask)) continue
       keys[gap] = key
       values[gap] = values[next]

@@ -6,7 +6,7 @@ import { until } from '../../local-cluster.mjs'
 /** @typedef {import('./authority.mjs').Intermediate} Intermediate */
 
 const ACCOUNTS = '/api/v1/namespaces/default/serviceaccounts'
-const PATIENT = { timeoutMs: 120_000, intervalMs: 500 }
+const LONG_WAIT = { timeoutMs: 120_000, intervalMs: 500 }
 
 /** @param {import('../kubernetes.mjs').Context} context */
 export async function rotate({ api, plane, checks }) {
@@ -31,7 +31,7 @@ export async function rotate({ api, plane, checks }) {
             () => works,
             () => !works,
           ),
-        { what: url, ...PATIENT },
+        { what: url, ...LONG_WAIT },
       )
   }
   await checks.check('members trust their intermediate CA, and not its sibling', async () => {
@@ -65,7 +65,7 @@ export async function rotate({ api, plane, checks }) {
       await everywhere(second.ca, first, false)
     }
     await Promise.all([load(), steps().finally(() => (state.done = true))])
-    await until(() => watch.events.length >= written.length, { what: 'all events', ...PATIENT })
+    await until(() => watch.events.length >= written.length, { what: 'all events', ...LONG_WAIT })
     watch.close()
     assert.deepEqual(watch.events, written)
     process.stdout.write(`  ${2 * written.length} writes during the rotation\n`)

@@ -97,7 +97,7 @@ export const liveness = [
   {
     key: 'L14',
     title: 'maintenance polls without a pause',
-    patches: [['kv/machine/maintenance', 'return this.#again(waitMs);', 'return this.#again(0);']],
+    patches: [['kv/machine/maintenance', 'return this.#schedulePoll(waitMs);', 'return this.#schedulePoll(0);']],
     swarm: ['drills'],
   },
   {

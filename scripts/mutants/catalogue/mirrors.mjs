@@ -45,7 +45,11 @@ export const mirrors = [
     key: 'MI5',
     title: 'a mirror counts its age from a response of the store, whatever its watch has delivered',
     patches: [
-      [FOLLOWER, "this.reach(await this.#storeRevision(this.#patient), 'sync', this.#patient)", 'this.#storeRevision(this.#patient)'],
+      [
+        FOLLOWER,
+        "this.reach(await this.#storeRevision(this.#noDeadline), 'sync', this.#noDeadline)",
+        'this.#storeRevision(this.#noDeadline)',
+      ],
     ],
     swarm: ['store'],
   },

@@ -58,7 +58,7 @@ export const progress = [
     patches: [
       [
         'service/flow/watch-stream',
-        'this.#divided === null && !this.#ready.has(watch) && (watch.watcher?.position ?? 0) >= revision && ',
+        'this.#partlySent === null && !this.#ready.has(watch) && (watch.watcher?.position ?? 0) >= revision && ',
         '',
       ],
     ],
@@ -67,7 +67,7 @@ export const progress = [
   {
     key: 'P10',
     title: "etcd's watch stream interleaves fragments with other responses",
-    patches: [['service/flow/watch-stream', 'this.#divided = more ? watch : null;', '']],
+    patches: [['service/flow/watch-stream', 'this.#partlySent = more ? watch : null;', '']],
     swarm: ['store'],
   },
 ]

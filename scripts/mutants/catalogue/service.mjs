@@ -52,7 +52,7 @@ export const service = [
   {
     key: 'S8',
     title: 'a read is authorized only before the member has caught up',
-    patches: [['service/store/guarded-store', 'this.#demand(rule);\n        const answer', 'const answer']],
+    patches: [['service/store/guarded-store', 'this.#authorize(rule);\n        const answer', 'const answer']],
     swarm: ['access'],
     tests: ['packages/service/src/store/guarded-store.test.ts'],
   },

@@ -6,12 +6,12 @@ import { exitCodeOfSignal, type GuardedOptions, runGuarded, Signals } from './gu
 
 const guarded = async (
   options: Omit<GuardedOptions, 'signals' | 'onStartError' | 'atTerminal'>,
-  complaints: string[] = [],
+  errors: string[] = [],
   atTerminal = false,
 ): Promise<number> => {
   const signals = new Signals(() => undefined)
   try {
-    return await runGuarded({ ...options, atTerminal, signals, onStartError: (text) => void complaints.push(text) })
+    return await runGuarded({ ...options, atTerminal, signals, onStartError: (text) => void errors.push(text) })
   } finally {
     signals.close()
   }
@@ -53,15 +53,15 @@ describe('a guarded process', () => {
   it('exits with 127 for a missing program, like a shell', async () => {
     const { signal } = new AbortController()
     const nothing = { environment: {}, signal, killAfterMs: 1 }
-    const complaints: string[] = []
-    expect(await guarded({ command: ['/no/such/program'], ...nothing }, complaints)).toBe(127)
-    expect(complaints).toEqual(['/no/such/program: no such program'])
+    const errors: string[] = []
+    expect(await guarded({ command: ['/no/such/program'], ...nothing }, errors)).toBe(127)
+    expect(errors).toEqual(['/no/such/program: no such program'])
   })
 
   it.runIf(hasSignals)('exits with 126 for a program that is not executable, like a shell (needs POSIX permissions)', async () => {
-    const complaints: string[] = []
-    expect(await guarded({ command: ['/'], environment: {}, signal: new AbortController().signal, killAfterMs: 1 }, complaints)).toBe(126)
-    expect(complaints).toEqual(['/: cannot be run (EACCES)'])
+    const errors: string[] = []
+    expect(await guarded({ command: ['/'], environment: {}, signal: new AbortController().signal, killAfterMs: 1 }, errors)).toBe(126)
+    expect(errors).toEqual(['/: cannot be run (EACCES)'])
   })
 
   it.runIf(hasSignals).each([false, true])('gets SIGTERM, then SIGKILL with its children; at a terminal: %s', async (atTerminal) => {
@@ -69,28 +69,28 @@ describe('a guarded process', () => {
     const file = (name: string): string => JSON.stringify(join(directory, name))
     const up = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 20_000 }).toBe(true)
     const live = 'setInterval(() => 0, 1000)'
-    const polite = new AbortController()
+    const graceful = new AbortController()
     const first = run(
       `process.on("SIGTERM", () => process.exit(7)); ${live}; fs.writeFileSync(${file('polite')}, "")`,
-      polite,
+      graceful,
       10_000,
       atTerminal,
     )
     await up('polite')
-    polite.abort()
+    graceful.abort()
     expect(await first).toBe(7)
-    const stubborn = new AbortController()
-    const deaf = `process.on("SIGTERM", () => 0); ${live}; fs.writeFileSync`
-    const child = `${deaf}(${file('child')}, String(process.pid))`
+    const forced = new AbortController()
+    const ignoresSigterm = `process.on("SIGTERM", () => 0); ${live}; fs.writeFileSync`
+    const child = `${ignoresSigterm}(${file('child')}, String(process.pid))`
     const second = run(
-      `child_process.spawn(process.execPath, ["-e", ${JSON.stringify(child)}]); ${deaf}(${file('parent')}, "")`,
-      stubborn,
+      `child_process.spawn(process.execPath, ["-e", ${JSON.stringify(child)}]); ${ignoresSigterm}(${file('parent')}, "")`,
+      forced,
       100,
       atTerminal,
     )
     await up('parent')
     await up('child')
-    stubborn.abort()
+    forced.abort()
     expect(await second).toBe(128 + 9)
     const pid = Number(readFileSync(join(directory, 'child'), 'utf8'))
     await expect.poll(() => hasEnded(pid), { timeout: 20_000 }).toBe(true)

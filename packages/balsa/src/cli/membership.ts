@@ -45,11 +45,11 @@ export const describe = ({ name, id }: Pick<MemberDetail, 'name' | 'id'>): strin
 export function quorumText(voters: number, silent = 0): string {
   const majority = Math.floor(voters / 2) + 1
   const spare = Math.max(0, voters - majority - silent)
-  const bears =
+  const tolerance =
     silent === 0
       ? `${spare === 0 ? 'none' : spare} may fail`
       : `${silent} ${silent === 1 ? 'is' : 'are'} unreachable, ${spare === 0 ? 'no other' : `${spare} more`} may fail`
-  return voters === 1 ? '1 voter, no fault tolerance' : `${voters} voters, quorum ${majority}, ${bears}`
+  return voters === 1 ? '1 voter, no fault tolerance' : `${voters} voters, quorum ${majority}, ${tolerance}`
 }
 
 /** The members that vote now. This excludes learners and joining witnesses, and includes a member that is being replaced. */
@@ -145,8 +145,8 @@ export function progressOf(view: MembersView, id: number): string | null {
   if (!healthy) return `${escapeControl(name)} is not responding: waiting for it to start`
   if (sending === 'snapshot') return `${escapeControl(name)} is receiving a snapshot`
   const behind = lag === 0 ? 'up to date' : `${lag} entries behind`
-  const goes = replaced === null || replaced === undefined ? '' : `, replacing ${describe(replaced)}`
-  return `${escapeControl(name)} is catching up: ${rounds} rounds done, ${behind}${goes}`
+  const replacing = replaced === null || replaced === undefined ? '' : `, replacing ${describe(replaced)}`
+  return `${escapeControl(name)} is catching up: ${rounds} rounds done, ${behind}${replacing}`
 }
 
 /** Prints progress messages to standard error, rate-limited and without consecutive duplicates. */

@@ -43,9 +43,9 @@ export function table(
 
 /** `label` followed by `text`, which wraps at spaces where it can and continues under its own start. */
 function hanging(label: string, text: string, width: number): string {
-  const room = Math.max(MIN_WRAP_WIDTH, width - label.length)
-  if (text.length <= room) return label + text
-  const lines = text.match(new RegExp(`.{1,${room}}(?: |$)|.{${room}}`, 'gsu')) ?? []
+  const textWidth = Math.max(MIN_WRAP_WIDTH, width - label.length)
+  if (text.length <= textWidth) return label + text
+  const lines = text.match(new RegExp(`.{1,${textWidth}}(?: |$)|.{${textWidth}}`, 'gsu')) ?? []
   return label + lines.map((line) => line.trimEnd()).join(`\n${' '.repeat(label.length)}`)
 }
 

@@ -22,24 +22,24 @@ export async function newPassword(io: Io, name: string): Promise<string> {
 /** Reads one line per prompt without echo. Returns fewer if the input ends, and at most one if it is not a terminal. */
 async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly string[]> {
   const { stdin } = io
-  const ask = (at: number): void => io.err(prompts[at] ?? '')
+  const prompt = (at: number): void => io.err(prompts[at] ?? '')
   if (!isTerminal(stdin)) {
     const line = await firstLine({ stdin })
     return line === null ? [] : [line]
   }
-  const nowhere = new Writable({ write: (_bytes, _encoding, done) => done() })
-  const lines = createInterface({ input: stdin, output: nowhere, terminal: true })
+  const discard = new Writable({ write: (_bytes, _encoding, done) => done() })
+  const lines = createInterface({ input: stdin, output: discard, terminal: true })
   // In raw mode, Ctrl-C arrives as a key press.
   lines.once('SIGINT', () => lines.close())
   const typed: string[] = []
   // Prompt only after echo is off, because a script may respond at once.
-  ask(0)
+  prompt(0)
   try {
     for await (const line of lines) {
       typed.push(line)
       if (typed.length === prompts.length) break
       io.err('\n')
-      ask(typed.length)
+      prompt(typed.length)
     }
     return typed
   } finally {

@@ -61,8 +61,8 @@ export function planRecovery(survivors: readonly Survivor[], force: boolean): Re
   const kept = choose(survivors, force)
   const { configuration, identity } = kept.survey
   // A witness with a more up-to-date log would not vote for any member that has data.
-  const electors = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0 && mayVoteFor(survey, kept.survey))
-  requireLostQuorum(electors, configuration, force)
+  const voters = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0 && mayVoteFor(survey, kept.survey))
+  requireLostQuorum(voters, configuration, force)
   const own = configuration.members.find(({ id }) => id === identity.memberId)
   const others = configuration.members.map(({ id }) => id).filter((id) => id !== identity.memberId)
   return {
@@ -100,11 +100,11 @@ function requireOneCluster(survivors: readonly Survivor[]): void {
     )
   }
   for (const [at, survivor] of survivors.entries()) {
-    const twin = survivors.slice(0, at).find((other) => idOf(other) === idOf(survivor))
-    if (twin === undefined) continue
+    const duplicate = survivors.slice(0, at).find((other) => idOf(other) === idOf(survivor))
+    if (duplicate === undefined) continue
     throw new BalsaError(
       'IDENTITY_MISMATCH',
-      `${twin.directory} and ${survivor.directory} both belong to member ${formatId(idOf(survivor))}`,
+      `${duplicate.directory} and ${survivor.directory} both belong to member ${formatId(idOf(survivor))}`,
       {
         hint: 'One of them is a copy: give only the one that the member used last.',
       },
@@ -146,18 +146,19 @@ function requireLostQuorum(survivors: readonly Survivor[], { voters, votersOutgo
 
 function quorumText(survivors: readonly Survivor[], configuration: Configuration): string {
   const { voters, votersOutgoing } = configuration
-  const words = (ids: readonly MemberId[]): string =>
+  const describeVoters = (ids: readonly MemberId[]): string =>
     `${ids.map((id) => `${nameOf(configuration, id)} (${formatId(id)})`).join(', ')}; ${majority(ids)} of them are needed, ${present(ids, survivors)} ${present(ids, survivors) === 1 ? 'is' : 'are'} here`
-  const joint = votersOutgoing.length === 0 ? '' : ` A membership change was in progress; previous voters: ${words(votersOutgoing)}.`
-  return `voters ${words(voters)}.${joint}`
+  const joint =
+    votersOutgoing.length === 0 ? '' : ` A membership change was in progress; previous voters: ${describeVoters(votersOutgoing)}.`
+  return `voters ${describeVoters(voters)}.${joint}`
 }
 
 function reasonFor({ survey, directory }: Survivor, survivors: readonly Survivor[]): string {
-  const sure =
+  const committedText =
     survey.snapshotIndex === 0
       ? ''
       : `; up to index ${survey.snapshotIndex}, where its snapshot ends, it is certain that the cluster committed it`
-  const log = `its last entry has term ${survey.lastTerm} at index ${survey.lastIndex}${sure}`
+  const log = `its last entry has term ${survey.lastTerm} at index ${survey.lastIndex}${committedText}`
   if (survivors.length === 1) return log
   if (survivors.some((other) => isContradicted(other) && compare(other.survey, survey) > 0))
     return `the member with a longer log has diverged or was rolled back: ${log}`

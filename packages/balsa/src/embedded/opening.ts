@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
 import { type Logger, SILENT_LOGGER } from '@balsa/server'
-import { HISTORY_GAVE_WAY } from '@balsa/service/internal'
+import { COMPACTED_EARLY } from '@balsa/service/internal'
 
 /** The caller's abort signal and log outputs, used while a member opens. */
 export interface OpenContext {
@@ -15,7 +15,7 @@ export interface OpenContext {
 export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
   warn: (_, message) => {
-    if (message.startsWith('repair:') || message === HISTORY_GAVE_WAY) warn(message)
+    if (message.startsWith('repair:') || message === COMPACTED_EARLY) warn(message)
   },
 })
 
@@ -23,7 +23,7 @@ export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
 export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
   warn: (_, message) => {
-    if (message === HISTORY_GAVE_WAY) warn(message)
+    if (message === COMPACTED_EARLY) warn(message)
   },
   error: (fields, message) => warn(`${message} ${JSON.stringify(fields)}`),
 })

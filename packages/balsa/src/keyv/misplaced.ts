@@ -93,13 +93,13 @@ function ignoreDenied(error: unknown): void {
 
 /** Moves the entries of `namespace` from other folders into its own. */
 export async function collectMisplaced(store: Namespace, namespace: string): Promise<void> {
-  const home = folderOf(namespace)
+  const ownFolder = folderOf(namespace)
   const collect = async (folder: string): Promise<void> => {
     const selection = { prefix: `${folder}${namespace}:` }
-    if (folder === home || (await firstKey(store, selection)) === undefined || !(await ownerAddsPrefix(store, folder))) return
+    if (folder === ownFolder || (await firstKey(store, selection)) === undefined || !(await ownerAddsPrefix(store, folder))) return
     // The keys of the namespace "a:b" also start with "a:".
     const own = `${folder}${namespaceOf(folder)}:`
-    await moveAll(store, selection, (place) => (place.startsWith(own) ? null : home + place.slice(folder.length)))
+    await moveAll(store, selection, (place) => (place.startsWith(own) ? null : ownFolder + place.slice(folder.length)))
   }
   await listFolders(store)
     .then((folders) => Promise.all(folders.map(collect)))

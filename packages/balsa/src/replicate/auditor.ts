@@ -111,7 +111,7 @@ export class Auditor {
     if (diverged.length > 0)
       context.ports.logger.error({ diverged, source: source.name }, 'members have diverged, and will adopt the state of one')
     while (context.isLeader && context.machine().data.version === version) {
-      const isPublishing = await this.#ask(source.id, PUBLISH, [version, chosen])
+      const isPublishing = await this.#callPeer(source.id, PUBLISH, [version, chosen])
       if (isPublishing !== true) return
       await context.sleep(POLL_MS)
     }
@@ -119,9 +119,9 @@ export class Auditor {
 
   #majorityOf(hashes: Poll['hashes']): string | undefined {
     const { voters, witnesses } = this.#context.replica.status().configuration
-    const electorate = voters.filter((id) => !witnesses.includes(id))
-    const votes = [...hashes].filter(([{ id }]) => electorate.includes(id)).map(([, hash]) => hash)
-    return votes.find((hash) => 2 * votes.filter((other) => other === hash).length > electorate.length)
+    const dataVoters = voters.filter((id) => !witnesses.includes(id))
+    const votes = [...hashes].filter(([{ id }]) => dataVoters.includes(id)).map(([, hash]) => hash)
+    return votes.find((hash) => 2 * votes.filter((other) => other === hash).length > dataVoters.length)
   }
 
   /** Appends the entry and collects the members' hashes at it. A freeze blocks commands, so its poll ends as soon as a majority agrees. */
@@ -141,7 +141,7 @@ export class Auditor {
       if (check.hash === '') ownMs = ports.clock.now() - startMs
       this.#checkAtMs = startMs + Math.max(CHECK_INTERVAL_MS, CHECK_SPACING * ownMs)
       const missing = members.filter((member) => !hashes.has(member))
-      const responses = await Promise.all(missing.map(({ id }) => this.#ask(id, HASH, [index]).catch(() => '')))
+      const responses = await Promise.all(missing.map(({ id }) => this.#callPeer(id, HASH, [index]).catch(() => '')))
       for (const [at, member] of missing.entries()) if (responses[at]) hashes.set(member, responses[at] as string)
       if (hashes.size === members.length || (type === 'freeze' && this.#majorityOf(hashes) !== undefined)) break
       if (type === 'freeze' && responses.includes(null)) throw new BalsaError('UNAVAILABLE', 'a member needs a new entry to vote on')
@@ -149,7 +149,7 @@ export class Auditor {
     return { version: result as number, hashes }
   }
 
-  async #ask(member: MemberId, method: string, args: unknown[]): Promise<unknown> {
+  async #callPeer(member: MemberId, method: string, args: unknown[]): Promise<unknown> {
     return decodeValue(await this.#context.replica.callPeer(member, method, encodeValue(args), { timeoutMs: CALL_TIMEOUT_MS }))
   }
 

@@ -3,7 +3,7 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { temporaryDirectory } from '../local-cluster.test-support.js'
-import { keepingIn } from './backups.js'
+import { stateSaverIn } from './backups.js'
 
 async function* state() {
   yield new Uint8Array(100)
@@ -14,7 +14,7 @@ it('waits until a diverged state can be saved, unless the member stops, and may 
   onTestFinished(() => rm(parent, { recursive: true, force: true }))
   const directory = join(parent, 'missing')
   const logger = { info: () => undefined, error: () => mkdirSync(directory, { recursive: true }) }
-  await expect(keepingIn(directory, logger, () => true)(state, 1, 'ab')).rejects.toThrow('cannot write')
-  for (const isStopping of [false, true]) await keepingIn(directory, logger, () => isStopping)(state, 1, 'ab')
+  await expect(stateSaverIn(directory, logger, () => true)(state, 1, 'ab')).rejects.toThrow('cannot write')
+  for (const isStopping of [false, true]) await stateSaverIn(directory, logger, () => isStopping)(state, 1, 'ab')
   expect(await readdir(directory)).toEqual(['diverged-ab.backup'])
 })

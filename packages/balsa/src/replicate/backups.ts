@@ -18,7 +18,7 @@ export async function saveState(path: string, index: number, state: () => AsyncI
  * Returns the hook that saves a diverged state. The member applies nothing until the file is written, for example on a full disk. A replay
  * rewrites the same file.
  */
-export function keepingIn(dataDir: string, logger: InstancePorts['logger'], isStopping: () => boolean): MachineHooks['keepAside'] {
+export function stateSaverIn(dataDir: string, logger: InstancePorts['logger'], isStopping: () => boolean): MachineHooks['keepAside'] {
   const directory = resolve(dataDir)
   return async (state, index, hash) => {
     const path = resolve(directory, `diverged-${hash.slice(0, 16)}.backup`)

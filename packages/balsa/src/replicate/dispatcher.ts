@@ -32,11 +32,11 @@ import { type Executor, proposeCall, type Request, type Verdict } from './execut
 import { type MemberContext, unknownOutcome } from './member-context.js'
 import { adoptError, type CommandResult } from './results.js'
 import type { ProgramId, Routing } from './routing.js'
-import { type Caution, type Delivery, Suspects } from './suspects.js'
+import { type Precaution, type Delivery, Suspects } from './suspects.js'
 import { decodeValue, encodeValue } from './values.js'
 
 type Outcome = Proposed<SessionOutcome<CommandResult>>
-type Message = readonly [Uint8Array[], cautions?: (Caution | undefined)[], program?: ProgramId, isPinned?: boolean]
+type Message = readonly [Uint8Array[], precautions?: (Precaution | undefined)[], program?: ProgramId, isPinned?: boolean]
 type Response = readonly (readonly [ErrorCode, string, (Verdict | undefined)?] | null)[]
 
 interface Attempt extends Request {
@@ -82,7 +82,7 @@ export class Dispatcher {
     this.#guards = new CallGuards(ports.clock)
     replica.handlePeerCalls(METHOD, (request, origin) => this.#serve(decodeValue(request) as Message, origin))
     replica.handlePeerCalls(LEGACY_METHOD, (request, origin) => this.#serve([decodeValue(request) as Uint8Array[]], origin))
-    const stopWatching = ports.supervisor?.onExit((code) => this.#suspects.reportExit(executor.culprits(code)))
+    const stopWatching = ports.supervisor?.onExit((code) => this.#suspects.reportExit(executor.callsToBlame(code)))
     replica.on('role', () => {
       for (const [attempts, delivery] of this.#inFlight) this.#lose(attempts, delivery, unknownOutcome('the leader changed'))
       this.#inFlight.clear()
@@ -108,7 +108,7 @@ export class Dispatcher {
     const refusal = this.#guards.refusal(options) ?? replica.stall?.refusal
     if (refusal) return Promise.reject(refusal)
     const call = decodeSessionCommand(TAG, bytes) as SessionCommand
-    const caution = this.#suspects.cautionFor(call)
+    const precaution = this.#suspects.precautionFor(call)
     return new Promise((resolve, reject) => {
       const end = (outcome: Outcome | BalsaError): void => {
         if (attempt.isAbandoned === true) return
@@ -122,7 +122,7 @@ export class Dispatcher {
         if (attempt.isAbandoned === true) return
         end(error === null ? unknownOutcome('this member has not applied the result') : this.#explain(attempt, error))
       }
-      const attempt: Attempt = { call, bytes, origin: replica.id, caution, stage: 'queued', isAbandoned: false, end, done }
+      const attempt: Attempt = { call, bytes, origin: replica.id, precaution, stage: 'queued', isAbandoned: false, end, done }
       const guard = this.#guards.guard(
         { cancel: (reason, cause) => end((attempt.stage === 'queued' ? cancelled : cancelledUnknown)(reason, cause)) },
         options,
@@ -155,7 +155,7 @@ export class Dispatcher {
     for (const attempt of attempts) {
       if (attempt.isAbandoned === true) continue
       // A runner that only looks a call up cannot be harmed by it.
-      if (attempt.caution !== 'lookup' && !this.#routing.isLegacy(delivery.member)) this.#suspects.lost(attempt.call.sequence, delivery)
+      if (attempt.precaution !== 'lookup' && !this.#routing.isLegacy(delivery.member)) this.#suspects.lost(attempt.call.sequence, delivery)
       attempt.end(error)
     }
   }
@@ -206,7 +206,7 @@ export class Dispatcher {
       while (this.#queue.length > 0 && this.#inFlight.size < MAX_IN_FLIGHT) {
         const attempts = this.#take(MESSAGE_BYTES)
         for (const attempt of attempts)
-          attempt.isPinned = attempt.bytes.length > MAX_SENT_BYTES || (isLegacy && attempt.caution !== undefined)
+          attempt.isPinned = attempt.bytes.length > MAX_SENT_BYTES || (isLegacy && attempt.precaution !== undefined)
         if (attempts.some(({ isPinned }) => isPinned === true)) this.#executor.submit(attempts)
         else if (attempts.length > 0) void this.#send(runner, attempts)
       }
@@ -230,9 +230,9 @@ export class Dispatcher {
     const { replica } = this.#context
     const isLegacy = this.#routing.isLegacy(runner)
     const calls = attempts.map(({ bytes }) => bytes)
-    const cautions = attempts.some(({ caution }) => caution !== undefined) ? attempts.map(({ caution }) => caution) : []
+    const precautions = attempts.some(({ precaution }) => precaution !== undefined) ? attempts.map(({ precaution }) => precaution) : []
     const request = encodeValue(
-      isLegacy ? calls : ([calls, cautions, this.#routing.programId, runner !== replica.leaderId] satisfies Message),
+      isLegacy ? calls : ([calls, precautions, this.#routing.programId, runner !== replica.leaderId] satisfies Message),
     )
     const delivery = this.#suspects.deliveryTo(runner)
     const timeoutMs = this.#resendMs + (request.length * this.#inFlight.set(attempts, delivery).size) / SLOW_BYTES_PER_MS
@@ -272,7 +272,7 @@ export class Dispatcher {
     for (const attempt of attempts) attempt.done(null)
   }
 
-  async #serve([calls, cautions = [], program, isPinned = false]: Message, origin: MemberId): Promise<Uint8Array> {
+  async #serve([calls, precautions = [], program, isPinned = false]: Message, origin: MemberId): Promise<Uint8Array> {
     if (program !== undefined && !this.#routing.accepts(program)) {
       return encodeValue(calls.map(() => ['NO_LEADER', 'the member that got the call has other code', 'unfit']) satisfies Response)
     }
@@ -282,7 +282,7 @@ export class Dispatcher {
       if (call === null) throw new BalsaError('INVALID', `${METHOD}: a command has no session header`)
       return new Promise<Response[number]>((resolve) => {
         const done = (error: BalsaError | null): void => resolve(error && [error.code, error.message, request.verdict])
-        const request: Request = { call, bytes, origin, caution: cautions[at], isPinned, isUnordered: program === undefined, done }
+        const request: Request = { call, bytes, origin, precaution: precautions[at], isPinned, isUnordered: program === undefined, done }
         requests.push(request)
       })
     })

@@ -19,7 +19,7 @@ import type { CommandResult } from './results.js'
 import { lackingMessage } from './routing.js'
 import { applyChanges, NO_CHANGES } from './state/changes.js'
 import type { Draft } from './state/draft.js'
-import type { Caution } from './suspects.js'
+import type { Precaution } from './suspects.js'
 import { decodeValue } from './values.js'
 
 /** Why a runner did not run a call: it lacks a migration, it had to interrupt the command, or it may only look the call up. */
@@ -31,7 +31,7 @@ export interface Request {
   readonly bytes: Uint8Array
   /** The member on which the call was made. */
   readonly origin: MemberId
-  readonly caution?: Caution | undefined
+  readonly precaution?: Precaution | undefined
   /** Set before `done` is called with a refusal. */
   verdict?: Verdict
   /** Runs on this member even if it does not lead. */
@@ -56,7 +56,7 @@ const SLOW_MS = 50
 const POLL_MS = 5
 const LEADER_FIRST_MS = 500
 /** The time limit for a call that may have hung or crashed another member (suspects.ts). */
-const CAUTIOUS_LIMIT_MS = 1000
+const SUSPECT_LIMIT_MS = 1000
 const MAX_INTERRUPTED = 1024
 
 const keyOf = ({ session, sequence }: SessionCommand): string => `${session}/${sequence}`
@@ -86,7 +86,7 @@ export class Executor {
   }
 
   /** The calls to blame if the process exits now. */
-  culprits(exitCode: number): readonly Request[] {
+  callsToBlame(exitCode: number): readonly Request[] {
     return this.#current !== undefined ? [this.#current] : exitCode === 0 ? [] : this.#recent
   }
 
@@ -166,13 +166,13 @@ export class Executor {
   /** Refuses the queued calls that this member may not run. Call it on the state that they would run on. */
   #refuseUnrunnable(): void {
     const { lacking } = this.#migrator
-    if (lacking === undefined && this.#queue.every(({ caution }) => caution === undefined)) return
+    if (lacking === undefined && this.#queue.every(({ precaution }) => precaution === undefined)) return
     const machine = this.#context.machine()
     for (const request of this.#queue.splice(0)) {
-      const { call, caution } = request
+      const { call, precaution } = request
       if (lacking !== undefined) decline(request, 'unfit', lackingMessage(lacking))
-      else if (caution === undefined || !machine.isNew(call)) this.#queue.push(request)
-      else if (caution === 'lookup') decline(request, 'withheld', 'the call has no result yet')
+      else if (precaution === undefined || !machine.isNew(call)) this.#queue.push(request)
+      else if (precaution === 'lookup') decline(request, 'withheld', 'the call has no result yet')
       else if (this.#interrupted.has(keyOf(call))) decline(request, 'interrupted', 'the command was interrupted')
       else this.#queue.push(request)
     }
@@ -251,14 +251,14 @@ export class Executor {
     this.#dropAbandoned()
     this.#refuseUnrunnable()
     this.#refuseEarly()
-    const isLimited = this.#queue[0]?.caution === 'limit'
+    const isLimited = this.#queue[0]?.precaution === 'limit'
     let count = 0
     const isFinished = this.#context.machine().withDraft((draft, state) => {
       const run = (): boolean => {
         count = this.#writeRecords(draft, state, untilMs)
         return true
       }
-      return isLimited && supervisor !== undefined ? supervisor.runLimited(run, CAUTIOUS_LIMIT_MS) : run()
+      return isLimited && supervisor !== undefined ? supervisor.runLimited(run, SUSPECT_LIMIT_MS) : run()
     })
     if (!isFinished) return this.#dropInterrupted()
     const requests = this.#queue.splice(0, count)
@@ -273,12 +273,12 @@ export class Executor {
   #writeRecords(draft: Draft, state: object, untilMs: number): number {
     const { partBytes, ports } = this.#context
     const machine = this.#context.machine()
-    const isLimited = this.#queue[0]?.caution === 'limit'
+    const isLimited = this.#queue[0]?.precaution === 'limit'
     const seen = new Set<string>()
     let count = 0
     let previous = NO_CHANGES
     for (const request of this.#queue) {
-      if ((request.caution === 'limit') !== isLimited) break
+      if ((request.precaution === 'limit') !== isLimited) break
       const { call } = request
       const key = keyOf(call)
       applyChanges(state, previous, draft)
@@ -304,7 +304,7 @@ export class Executor {
     for (const oldest of this.#interrupted) if (this.#interrupted.size >= MAX_INTERRUPTED) this.#interrupted.delete(oldest)
     this.#interrupted.add(keyOf(request.call))
     const [, command] = decodeValue(request.call.command) as CallEntry
-    const fields = { command, afterMs: CAUTIOUS_LIMIT_MS }
+    const fields = { command, afterMs: SUSPECT_LIMIT_MS }
     this.#context.ports.logger.error(fields, 'interrupted a command that may have hung or ended another member')
     return []
   }

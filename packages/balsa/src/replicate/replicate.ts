@@ -16,7 +16,7 @@ import { backupRequest } from '../embedded/membership-calls.js'
 import { clusterOrSingle } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
-import { keepingIn, saveState } from './backups.js'
+import { stateSaverIn, saveState } from './backups.js'
 import { assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
 import type { InstanceReplica } from './member-context.js'
 import { nodeSupervisor } from './node-supervisor.js'
@@ -135,7 +135,7 @@ export async function replicate<State extends object, Defined extends Commands<S
   let isStopping = (): boolean => options.signal?.aborted === true
   const assembly = assemble(program, {
     pause: () => setImmediate(),
-    keepAside: keepingIn(dataDir, logger, () => isStopping()),
+    keepAside: stateSaverIn(dataDir, logger, () => isStopping()),
     onMistake: ({ message, hint, stack }) => logger.error({ hint, stack }, message),
   })
   const member = await openNodeMember({

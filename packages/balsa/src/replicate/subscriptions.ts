@@ -64,11 +64,11 @@ export class Subscriptions {
         if (!subscription.isFailing) this.#report('selector', error)
         subscription.isFailing = true
       }
-      if (Buffer.compare(previous, subscription.last) !== 0) void this.#tell(subscription, isHidden ? subscription.last : previous)
+      if (Buffer.compare(previous, subscription.last) !== 0) void this.#notify(subscription, isHidden ? subscription.last : previous)
     }
   }
 
-  async #tell({ listener, last }: Subscription, previous: Uint8Array): Promise<void> {
+  async #notify({ listener, last }: Subscription, previous: Uint8Array): Promise<void> {
     try {
       await listener(decodeValue(last) as never, decodeValue(previous) as never)
     } catch (error) {

@@ -2,17 +2,17 @@ import { describe, expect, it } from 'vitest'
 import { simulate } from './simulation/simulate.js'
 
 type State = { n: number }
-type Harm = 'hang' | 'exit' | 'kill'
+type Failure = 'hang' | 'exit' | 'kill'
 
 async function clusterOf(size: number) {
-  let isHarmful = true
+  let isFailing = true
   const simulation = await simulate<State>(
     (member) => ({
       initial: { n: 0 },
       commands: {
         add: (state) => ++state.n,
-        bad: (state, harm: Harm): number => {
-          if (isHarmful) simulation.processes[harm](member)
+        bad: (state, failure: Failure): number => {
+          if (isFailing) simulation.processes[failure](member)
           return ++state.n
         },
       },
@@ -26,7 +26,7 @@ async function clusterOf(size: number) {
     void simulation.instance(caller).call(name, args, { timeoutMs: 20_000 }).then(settle, settle)
     return call
   }
-  return { ...simulation, leader, caller, begin, cure: () => (isHarmful = false) }
+  return { ...simulation, leader, caller, begin, cure: () => (isFailing = false) }
 }
 
 const NAMED = { code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('command "bad" may have hung or ended member') }
@@ -36,7 +36,7 @@ describe('a call that was lost with its runner', () => {
     const { cluster, begin, processes, leader, errors } = await clusterOf(3)
     const calls = [begin('add'), begin('bad', 'hang'), begin('add')]
     await cluster.advance(21_000)
-    expect(processes.harmed).toEqual([leader])
+    expect(processes.frozen).toEqual([leader])
     expect(calls).toMatchObject([{ outcome: 1 }, { outcome: NAMED }, { outcome: 2 }])
     expect(errors).toEqual([expect.stringMatching(/interrupted.*"command":"bad"/)])
   })
@@ -47,7 +47,7 @@ describe('a call that was lost with its runner', () => {
     await cluster.advance(3000)
     await restart(leader)
     await cluster.advance(1000)
-    expect([call, processes.harmed, await states()]).toMatchObject([{ outcome: NAMED }, [leader], [{ n: 0 }, { n: 0 }, { n: 0 }]])
+    expect([call, processes.frozen, await states()]).toMatchObject([{ outcome: NAMED }, [leader], [{ n: 0 }, { n: 0 }, { n: 0 }]])
   })
 
   it('takes effect once if that member was only slow', async () => {
@@ -64,15 +64,15 @@ describe('a call that was lost with its runner', () => {
     const { cluster, begin, processes, leader } = await clusterOf(3)
     const calls = [begin('add'), begin('bad', 'exit')]
     await cluster.advance(3000)
-    expect([calls, processes.harmed]).toMatchObject([[{ outcome: 1 }, { outcome: NAMED }], [leader]])
+    expect([calls, processes.frozen]).toMatchObject([[{ outcome: 1 }, { outcome: NAMED }], [leader]])
   })
 
   it('is not run a third time if two runners died without reporting it', async () => {
     const { cluster, begin, processes, caller } = await clusterOf(5)
     const call = begin('bad', 'kill')
     await cluster.advance(21_000)
-    expect(processes.harmed).toHaveLength(2)
-    expect(processes.harmed).not.toContain(caller)
+    expect(processes.frozen).toHaveLength(2)
+    expect(processes.frozen).not.toContain(caller)
     expect(call.outcome).toMatchObject(NAMED)
   })
 })

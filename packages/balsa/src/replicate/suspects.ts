@@ -23,7 +23,7 @@ const CALL_TIMEOUT_MS = 500
 /** How long a confirmed suspect may hold up later ones. */
 const MAX_HOLD_MS = 3000
 
-export type Caution = 'limit' | 'lookup'
+export type Precaution = 'limit' | 'lookup'
 
 /** One message of calls to a runner. */
 export interface Delivery {
@@ -85,7 +85,7 @@ export class Suspects {
   }
 
   /** Returns the precaution for the next attempt of this call, if it needs one. */
-  cautionFor({ session, sequence, floor }: SessionCommand): Caution | undefined {
+  precautionFor({ session, sequence, floor }: SessionCommand): Precaution | undefined {
     this.#session = session
     this.#lastSequence = Math.max(this.#lastSequence, sequence)
     if (this.#calls.size === 0) return undefined
@@ -109,14 +109,14 @@ export class Suspects {
     const losses = suspect?.losses ?? []
     const nowMs = this.#context.ports.clock.now()
     const heldMs = suspect === undefined ? 0 : nowMs - (suspect.withheldAtMs ??= nowMs)
-    const mustGiveWay = suspect?.isConfirmed === true && sequence < this.#lastSequence && heldMs >= MAX_HOLD_MS
+    const blocksLaterCalls = suspect?.isConfirmed === true && sequence < this.#lastSequence && heldMs >= MAX_HOLD_MS
     const ended = new Set(losses.filter(({ process }) => process === 'ended').map(({ connection }) => connection))
     const open = losses.filter(({ connection }) => !ended.has(connection))
     for (const { member } of open) void this.#probe(member)
     const names = members.filter(({ id }) => losses.some(({ member }) => member === id)).map(({ name }) => name)
     const [, name] = decodeValue(command) as CallEntry
     const message = `command "${name}" may have hung or ended member ${names.join(' and ')}, so it is not run again`
-    return new BalsaError(mustGiveWay || (open.length === 0 && ended.size > 0) ? 'ABORTED' : 'NO_LEADER', message)
+    return new BalsaError(blocksLaterCalls || (open.length === 0 && ended.size > 0) ? 'ABORTED' : 'NO_LEADER', message)
   }
 
   /** Reports these calls to their callers' members. It sends synchronously, because the process is exiting. */
@@ -132,13 +132,13 @@ export class Suspects {
     const { replica, ports } = this.#context
     if (this.#probing.has(member)) return
     this.#probing.add(member)
-    const askedMs = ports.clock.now()
+    const sentMs = ports.clock.now()
     const response = await replica.callPeer(member, UPTIME, encodeValue(null), { timeoutMs: CALL_TIMEOUT_MS }).catch(() => null)
     this.#probing.delete(member)
     if (response === null) return
-    const startedMs = askedMs - (decodeValue(response) as number)
+    const startedMs = sentMs - (decodeValue(response) as number)
     for (const loss of [...this.#calls.values()].flatMap(({ losses }) => losses)) {
-      if (loss.member !== member || loss.process !== 'unknown' || loss.sentMs > askedMs) continue
+      if (loss.member !== member || loss.process !== 'unknown' || loss.sentMs > sentMs) continue
       loss.process = startedMs <= loss.sentMs ? 'responded' : 'ended'
     }
   }

@@ -68,22 +68,22 @@ async function openReplicated({
 }: ReplicatedTestOptions<object, Commands<object>>): Promise<unknown> {
   if ('machine' in rest) throw new BalsaError('INVALID', 'testCluster: pass either machine, or initial and commands')
   const given = readProgram({ initial, commands, migrations, maxClusterVersion }, rest.limits?.maxCommandBytes)
-  let offence: string | undefined
+  let violation: string | undefined
   const runsOnce = hasRule(given.maxClusterVersion, 'replicatedChanges')
-  const program = runsOnce ? given : { ...given, commands: watchCommands(given.commands, (message) => (offence ??= message)) }
+  const program = runsOnce ? given : { ...given, commands: watchCommands(given.commands, (message) => (violation ??= message)) }
   const assemblies = new Map<number, Assembly>()
   const instances = new Map<number, Instance | undefined>()
   const logger = { info: ignore, error: ignore }
   const cluster: AnyCluster = await TestCluster.open<unknown, unknown, unknown>({
     ...rest,
     machine: (member) => {
-      const assembly = assemble(program, { ...HOST, onMistake: ({ message }) => (offence ??= message) })
+      const assembly = assemble(program, { ...HOST, onMistake: ({ message }) => (violation ??= message) })
       assemblies.set(member, assembly)
       return assembly.newMachine()
     },
     fingerprint: (machine) => {
       // This runs after each entry. A throw inside the command would only reject that call.
-      if (offence !== undefined) throw new Error(offence)
+      if (violation !== undefined) throw new Error(violation)
       return createHash('sha256')
         .update(machine.query((state: unknown) => state) as Uint8Array)
         .digest('hex')
@@ -98,7 +98,7 @@ async function openReplicated({
   const commandsWith = (options: AtMember) =>
     commandCalls(program, async (name, args) => {
       const result = await cluster.call(options, 'OUTCOME_UNKNOWN', async ({ id }, call) => instances.get(id)?.call(name, args, call))
-      if (offence !== undefined) throw new Error(offence)
+      if (violation !== undefined) throw new Error(violation)
       return result
     })
   return Object.assign(cluster, {

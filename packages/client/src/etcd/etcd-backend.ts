@@ -17,7 +17,7 @@ import type { GrpcChannel } from '../grpc/grpc-channel.js'
 import { EtcdGuard } from '../history/etcd-guard.js'
 import type { EtcdClient } from './etcd-client.js'
 import { isStale, readKey, readQuery } from './reads.js'
-import { type Ask, EtcdTask } from './task.js'
+import { type Send, EtcdTask } from './task.js'
 import { EtcdWatch } from './watching.js'
 import { write } from './writes.js'
 
@@ -54,22 +54,22 @@ export class EtcdBackend implements StoreBackend {
       isLocal: request.type === 'status' || ('consistency' in request && isStale(request)),
       isWrite: command !== null && command.type !== 'leaseKeepAlive',
     }
-    const task = new EtcdTask(this.#channel, kind, (ask) => this.#answer(ask, request, command), handlers)
+    const task = new EtcdTask(this.#channel, kind, (send) => this.#answer(send, request, command), handlers)
     return request.type === 'query' ? this.#ofQuery(request, task) : task
   }
 
-  async #answer(ask: Ask, request: StoreRequest, command: Command | null): Promise<StoreAnswer> {
-    const noting: Ask = (method, message, changes) => {
-      const asked = ask(method, message, changes)
+  async #answer(send: Send, request: StoreRequest, command: Command | null): Promise<StoreAnswer> {
+    const sendAndRecord: Send = (method, message, changes) => {
+      const response = send(method, message, changes)
       // The caller handles the rejection.
-      asked.then(
-        (response) => this.#guard.noteResponse(response),
+      response.then(
+        (response) => this.#guard.recordResponse(response),
         () => undefined,
       )
-      return asked
+      return response
     }
-    const answered = await answer(noting, request, command)
-    this.#guard.noteAnswer(request, answered)
+    const answered = await answer(sendAndRecord, request, command)
+    this.#guard.recordAnswer(request, answered)
     return answered
   }
 
@@ -92,7 +92,7 @@ export class EtcdBackend implements StoreBackend {
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
     return new EtcdWatch(this.#channel, this.#clock, request, credit, {
       onEvents: (watched) => {
-        this.#guard.noteEvents(request, watched)
+        this.#guard.recordEvents(request, watched)
         handlers.onEvents(watched)
       },
       onError: (error, retryAfterMs) => handlers.onError(error, retryAfterMs),
@@ -105,16 +105,16 @@ export class EtcdBackend implements StoreBackend {
   }
 }
 
-async function answer(ask: Ask, request: StoreRequest, command: Command | null): Promise<StoreAnswer> {
-  if (command !== null) return { type: 'result', result: await write(ask, command) }
+async function answer(send: Send, request: StoreRequest, command: Command | null): Promise<StoreAnswer> {
+  if (command !== null) return { type: 'result', result: await write(send, command) }
   switch (request.type) {
     case 'get':
-      return readKey(ask, request.key, request)
+      return readKey(send, request.key, request)
     case 'query':
-      return readQuery(ask, request.query, request)
+      return readQuery(send, request.query, request)
     case 'status':
       // Only shows that a member responds. The member list needs neither a leader nor permission on any key.
-      await ask(ClusterService.methods.MemberList, {})
+      await send(ClusterService.methods.MemberList, {})
       return { type: 'value', revision: 0, ageMs: null, record: null }
     default:
       throw new BalsaError('UNSUPPORTED', `etcd has no ${request.type} of Balsa`)

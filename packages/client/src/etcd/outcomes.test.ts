@@ -104,13 +104,13 @@ describe('a write', () => {
     const store = etcd.store({ deadlineMs: 3000 })
     expect(await etcd.settle(codeOf(store.put('a', '1')))).toBe('OUTCOME_UNKNOWN')
     expect(etcd.log).toEqual(['a:1 Put'])
-    const nobody = new ScriptedEtcd()
-    nobody.down.add('a:1').add('b:1')
-    expect(await nobody.settle(codeOf(nobody.store({ deadlineMs: 3000 }).put('a', '1')))).toBe('DEADLINE')
-    const deaf = new ScriptedEtcd()
-    deaf.mute.add('a:1').add('b:1')
-    expect(await deaf.settle(codeOf(deaf.store({ deadlineMs: 9000 }).put('a', '1')))).toBe('DEADLINE')
-    expect(new Set(deaf.sessions.map(({ endpoint }) => endpoint))).toEqual(new Set(['a:1', 'b:1']))
+    const unreachable = new ScriptedEtcd()
+    unreachable.down.add('a:1').add('b:1')
+    expect(await unreachable.settle(codeOf(unreachable.store({ deadlineMs: 3000 }).put('a', '1')))).toBe('DEADLINE')
+    const unresponsive = new ScriptedEtcd()
+    unresponsive.mute.add('a:1').add('b:1')
+    expect(await unresponsive.settle(codeOf(unresponsive.store({ deadlineMs: 9000 }).put('a', '1')))).toBe('DEADLINE')
+    expect(new Set(unresponsive.sessions.map(({ endpoint }) => endpoint))).toEqual(new Set(['a:1', 'b:1']))
   })
 
   it('ends when its signal is aborted', async () => {
@@ -160,24 +160,25 @@ describe('an append', () => {
 
   it('is retried while other writers change the key', async () => {
     const etcd = new ScriptedEtcd()
-    const asked: TxnRequest[] = []
+    const requests: TxnRequest[] = []
     etcd.react = (stream, message) => {
       const txn = requestOf('Txn', stream, message)
       if (txn === null) return
-      asked.push(txn)
-      if (asked.length === 1) return stream.answer(encodeTxnResponse({ header: HEADER(2), succeeded: true, responses: [rangeIn('x', 2)] }))
-      if (asked.length === 2)
+      requests.push(txn)
+      if (requests.length === 1)
+        return stream.answer(encodeTxnResponse({ header: HEADER(2), succeeded: true, responses: [rangeIn('x', 2)] }))
+      if (requests.length === 2)
         return stream.answer(encodeTxnResponse({ header: HEADER(3), succeeded: false, responses: [rangeIn('xy', 3)] }))
       const inner = { response: { case: 'responseTxn', value: { succeeded: true, responses: [putIn] } } } as const
       stream.answer(encodeTxnResponse({ header: HEADER(4), succeeded: true, responses: [inner] }))
     }
     const done = await etcd.settle(etcd.store().append('a', 'z'))
     expect([done.revision, done.version, done.createRevision, done.valueBytes, done.previous?.modRevision]).toEqual([4, 3, 2, 3, 3])
-    expect(asked.slice(1).map(({ compare }) => compare[0]?.targetUnion)).toEqual([
+    expect(requests.slice(1).map(({ compare }) => compare[0]?.targetUnion)).toEqual([
       { case: 'modRevision', value: 2 },
       { case: 'modRevision', value: 3 },
     ])
-    const inner = asked[2]?.success[0]?.request
+    const inner = requests[2]?.success[0]?.request
     const put = inner?.case === 'requestTxn' ? inner.value.success[0]?.request : null
     expect(put?.case === 'requestPut' && [new TextDecoder().decode(put.value.value), put.value.ignoreLease]).toEqual(['xyz', true])
   })
@@ -187,8 +188,8 @@ describe('an append', () => {
     let made = 0
     etcd.react = (stream, message) => {
       const txn = requestOf('Txn', stream, message)
-      const looks = encodeTxnResponse({ header: HEADER(2), succeeded: true, responses: [rangeIn('x', 2)] })
-      if (txn?.compare.length === 0) return void etcd.clock.setTimer(3000, () => stream.answer(looks))
+      const readResponse = encodeTxnResponse({ header: HEADER(2), succeeded: true, responses: [rangeIn('x', 2)] })
+      if (txn?.compare.length === 0) return void etcd.clock.setTimer(3000, () => stream.answer(readResponse))
       made += 1
       const inner = { response: { case: 'responseTxn', value: { succeeded: true, responses: [putIn] } } } as const
       stream.answer(encodeTxnResponse({ header: HEADER(4), succeeded: true, responses: [inner] }))
@@ -283,13 +284,13 @@ describe('a read', () => {
 
   it('of a range fetches all pages at one revision', async () => {
     const etcd = new ScriptedEtcd()
-    const asked: (readonly [string, number, number])[] = []
+    const requests: (readonly [string, number, number])[] = []
     const value = new Uint8Array(20_000)
     etcd.react = (stream, message) => {
       const range = requestOf('Range', stream, message)
       if (range === null) return
       const from = new TextDecoder().decode(range.key)
-      asked.push([from, range.revision, range.limit])
+      requests.push([from, range.revision, range.limit])
       const start = from === 'k' ? 0 : Number(from.slice(1, 4)) + 1
       const kvs = Array.from({ length: Math.min(range.limit, 100 - start) }, (_, at) => ({
         key: bytes(`k${String(start + at).padStart(3, '0')}`),
@@ -304,11 +305,11 @@ describe('a read', () => {
     // 1 MiB of entries of 20 kB.
     expect([page.entries.length, page.more, page.count, page.revision]).toEqual([53, true, 100, 7])
     // The second page's limit is an estimate of how many entries still fit.
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       ['k', 0, 32],
       ['k031\0', 7, 21],
     ])
-    asked.length = 0
+    requests.length = 0
     const all: string[] = []
     await etcd.settle(
       (async () => {
@@ -316,7 +317,7 @@ describe('a read', () => {
       })(),
     )
     expect(all).toEqual(Array.from({ length: 100 }, (_, at) => `k${String(at).padStart(3, '0')}`))
-    expect(asked.slice(1).every(([, revision]) => revision === 7)).toBe(true)
+    expect(requests.slice(1).every(([, revision]) => revision === 7)).toBe(true)
   })
 
   it('of a range requests fewer entries when a page exceeds the message limit', async () => {

@@ -16,7 +16,7 @@ import { KVService, LeaseService, type RangeResponse } from '@balsa/proto/etcdse
 import { BalsaError } from '@balsa/raft'
 import { entryOf, rangeResult, recordOf, revisionOf, txnOutcome } from './decode.js'
 import { encodeRange, encodeTxn } from './encode.js'
-import type { Ask } from './task.js'
+import type { Send } from './task.js'
 
 const { Range, Txn } = KVService.methods
 const { LeaseTimeToLive, LeaseLeases } = LeaseService.methods
@@ -38,48 +38,48 @@ export function refuseMode({ consistency, maxStaleMs }: ReadMode): void {
   if (maxStaleMs !== undefined) throw new BalsaError('UNSUPPORTED', 'maxStaleMs is not supported over the etcd API')
 }
 
-export async function readKey(ask: Ask, key: Uint8Array, mode: ReadMode): Promise<StoreAnswer> {
+export async function readKey(send: Send, key: Uint8Array, mode: ReadMode): Promise<StoreAnswer> {
   refuseMode(mode)
-  const response = await ask(Range, encodeRange({ ...PLAIN_RANGE, key, rangeEnd: EMPTY }, isStale(mode)))
+  const response = await send(Range, encodeRange({ ...PLAIN_RANGE, key, rangeEnd: EMPTY }, isStale(mode)))
   const [pair] = response.kvs
   const record = pair === undefined ? null : { ...recordOf(pair), value: pair.value.slice() }
   return { type: 'value', revision: revisionOf(response), ageMs: isStale(mode) ? UNKNOWN_AGE : 0, record }
 }
 
-export async function readQuery(ask: Ask, query: ClientQuery, mode: ReadMode): Promise<StoreAnswer> {
+export async function readQuery(send: Send, query: ClientQuery, mode: ReadMode): Promise<StoreAnswer> {
   refuseMode(mode)
-  return { type: 'answer', ageMs: isStale(mode) ? UNKNOWN_AGE : 0, answer: await answerOf(ask, query, isStale(mode)) }
+  return { type: 'answer', ageMs: isStale(mode) ? UNKNOWN_AGE : 0, answer: await answerOf(send, query, isStale(mode)) }
 }
 
-async function answerOf(ask: Ask, query: ClientQuery, stale: boolean): Promise<ClientQueryAnswer> {
+async function answerOf(send: Send, query: ClientQuery, stale: boolean): Promise<ClientQueryAnswer> {
   switch (query.type) {
     case 'range':
-      return readRange(ask, query.request, query.maxBytes, stale)
+      return readRange(send, query.request, query.maxBytes, stale)
     case 'lease': {
-      const response = await ask(LeaseTimeToLive, { ID: query.lease, keys: query.withKeys })
+      const response = await send(LeaseTimeToLive, { ID: query.lease, keys: query.withKeys })
       const { TTL, grantedTTL, keys } = response
       const lease = TTL < 0 ? null : { ttlMs: grantedTTL * 1000, remainingMs: TTL * 1000, keys: keys.map(keyToString).sort(), more: false }
       return { type: 'lease', revision: revisionOf(response), lease }
     }
     case 'leases': {
-      const response = await ask(LeaseLeases, {})
+      const response = await send(LeaseLeases, {})
       return { type: 'leases', revision: revisionOf(response), leases: response.leases.map(({ ID }) => ID), more: false }
     }
     case 'txn': {
-      const response = await ask(Txn, encodeTxn(query.txn))
+      const response = await send(Txn, encodeTxn(query.txn))
       const revision = revisionOf(response)
       return { type: 'txn', revision, refusal: null, outcome: txnOutcome(response, query.txn, revision) }
     }
   }
 }
 
-function readRange(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
+function readRange(send: Send, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
   const inOrder = request.sortTarget === 'key' && request.rangeEnd.length > 0 && !request.countOnly
-  return inOrder ? readInPages(ask, request, maxBytes, stale) : readAtOnce(ask, request, maxBytes, stale)
+  return inOrder ? readInPages(send, request, maxBytes, stale) : readAtOnce(send, request, maxBytes, stale)
 }
 
-async function readAtOnce(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
-  const response = await ask(Range, encodeRange(request, stale))
+async function readAtOnce(send: Send, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
+  const response = await send(Range, encodeRange(request, stale))
   const result = rangeResult(response)
   if (request.sortTarget !== 'key' && result.entries.reduce((sum, entry) => sum + bytesOf(entry), 0) > maxBytes) {
     throw new BalsaError('TOO_LARGE', `a sorted range is limited to ${maxBytes} bytes`, {
@@ -90,7 +90,7 @@ async function readAtOnce(ask: Ask, request: RangeRequest, maxBytes: number, sta
 }
 
 /** Reads a range in pages, all at the first page's revision, and holds little more than `maxBytes` in memory. */
-async function readInPages(ask: Ask, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
+async function readInPages(send: Send, request: RangeRequest, maxBytes: number, stale: boolean): Promise<RangeAnswer> {
   const entries: KeyEntry[] = []
   let bytes = 0
   let range: KeyRange | null = request
@@ -101,7 +101,7 @@ async function readInPages(ask: Ask, request: RangeRequest, maxBytes: number, st
     const left = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit - entries.length
     if (left === 0) break
     const limit = Math.min(pageLimit, left)
-    const response = await orTooLarge(ask(Range, encodeRange({ ...request, ...range, revision, limit }, stale)), limit)
+    const response = await orTooLarge(send(Range, encodeRange({ ...request, ...range, revision, limit }, stale)), limit)
     if (response === null) {
       pageLimit = Math.ceil(limit / 4)
       continue
@@ -127,9 +127,9 @@ async function readInPages(ask: Ask, request: RangeRequest, maxBytes: number, st
 }
 
 /** Returns null if the page exceeds the message limit, so that the caller can request fewer entries. Throws if it has only one entry. */
-async function orTooLarge(asked: Promise<RangeResponse>, entries: number): Promise<RangeResponse | null> {
+async function orTooLarge(response: Promise<RangeResponse>, entries: number): Promise<RangeResponse | null> {
   try {
-    return await asked
+    return await response
   } catch (error) {
     if (entries > 1 && error instanceof BalsaError && error.code === 'TOO_LARGE') return null
     throw error

@@ -84,14 +84,14 @@ export class ScriptedStream implements Http2Stream {
   }
 
   /** Sends the response in `pieces` chunks, with a pause before each. */
-  answerSlowly(message: Uint8Array, pieces: number, pauseMs: number): void {
+  answerSlowly(message: Uint8Array, chunks: number, pauseMs: number): void {
     this.#later(() => this.#handlers.onHeaders({ ':status': '200' }))
     const bytes = framed(message)
-    const length = Math.ceil(bytes.length / pieces)
-    for (let at = 0; at < pieces; at++)
+    const length = Math.ceil(bytes.length / chunks)
+    for (let at = 0; at < chunks; at++)
       this.session.server.clock.setTimer((at + 1) * pauseMs, () => {
         if (!this.over) this.#handlers.onData(bytes.slice(at * length, (at + 1) * length))
-        if (at === pieces - 1) this.status(0)
+        if (at === chunks - 1) this.status(0)
       })
   }
 

@@ -5,7 +5,7 @@ import type { HeaderFields } from '../grpc/http2.js'
 import { attemptUnary, type RpcMethod, type UnaryAttempt } from './unary.js'
 
 /** Makes one RPC to etcd, and rejects with a BalsaError. `changes` marks a write, whose outcome can be unknown. */
-export type Ask = <Request extends object, Response extends object>(
+export type Send = <Request extends object, Response extends object>(
   method: RpcMethod<Request, Response>,
   request: Request,
   changes?: boolean,
@@ -37,11 +37,11 @@ export class EtcdTask implements Attempt {
   #ended = false
   #retryAfterMs: number | null = null
 
-  constructor(channel: GrpcChannel, { isLocal, isWrite }: TaskKind, work: (ask: Ask) => Promise<StoreAnswer>, handlers: AttemptHandlers) {
+  constructor(channel: GrpcChannel, { isLocal, isWrite }: TaskKind, work: (send: Send) => Promise<StoreAnswer>, handlers: AttemptHandlers) {
     this.#channel = channel
     this.#metadata = isLocal ? {} : REQUIRE_LEADER
     this.#isWrite = isWrite
-    work((method, request, changes = false) => this.#ask(method, request, changes)).then(
+    work((method, request, changes = false) => this.#send(method, request, changes)).then(
       (answer) => {
         this.#ended = true
         if (!this.#cancelled) handlers.onAnswer(answer)
@@ -74,7 +74,7 @@ export class EtcdTask implements Attempt {
     return this.#isWrite ? NO_RETRY_MS : delayMs
   }
 
-  #ask<Request extends object, Response extends object>(
+  #send<Request extends object, Response extends object>(
     method: RpcMethod<Request, Response>,
     request: Request,
     changes: boolean,

@@ -34,23 +34,23 @@ function follow(
 
 /** Collects each watch create request with its stream. */
 function collect(etcd: ScriptedEtcd): { readonly stream: ScriptedStream; readonly request: WatchCreateRequest }[] {
-  const asked: { readonly stream: ScriptedStream; readonly request: WatchCreateRequest }[] = []
+  const requests: { readonly stream: ScriptedStream; readonly request: WatchCreateRequest }[] = []
   etcd.react = (stream, message) => {
     const request = createdBy(stream, message)
-    if (request !== null) asked.push({ stream, request })
+    if (request !== null) requests.push({ stream, request })
   }
-  return asked
+  return requests
 }
 
-const startsOf = (asked: ReturnType<typeof collect>): readonly number[] => asked.map(({ request }) => request.startRevision)
+const startsOf = (requests: ReturnType<typeof collect>): readonly number[] => requests.map(({ request }) => request.startRevision)
 
 describe('a watch over the etcd API', () => {
   it('resumes on another server after its last confirmed revision', async () => {
     const etcd = new ScriptedEtcd()
-    const asked = collect(etcd)
+    const requests = collect(etcd)
     const { seen } = follow(etcd.store(), {})
     await etcd.pass(5)
-    const last = (): ScriptedStream => asked.at(-1)?.stream ?? expect.fail('nothing was asked')
+    const last = (): ScriptedStream => requests.at(-1)?.stream ?? expect.fail('nothing was asked')
     watchAnswer(last(), 7, { created: true })
     last().reset('connection reset', false)
     await etcd.pass(1000)
@@ -63,7 +63,7 @@ describe('a watch over the etcd API', () => {
     watchAnswer(last(), 20, {})
     last().reset('connection reset', false)
     await etcd.pass(1000)
-    expect([startsOf(asked), seen]).toEqual([
+    expect([startsOf(requests), seen]).toEqual([
       [0, 8, 10, 21],
       ['8 a', '9 b'],
     ])
@@ -72,18 +72,18 @@ describe('a watch over the etcd API', () => {
 
   it('ignores a progress response that has overtaken events', async () => {
     const etcd = new ScriptedEtcd()
-    const asked = collect(etcd)
+    const requests = collect(etcd)
     const { seen } = follow(etcd.store(), { fromRevision: 5, progress: true })
     await etcd.pass(10_010)
-    const stream = asked[0]?.stream ?? expect.fail()
-    const questions = stream.messages.map((message) => decodeWatchRequest(message).requestUnion?.case)
-    expect(questions).toEqual(['createRequest', 'progressRequest'])
+    const stream = requests[0]?.stream ?? expect.fail()
+    const requestTypes = stream.messages.map((message) => decodeWatchRequest(message).requestUnion?.case)
+    expect(requestTypes).toEqual(['createRequest', 'progressRequest'])
     watchAnswer(stream, 9, { watchId: -1n })
     watchAnswer(stream, 9, { events: [put('a', 9)] })
     await etcd.pass(10)
     stream.reset('connection reset', false)
     await etcd.pass(1000)
-    expect([seen, startsOf(asked)]).toEqual([
+    expect([seen, startsOf(requests)]).toEqual([
       ['progress 4', '9 a'],
       [5, 10],
     ])
@@ -91,10 +91,10 @@ describe('a watch over the etcd API', () => {
 
   it('marks the fragments of a revision with `more`, and skips duplicates after resuming', async () => {
     const etcd = new ScriptedEtcd()
-    const asked = collect(etcd)
+    const requests = collect(etcd)
     const { seen } = follow(etcd.store(), { fromRevision: 2 })
     await etcd.pass(5)
-    const [first] = asked
+    const [first] = requests
     expect(first?.request.fragment).toBe(true)
     const stream = first?.stream ?? expect.fail()
     watchAnswer(stream, 3, { fragment: true, events: [put('a', 2), put('b', 2)] })
@@ -102,10 +102,10 @@ describe('a watch over the etcd API', () => {
     watchAnswer(stream, 3, { fragment: true, events: [put('b', 3), put('c', 3)] })
     stream.reset('connection reset', false)
     await etcd.pass(1000)
-    const again = asked[1]?.stream ?? expect.fail()
+    const again = requests[1]?.stream ?? expect.fail()
     watchAnswer(again, 3, { events: [put('a', 3), put('b', 3), put('c', 3)] })
     await etcd.pass(5)
-    expect([seen, startsOf(asked)]).toEqual([
+    expect([seen, startsOf(requests)]).toEqual([
       ['2 a ...', '2 b ...', '2 c', '3 a ...', '3 b ...', '3 c'],
       [2, 3],
     ])
@@ -125,34 +125,34 @@ describe('a watch over the etcd API', () => {
       [{ created: true, canceled: true, watchId: -1n, cancelReason: 'rpc error: revision of auth store is old' }, 'UNAUTHENTICATED'],
     ] as const) {
       const etcd = new ScriptedEtcd()
-      const asked = collect(etcd)
+      const requests = collect(etcd)
       const { end } = follow(etcd.store(), { fromRevision: 2 })
       await etcd.pass(5)
-      watchAnswer(asked[0]?.stream ?? expect.fail(), 0, answer)
+      watchAnswer(requests[0]?.stream ?? expect.fail(), 0, answer)
       expect(await etcd.settle(end)).toBe(code)
-      expect(asked.length).toBe(1)
+      expect(requests.length).toBe(1)
     }
   })
 
   it('resumes on another server when its connection stops responding to pings', async () => {
     const etcd = new ScriptedEtcd()
-    const asked = collect(etcd)
+    const requests = collect(etcd)
     follow(etcd.store(), { fromRevision: 2 })
     await etcd.pass(5)
-    watchAnswer(asked[0]?.stream ?? expect.fail(), 5, { created: true })
+    watchAnswer(requests[0]?.stream ?? expect.fail(), 5, { created: true })
     await etcd.pass(5)
     etcd.mute.add('a:1')
     await etcd.pass(24_000)
-    expect([asked.map(({ stream }) => stream.endpoint), etcd.sessions[0]?.over]).toEqual([['a:1', 'b:1'], true])
+    expect([requests.map(({ stream }) => stream.endpoint), etcd.sessions[0]?.over]).toEqual([['a:1', 'b:1'], true])
   })
 
   it('pauses the stream when the consumer falls behind', async () => {
     const etcd = new ScriptedEtcd()
-    const asked = collect(etcd)
+    const requests = collect(etcd)
     const events = etcd.store().watch({ prefix: '' }, { fromRevision: 2 })[Symbol.asyncIterator]()
     const first = events.next()
     await etcd.pass(5)
-    const stream = asked[0]?.stream ?? expect.fail()
+    const stream = requests[0]?.stream ?? expect.fail()
     for (let revision = 2; revision < 12; revision++) watchAnswer(stream, revision, { events: [put('a', revision, 'x'.repeat(50_000))] })
     await etcd.pass(5)
     expect([(await first).value?.type, stream.paused]).toEqual(['put', true])

@@ -65,7 +65,7 @@ export class EtcdWatch implements WatchAttempt {
     this.#sent.call.send(encodeWatchRequest({ requestUnion: { case: 'createRequest', value: createRequest(request) } }), false)
     // The watch has resumed, but the consumer has not read the earlier events yet.
     if (credit <= 0) this.#sent.call.pause()
-    this.#askForProgress()
+    this.#requestProgress()
   }
 
   credit(bytes: number): void {
@@ -83,10 +83,10 @@ export class EtcdWatch implements WatchAttempt {
     return this.#sent.silent() ?? 0
   }
 
-  #askForProgress(): void {
+  #requestProgress(): void {
     this.#timer = this.#clock.setTimer(PROGRESS_MS, () => {
       this.#sent.call.send(PROGRESS_REQUEST, false)
-      this.#askForProgress()
+      this.#requestProgress()
     })
   }
 
@@ -107,7 +107,7 @@ export class EtcdWatch implements WatchAttempt {
     }
     const revision = response.header?.revision ?? 0
     if (response.created) return this.#created(revision)
-    if (events.length > 0) return this.#happened(events, response.fragment, revision)
+    if (events.length > 0) return this.#onEvents(events, response.fragment, revision)
     if (response.watchId !== WHOLE_STREAM && this.#held === null) this.#position = Math.max(this.#position, revision)
     this.#deliver(revision, [], false)
   }
@@ -120,7 +120,7 @@ export class EtcdWatch implements WatchAttempt {
     this.#deliver(revision, [], false)
   }
 
-  #happened(received: readonly StoreEvent[], fragment: boolean, revision: number): void {
+  #onEvents(received: readonly StoreEvent[], fragment: boolean, revision: number): void {
     const events = this.#held === null ? [...received] : [this.#held, ...received]
     this.#held = fragment ? (events.pop() ?? null) : null
     const last = events.at(-1)

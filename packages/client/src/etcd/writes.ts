@@ -15,7 +15,7 @@ import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError } from '@balsa/raft'
 import { metadataAfterPut, metadataOf, revisionOf, txnOutcome, unexpectedResponse } from './decode.js'
 import { encodeTxn } from './encode.js'
-import type { Ask } from './task.js'
+import type { Send } from './task.js'
 
 const { Put, DeleteRange, Txn: TxnMethod, Compact } = KVService.methods
 const { LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive } = LeaseService.methods
@@ -27,7 +27,7 @@ type Of<Type extends Command['type']> = Extract<Command, { readonly type: Type }
 type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
 /** Executes a store command over the etcd API. etcd has no sessions, so session commands succeed locally. */
-export function write(ask: Ask, command: Command): Promise<CommandResult> {
+export function write(send: Send, command: Command): Promise<CommandResult> {
   // Reject newer commands, or a put would silently lose its TTL.
   if (requiredVersion(command) > 1) return Promise.reject(new BalsaError('UNSUPPORTED', `etcd has no such ${command.type} command`))
   switch (command.type) {
@@ -38,30 +38,30 @@ export function write(ask: Ask, command: Command): Promise<CommandResult> {
     case 'closeSession':
       return Promise.resolve({ type: 'sessionClosed' })
     case 'put':
-      return put(ask, command)
+      return put(send, command)
     case 'append':
-      return append(ask, command)
+      return append(send, command)
     case 'delete':
-      return remove(ask, command)
+      return remove(send, command)
     case 'compareAndPut':
-      return compareAndPut(ask, command)
+      return compareAndPut(send, command)
     case 'txn':
-      return transact(ask, command.txn)
+      return transact(send, command.txn)
     case 'compact':
-      return ask(Compact, { revision: command.revision }, true).then((done) => ({ type: 'compacted', revision: revisionOf(done) }))
+      return send(Compact, { revision: command.revision }, true).then((done) => ({ type: 'compacted', revision: revisionOf(done) }))
     case 'leaseGrant':
-      return grant(ask, command)
+      return grant(send, command)
     case 'leaseRevoke':
-      return revoke(ask, command.lease)
+      return revoke(send, command.lease)
     case 'leaseKeepAlive':
-      return keepAlive(ask, command.lease)
+      return keepAlive(send, command.lease)
     default:
       return Promise.reject(new BalsaError('UNSUPPORTED', `etcd has no ${command.type}`))
   }
 }
 
-async function put(ask: Ask, { key, value }: Of<'put' | 'append'>): Promise<CommandResult> {
-  const response = await ask(Put, { key, value, prevKv: true }, true)
+async function put(send: Send, { key, value }: Of<'put' | 'append'>): Promise<CommandResult> {
+  const response = await send(Put, { key, value, prevKv: true }, true)
   return written(revisionOf(response), response.prevKv, value.length)
 }
 
@@ -72,16 +72,16 @@ const written = (revision: number, before: KeyValue | null, valueBytes: number):
   valueBytes,
 })
 
-async function remove(ask: Ask, { key }: Of<'delete'>): Promise<CommandResult> {
-  const response = await ask(DeleteRange, { key, prevKv: true }, true)
+async function remove(send: Send, { key }: Of<'delete'>): Promise<CommandResult> {
+  const response = await send(DeleteRange, { key, prevKv: true }, true)
   const [before] = response.prevKvs
   return { type: 'deleted', revision: revisionOf(response), previous: before === undefined ? null : metadataOf(before) }
 }
 
-async function compareAndPut(ask: Ask, { key, expected, value }: Of<'compareAndPut'>): Promise<CommandResult> {
+async function compareAndPut(send: Send, { key, expected, value }: Of<'compareAndPut'>): Promise<CommandResult> {
   const plain = { key, rangeEnd: EMPTY, result: 'equal' } as const
   const present = { type: 'range', request: { ...PLAIN_RANGE, key, rangeEnd: EMPTY, keysOnly: true } } as const
-  const done = await transactPlainly(ask, {
+  const done = await transactPlainly(send, {
     compares: [
       ...(expected.modRevision === null ? [] : [{ ...plain, target: 'modRevision', operand: expected.modRevision } as const]),
       ...(expected.value === null ? [] : [{ ...plain, target: 'value', operand: expected.value } as const]),
@@ -98,14 +98,14 @@ async function compareAndPut(ask: Ask, { key, expected, value }: Of<'compareAndP
   return { type: 'written', metadata: metadataOf(after.record), previous: actual, valueBytes: value.length }
 }
 
-async function transactPlainly(ask: Ask, txn: Txn): Promise<TxnResult & { readonly responses: NonNullable<TxnResult['responses']> }> {
-  const response = await ask(TxnMethod, encodeTxn(txn), true)
+async function transactPlainly(send: Send, txn: Txn): Promise<TxnResult & { readonly responses: NonNullable<TxnResult['responses']> }> {
+  const response = await send(TxnMethod, encodeTxn(txn), true)
   const revision = revisionOf(response)
   return { type: 'txn', revision, ...txnOutcome(response, txn, revision) }
 }
 
-async function append(ask: Ask, { key, value }: Of<'put' | 'append'>): Promise<CommandResult> {
-  const { result, present } = await transactOver(ask, { compares: [], success: [{ type: 'append', key, value }], failure: [] }, [key])
+async function append(send: Send, { key, value }: Of<'put' | 'append'>): Promise<CommandResult> {
+  const { result, present } = await transactOver(send, { compares: [], success: [{ type: 'append', key, value }], failure: [] }, [key])
   const [outcome] = result.responses ?? []
   if (outcome?.type !== 'put') throw unexpectedResponse('no put')
   const [before] = present
@@ -117,9 +117,9 @@ async function append(ask: Ask, { key, value }: Of<'put' | 'append'>): Promise<C
   }
 }
 
-async function transact(ask: Ask, txn: Txn): Promise<TxnResult> {
+async function transact(send: Send, txn: Txn): Promise<TxnResult> {
   const keys = appendedKeys(txn)
-  return keys.length === 0 ? transactPlainly(ask, txn) : (await transactOver(ask, txn, keys)).result
+  return keys.length === 0 ? transactPlainly(send, txn) : (await transactOver(send, txn, keys)).result
 }
 
 type Present = readonly (KeyEntry | null)[]
@@ -130,13 +130,13 @@ type Present = readonly (KeyEntry | null)[]
  * read beforehand is the one that the append would see.
  */
 async function transactOver(
-  ask: Ask,
+  send: Send,
   txn: Txn,
   keys: readonly Uint8Array[],
 ): Promise<{ readonly result: TxnResult; readonly present: Present }> {
   const reads = keys.map((key): TxnOperation => ({ type: 'range', request: { ...PLAIN_RANGE, key, rangeEnd: EMPTY } }))
   const readTxn: Txn = { compares: [], success: reads, failure: [] }
-  const response = await ask(TxnMethod, encodeTxn(readTxn))
+  const response = await send(TxnMethod, encodeTxn(readTxn))
   let present = presentOf(txnOutcome(response, readTxn, revisionOf(response)).responses)
   for (;;) {
     const inner = withoutAppends(txn, keys, present)
@@ -144,7 +144,7 @@ async function transactOver(
       const operand = present[at]?.modRevision ?? 0
       return { key, rangeEnd: EMPTY, result: 'equal', target: 'modRevision', operand }
     })
-    const done = await transactPlainly(ask, { compares, success: [{ type: 'txn', txn: inner }], failure: reads })
+    const done = await transactPlainly(send, { compares, success: [{ type: 'txn', txn: inner }], failure: reads })
     const [outcome] = done.responses
     if (!done.succeeded) present = presentOf(done.responses)
     else if (outcome?.type === 'txn') return { result: { type: 'txn', revision: done.revision, ...outcome.outcome }, present }
@@ -183,20 +183,20 @@ function joined(start: Uint8Array, end: Uint8Array): Uint8Array {
   return whole
 }
 
-async function grant(ask: Ask, { lease, ttlMs }: Of<'leaseGrant'>): Promise<CommandResult> {
-  const response = await ask(LeaseGrant, { ID: lease, TTL: Math.ceil(ttlMs / MS_PER_S) }, true)
+async function grant(send: Send, { lease, ttlMs }: Of<'leaseGrant'>): Promise<CommandResult> {
+  const response = await send(LeaseGrant, { ID: lease, TTL: Math.ceil(ttlMs / MS_PER_S) }, true)
   return { type: 'leaseGranted', lease: response.ID, ttlMs: response.TTL * MS_PER_S, revision: revisionOf(response) }
 }
 
 /** etcd does not report how many keys a revocation deleted, so count them just before it. */
-async function revoke(ask: Ask, lease: bigint): Promise<CommandResult> {
-  const { keys } = await ask(LeaseTimeToLive, { ID: lease, keys: true })
-  const response = await ask(LeaseRevoke, { ID: lease }, true)
+async function revoke(send: Send, lease: bigint): Promise<CommandResult> {
+  const { keys } = await send(LeaseTimeToLive, { ID: lease, keys: true })
+  const response = await send(LeaseRevoke, { ID: lease }, true)
   return { type: 'leaseRevoked', revision: revisionOf(response), deleted: keys.length }
 }
 
 /** Returns a TTL of 0 if the lease does not exist. */
-async function keepAlive(ask: Ask, lease: bigint): Promise<CommandResult> {
-  const response = await ask(LeaseKeepAlive, { ID: lease })
+async function keepAlive(send: Send, lease: bigint): Promise<CommandResult> {
+  const response = await send(LeaseKeepAlive, { ID: lease })
   return { type: 'leaseKept', lease, ttlMs: Math.max(0, response.TTL) * MS_PER_S, revision: revisionOf(response) }
 }

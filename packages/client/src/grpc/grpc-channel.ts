@@ -22,7 +22,7 @@ export interface GrpcChannelOptions {
 }
 
 /** A partly received response is awaited as long as data arrives at least this often. */
-const ARRIVING_MS = 1000
+const MAX_RECEIVE_GAP_MS = 1000
 /** The channel fails over once abandoned calls have waited this long in total for a server. */
 const ABANDONED_MS = 1000
 const DEFAULT_MAX_MESSAGE_BYTES = 64 * 1024 * 1024
@@ -131,7 +131,7 @@ export class GrpcChannel {
 
   #silent(connection: GrpcConnection, call: GrpcCall, beganMs: number): number | null {
     // On a slow link, a retry would compete with the original for bandwidth.
-    if (call.hasBegun && !connection.closed && this.#options.clock.now() - connection.lastProgressMs < ARRIVING_MS) return null
+    if (call.hasBegun && !connection.closed && this.#options.clock.now() - connection.lastProgressMs < MAX_RECEIVE_GAP_MS) return null
     // The server responds to other calls, so only this call is slow.
     if (connection.lastProgressMs > beganMs && !connection.closed) return 0
     connection.probe()

@@ -15,8 +15,8 @@ export class MessageFrames {
   readonly #maxMessageBytes: number
   readonly #prefix = new Uint8Array(PREFIX_BYTES)
   #prefixBytes = 0
-  #pieces: Uint8Array[] = []
-  #pieceBytes = 0
+  #chunks: Uint8Array[] = []
+  #chunkBytes = 0
 
   constructor(maxMessageBytes: number) {
     this.#maxMessageBytes = maxMessageBytes
@@ -36,11 +36,11 @@ export class MessageFrames {
         if (this.#prefixBytes < PREFIX_BYTES) continue
       }
       const length = this.#length()
-      const taken = Math.min(bytes.length - at, length - this.#pieceBytes)
-      if (taken > 0) this.#pieces.push(bytes.subarray(at, at + taken))
+      const taken = Math.min(bytes.length - at, length - this.#chunkBytes)
+      if (taken > 0) this.#chunks.push(bytes.subarray(at, at + taken))
       at += taken
-      this.#pieceBytes += taken
-      if (this.#pieceBytes === length) messages.push(this.#whole())
+      this.#chunkBytes += taken
+      if (this.#chunkBytes === length) messages.push(this.#whole())
     }
     return messages
   }
@@ -54,19 +54,19 @@ export class MessageFrames {
   }
 
   #whole(): Uint8Array {
-    const [first, ...others] = this.#pieces
+    const [first, ...others] = this.#chunks
     let message = first ?? new Uint8Array(0)
     if (others.length > 0) {
-      message = new Uint8Array(this.#pieceBytes)
+      message = new Uint8Array(this.#chunkBytes)
       let at = 0
-      for (const piece of this.#pieces) {
-        message.set(piece, at)
-        at += piece.length
+      for (const chunk of this.#chunks) {
+        message.set(chunk, at)
+        at += chunk.length
       }
     }
     this.#prefixBytes = 0
-    this.#pieces = []
-    this.#pieceBytes = 0
+    this.#chunks = []
+    this.#chunkBytes = 0
     return message
   }
 }

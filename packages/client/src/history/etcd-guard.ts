@@ -41,21 +41,21 @@ export class EtcdGuard {
     channel.filterCalls((connection) => this.#filter(connection))
   }
 
-  noteResponse({ header }: { readonly header?: ResponseHeader | null }): void {
+  recordResponse({ header }: { readonly header?: ResponseHeader | null }): void {
     // Some proxies leave the cluster id out.
     if (header?.clusterId !== 0n) this.#clusterId ??= header?.clusterId ?? null
   }
 
-  noteAnswer(request: StoreRequest, answer: StoreAnswer): void {
+  recordAnswer(request: StoreRequest, answer: StoreAnswer): void {
     // A stale read may have come from a connection that is not verified.
     if ('consistency' in request && request.consistency === 'stale') return
-    this.#seen.noteAnswer(request, answer)
+    this.#seen.recordAnswer(request, answer)
     if (request.type === 'get') this.#readableKey = request.key
     if (request.type === 'query' && request.query.type === 'range') this.#readableKey = request.query.request.key
   }
 
-  noteEvents(request: WatchRequest, watched: WatchedEvents): void {
-    this.#seen.noteEvents(request, watched)
+  recordEvents(request: WatchRequest, watched: WatchedEvents): void {
+    this.#seen.recordEvents(request, watched)
     this.#readableKey = request.key
   }
 

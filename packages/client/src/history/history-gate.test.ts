@@ -8,14 +8,14 @@ test('a member that cannot catch up serves stale reads, is not foreign, and is v
   const check = vi.fn<() => Promise<boolean>>().mockResolvedValue(true)
   check.mockReturnValueOnce(new Promise((_, reject) => void clock.setTimer(5000, () => reject(noLeader))))
   const events: unknown[] = []
-  const note = (event: unknown): void => void events.push(event)
+  const record = (event: unknown): void => void events.push(event)
   const gate = new HistoryGate({
     endpoint: 'a',
     clock,
     check,
-    onVerified: () => note('verified'),
-    onForeign: () => note('foreign'),
-    release: note,
+    onVerified: () => record('verified'),
+    onForeign: () => record('foreign'),
+    release: record,
   })
   expect([gate.admits(true), gate.admits(false)]).toEqual([false, false])
   await clock.advanceAsync(400)

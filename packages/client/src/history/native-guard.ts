@@ -62,7 +62,7 @@ export class NativeGuard implements RequestFilter {
       clock,
       check: () => (history.seen.isEmpty ? null : this.#check()),
       onVerified: () => {
-        this.#noteEpoch()
+        this.#recordEpoch()
         onVerified()
       },
       onForeign: (error) => {
@@ -88,17 +88,17 @@ export class NativeGuard implements RequestFilter {
     return false
   }
 
-  noteAnswer(request: StoreRequest, answer: StoreAnswer): void {
+  recordAnswer(request: StoreRequest, answer: StoreAnswer): void {
     const history = this.#history
-    if (this.#noteEpoch()) history.seen.noteAnswer(request, answer)
+    if (this.#recordEpoch()) history.seen.recordAnswer(request, answer)
     if (request.type !== 'write' || answer.type !== 'result' || answer.result.type !== 'sessionOpened') return
     const id = answer.result.session
     history.lostSessions.delete(id)
     this.#confirmedSession = history.legacySession = history.seen.checkpoint === null ? { id, open: request.command } : null
   }
 
-  noteEvents(request: WatchRequest, watched: WatchedEvents): void {
-    if (this.#noteEpoch()) this.#history.seen.noteEvents(request, watched)
+  recordEvents(request: WatchRequest, watched: WatchedEvents): void {
+    if (this.#recordEpoch()) this.#history.seen.recordEvents(request, watched)
   }
 
   /** Resolves if this member belongs to the client's cluster and reaches a quorum. */
@@ -110,8 +110,8 @@ export class NativeGuard implements RequestFilter {
     this.#gate.close()
   }
 
-  #noteEpoch(): boolean {
-    return this.isVerified && this.#history.seen.noteEpoch(this.#connection.cluster?.epoch ?? null)
+  #recordEpoch(): boolean {
+    return this.isVerified && this.#history.seen.recordEpoch(this.#connection.cluster?.epoch ?? null)
   }
 
   async #check(): Promise<boolean> {

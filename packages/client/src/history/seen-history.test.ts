@@ -14,15 +14,15 @@ const progress = (revision: number) => ({ revision, position: revision, more: fa
 
 test('revisions count towards the newest epoch only', () => {
   const seen = new SeenHistory()
-  seen.noteEpoch({ number: 1, id: 11 })
-  seen.noteEvents(watchFrom(0), progress(7))
+  seen.recordEpoch({ number: 1, id: 11 })
+  seen.recordEvents(watchFrom(0), progress(7))
   expect(seen.checkpoint).toEqual({ epoch: { number: 1, id: 11 }, revision: 7 })
-  expect([{ number: 2, id: 22 }, { number: 1, id: 11 }, null].map((epoch) => seen.noteEpoch(epoch))).toEqual([true, false, false])
+  expect([{ number: 2, id: 22 }, { number: 1, id: 11 }, null].map((epoch) => seen.recordEpoch(epoch))).toEqual([true, false, false])
   expect(seen.checkpoint).toEqual({ epoch: { number: 2, id: 22 }, revision: 0 })
 })
 
 test('a watch that starts in the future has seen nothing', () => {
   const seen = new SeenHistory()
-  seen.noteEvents(watchFrom(1000), progress(999))
+  seen.recordEvents(watchFrom(1000), progress(999))
   expect(seen.isEmpty).toBe(true)
 })

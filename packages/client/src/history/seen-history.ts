@@ -48,7 +48,7 @@ export class SeenHistory {
   }
 
   /** Records a verified member's epoch. Returns false if that member lags behind the newest epoch seen: ignore its revisions then. */
-  noteEpoch(epoch: EpochId | null): boolean {
+  recordEpoch(epoch: EpochId | null): boolean {
     if (epoch !== null && (this.#epoch === null || epoch.number > this.#epoch.number)) {
       // A history that contains an epoch contains everything before it.
       this.#epoch = epoch
@@ -58,29 +58,29 @@ export class SeenHistory {
     return epoch?.id === this.#epoch?.id
   }
 
-  noteAnswer(request: StoreRequest, answer: StoreAnswer): void {
+  recordAnswer(request: StoreRequest, answer: StoreAnswer): void {
     if (answer.type === 'value' && request.type === 'get') {
-      this.#noteRevision(answer.revision)
-      if (answer.record !== null) this.#noteKey(answer.record.modRevision, request.key)
+      this.#recordRevision(answer.revision)
+      if (answer.record !== null) this.#recordKey(answer.record.modRevision, request.key)
     } else if (answer.type === 'answer') {
-      this.#noteRevision(answer.answer.revision)
+      this.#recordRevision(answer.answer.revision)
       const entry = answer.answer.type === 'range' ? answer.answer.result?.entries[0] : undefined
-      if (entry !== undefined) this.#noteKey(entry.modRevision, keyFromString(entry.key))
+      if (entry !== undefined) this.#recordKey(entry.modRevision, keyFromString(entry.key))
     } else if (answer.type === 'result' && request.type === 'write') {
       const { result } = answer
-      if ('revision' in result) this.#noteRevision(result.revision)
+      if ('revision' in result) this.#recordRevision(result.revision)
       if (!('metadata' in result)) return
       const revision = result.metadata.modRevision
-      this.#noteRevision(revision)
+      this.#recordRevision(revision)
       if (this.#wantsAnchor(revision)) this.#anchor = { revision, key: () => keyOf(request.command) }
     }
   }
 
-  noteEvents({ startRevision }: WatchRequest, { revision, events }: WatchedEvents): void {
+  recordEvents({ startRevision }: WatchRequest, { revision, events }: WatchedEvents): void {
     // A watch that starts in the future may report the revision before its start, which does not exist yet.
-    if (revision >= startRevision) this.#noteRevision(revision)
+    if (revision >= startRevision) this.#recordRevision(revision)
     const last = events.at(-1)
-    if (last?.type === 'put') this.#noteKey(last.revision, last.key)
+    if (last?.type === 'put') this.#recordKey(last.revision, last.key)
   }
 
   /** The check without epochs. A negative result is always confirmed by linearizable reads, so a lagging member never causes one. */
@@ -98,7 +98,7 @@ export class SeenHistory {
     }
   }
 
-  #noteRevision(revision: number): void {
+  #recordRevision(revision: number): void {
     if (revision > this.#revision) this.#revision = revision
   }
 
@@ -106,7 +106,7 @@ export class SeenHistory {
     return this.#epoch === null && revision > (this.#anchor?.revision ?? 0)
   }
 
-  #noteKey(revision: number, key: Uint8Array): void {
+  #recordKey(revision: number, key: Uint8Array): void {
     if (!this.#wantsAnchor(revision)) return
     // The application may change the bytes that it is given.
     const copy = new Uint8Array(key)

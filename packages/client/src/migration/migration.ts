@@ -11,7 +11,7 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 import { type Changed, changesFrom, isDeletion } from './follow.js'
 import { summarize, pairsAt, joinByKey } from './key-space.js'
 import { MappedLeases } from './leases.js'
-import { type Note, NOTE_KEY } from './note.js'
+import { type ProgressRecord, PROGRESS_KEY } from './progress-record.js'
 import { type Change, type Step, Target } from './target.js'
 import { RevisionFloor } from './revision-floor.js'
 
@@ -106,15 +106,15 @@ export class Migration {
     const space = prefixRange(prefix)
     const [source, target] = await Promise.all([summarize(from, space), summarize(to, space)])
     if (source.clusterId === target.clusterId) throw new BalsaError('INVALID', 'source and target are the same cluster')
-    const note: Note = {
+    const record: ProgressRecord = {
       source: source.clusterId.toString(16),
       prefix: hex(prefix),
       revision: 0,
       run: Math.floor(options.random.next() * 2 ** 48),
       step: 0,
     }
-    const { target: writer, found } = await Target.open(to, note, batch)
-    const isOurs = found !== null && found.source === note.source && found.prefix === note.prefix
+    const { target: writer, found } = await Target.open(to, record, batch)
+    const isOurs = found !== null && found.source === record.source && found.prefix === record.prefix
     if (found !== null && !isOurs && !force) {
       throw new BalsaError('INVALID', `the target is in the middle of a migration from cluster ${found.source}`, {
         hint: 'Finish that migration, or start over with --force.',
@@ -195,11 +195,11 @@ export class Migration {
       present[Symbol.asyncIterator](),
     )) {
       if (signal?.aborted === true) stop(signal)
-      if (pair !== null && !isNote(pair.key) && (pair.modRevision > since || (other === null && this.#mayHaveMore)))
+      if (pair !== null && !isProgressKey(pair.key) && (pair.modRevision > since || (other === null && this.#mayHaveMore)))
         changed.push({ key: pair.key, modRevision: pair.modRevision })
       // The key needs no copy, but its lease must be kept alive.
       else if (pair !== null && other !== null && other.lease !== 0n) await this.#leases.of(pair.lease, other.lease)
-      if (pair === null && other !== null && !isNote(other.key)) surplus.push(other.key)
+      if (pair === null && other !== null && !isProgressKey(other.key)) surplus.push(other.key)
       seen += 1
       if (seen % 1000 === 0) this.#report('looking', seen, null)
     }
@@ -282,7 +282,7 @@ export class Migration {
     const changes: Change[] = []
     for (const event of events) {
       const { kv } = event
-      if (kv === null || isNote(kv.key)) continue
+      if (kv === null || isProgressKey(kv.key)) continue
       changes.push(isDeletion(event) ? { key: kv.key, put: null } : await this.#putOf(kv))
     }
     return changes
@@ -319,7 +319,7 @@ export class Migration {
     for await (const [a, b] of joinByKey(left, right)) {
       if (signal?.aborted === true) stop(signal)
       const key = a?.key ?? b?.key
-      if (key === undefined || isNote(key)) continue
+      if (key === undefined || isProgressKey(key)) continue
       count(0, a)
       count(1, b)
       if (!isSame(a, b) && differing.length < MAX_DIFFERING) differing.push(key)
@@ -344,7 +344,7 @@ export class Migration {
     for await (const [pair, other] of joinByKey(keysOf(from), keysOf(to))) {
       const key = pair?.key ?? other?.key
       const isWritten = pair === null ? other?.lease === 0n : pair.modRevision > comparison.fromRevision
-      if (key !== undefined && isWritten && !isNote(key) && differing.push(key) === MAX_DIFFERING) break
+      if (key !== undefined && isWritten && !isProgressKey(key) && differing.push(key) === MAX_DIFFERING) break
     }
     return { ...comparison, equal: differing.length === 0, differing }
   }
@@ -367,8 +367,8 @@ export class Migration {
     const { to, prefix = new Uint8Array(0) } = this.#options
     try {
       const [own, all] = [await summarize(to, this.#space), await summarize(to, prefixRange(new Uint8Array(0)))]
-      const noteOutside = bytesEqual(NOTE_KEY.subarray(0, prefix.length), prefix) ? 0 : 1
-      if (all.count > own.count + noteOutside) return
+      const progressKeysOutside = bytesEqual(PROGRESS_KEY.subarray(0, prefix.length), prefix) ? 0 : 1
+      if (all.count > own.count + progressKeysOutside) return
       await to.call(KVService.methods.Compact, { revision: all.revision }, { repeatable: true })
     } catch (error) {
       if (error instanceof BalsaError && error.code === 'PERMISSION_DENIED') return
@@ -389,7 +389,7 @@ export class Migration {
 
 const NOTHING: AsyncIterable<KeyValue> = { [Symbol.asyncIterator]: () => ({ next: async () => ({ done: true, value: undefined }) }) }
 
-const isNote = (key: Uint8Array): boolean => bytesEqual(key, NOTE_KEY)
+const isProgressKey = (key: Uint8Array): boolean => bytesEqual(key, PROGRESS_KEY)
 
 /** Lease ids may differ between the clusters, so compare only whether the key has a lease. */
 const isSame = (a: KeyValue | null, b: KeyValue | null): boolean =>

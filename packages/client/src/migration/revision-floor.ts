@@ -7,7 +7,7 @@ import { KVService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
 import { summarize } from './key-space.js'
-import { NOTE_KEY } from './note.js'
+import { PROGRESS_KEY } from './progress-record.js'
 
 /** Revisions added beyond the need, so that following does not cost a round trip per change. */
 const HEADROOM = 128
@@ -18,13 +18,13 @@ const CANNOT_BUMP: ReadonlySet<string> = new Set(['UNSUPPORTED', 'INVALID', 'FEA
 
 export class RevisionFloor {
   readonly #to: EtcdClient
-  readonly #ensureNote: () => Promise<void>
+  readonly #ensureRecord: () => Promise<void>
   /** The target has reached at least this revision. */
   #known = 0
 
-  constructor(to: EtcdClient, ensureNote: () => Promise<void>) {
+  constructor(to: EtcdClient, ensureRecord: () => Promise<void>) {
     this.#to = to
-    this.#ensureNote = ensureNote
+    this.#ensureRecord = ensureRecord
   }
 
   /** @throws UNSUPPORTED (refused) if the target is too far behind and cannot be bumped; ABORTED. */
@@ -50,8 +50,8 @@ export class RevisionFloor {
 
   /** Rewrites the progress key with its own value, which does not disturb the transactions that compare it. */
   async #pad(revision: number, signal?: AbortSignal): Promise<void> {
-    await this.#ensureNote()
-    const touch = () => this.#to.call(KVService.methods.Put, { key: NOTE_KEY, ignoreValue: true }, { repeatable: true })
+    await this.#ensureRecord()
+    const touch = () => this.#to.call(KVService.methods.Put, { key: PROGRESS_KEY, ignoreValue: true }, { repeatable: true })
     while (this.#known <= revision) {
       if (signal?.aborted === true) throw new BalsaError('ABORTED', 'the migration was interrupted', { cause: signal.reason })
       await Promise.all(Array.from({ length: HEADROOM }, touch))
@@ -60,6 +60,6 @@ export class RevisionFloor {
   }
 
   async #refresh(): Promise<void> {
-    this.#known = (await summarize(this.#to, { key: NOTE_KEY, rangeEnd: new Uint8Array(0) })).revision
+    this.#known = (await summarize(this.#to, { key: PROGRESS_KEY, rangeEnd: new Uint8Array(0) })).revision
   }
 }

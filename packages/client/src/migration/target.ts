@@ -6,7 +6,7 @@ import { bytesEqual } from '@balsa/kv'
 import { type Compare_CompareResult, KVService, type CompareInit, type PutRequestInit, type RequestOpInit } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
-import { decodeNote, encodeNote, type Note, NOTE_KEY } from './note.js'
+import { decodeProgress, encodeProgress, type ProgressRecord, PROGRESS_KEY } from './progress-record.js'
 
 const { DeleteRange, Put, Range, Txn } = KVService.methods
 
@@ -38,7 +38,7 @@ type Outcome = 'done' | 'notInOrder' | BalsaError
 
 interface Batch {
   readonly changes: readonly Change[]
-  readonly note: Note
+  readonly record: ProgressRecord
   readonly value: Uint8Array
   /** The progress record that the transaction expects, or null if it expects none. */
   readonly before: Uint8Array | null
@@ -51,35 +51,39 @@ export class Target {
   readonly #client: EtcdClient
   readonly #batch: number
   /** The latest progress record known to be in the target. */
-  #note: Note
+  #record: ProgressRecord
   /** The stored bytes of the progress record, or null if there is none. */
   #present: Uint8Array | null
   /** The unconfirmed transactions, in the order sent. */
   #sent: Batch[] = []
 
-  private constructor(client: EtcdClient, note: Note, present: Uint8Array | null, batch: number) {
+  private constructor(client: EtcdClient, record: ProgressRecord, present: Uint8Array | null, batch: number) {
     this.#client = client
-    this.#note = note
+    this.#record = record
     this.#present = present
     this.#batch = batch
   }
 
   /** `batch` is how many source revisions may share one target revision. */
-  static async open(client: EtcdClient, fresh: Note, batch: number): Promise<{ readonly target: Target; readonly found: Note | null }> {
-    const { kvs } = await client.call(Range, { key: NOTE_KEY })
+  static async open(
+    client: EtcdClient,
+    fresh: ProgressRecord,
+    batch: number,
+  ): Promise<{ readonly target: Target; readonly found: ProgressRecord | null }> {
+    const { kvs } = await client.call(Range, { key: PROGRESS_KEY })
     const [pair] = kvs
     if (pair === undefined) return { target: new Target(client, fresh, null, batch), found: null }
-    const found = decodeNote(pair.value)
+    const found = decodeProgress(pair.value)
     return { target: new Target(client, { ...fresh, step: found.step }, pair.value, batch), found }
   }
 
   get revision(): number {
-    return this.#note.revision
+    return this.#record.revision
   }
 
   /** Sets the source revision to resume from. The next transaction stores it. */
   startAt(revision: number): void {
-    this.#note = { ...this.#note, revision }
+    this.#record = { ...this.#record, revision }
   }
 
   /**
@@ -91,7 +95,7 @@ export class Target {
     let waiting: Change[] = []
     let bytes = 0
     let revisions = 0
-    let last = this.#note.revision
+    let last = this.#record.revision
     const flush = async (): Promise<void> => {
       if (waiting.length > 0) await this.#send(waiting, last, written)
       waiting = []
@@ -118,14 +122,14 @@ export class Target {
 
   /** Advances the progress record without changing any keys. */
   async recordProgress(revision: number): Promise<void> {
-    if (revision <= this.#note.revision && this.#present !== null) return
+    if (revision <= this.#record.revision && this.#present !== null) return
     await this.#send([], revision, () => undefined)
     await this.#settle(0, () => undefined)
   }
 
   /** Deletes the progress record. */
   async finish(): Promise<void> {
-    await this.#client.call(DeleteRange, { key: NOTE_KEY }, { repeatable: true })
+    await this.#client.call(DeleteRange, { key: PROGRESS_KEY }, { repeatable: true })
     this.#present = null
   }
 
@@ -138,9 +142,9 @@ export class Target {
 
   async #send(changes: readonly Change[], revision: number, written: Written): Promise<void> {
     const before = this.#sent.at(-1)
-    const last = before?.note ?? this.#note
-    const note: Note = { ...last, revision: Math.max(revision, last.revision), step: last.step + 1 }
-    const batch = { changes, note, value: encodeNote(note), before: before?.value ?? this.#present }
+    const last = before?.record ?? this.#record
+    const record: ProgressRecord = { ...last, revision: Math.max(revision, last.revision), step: last.step + 1 }
+    const batch = { changes, record, value: encodeProgress(record), before: before?.value ?? this.#present }
     this.#sent.push({ ...batch, outcome: this.#try(batch) })
     await this.#settle(WINDOW - 1, written)
   }
@@ -156,8 +160,8 @@ export class Target {
   }
 
   #done(count: number, written: Written): void {
-    for (const { note, value, changes } of this.#sent.splice(0, count)) {
-      this.#note = note
+    for (const { record, value, changes } of this.#sent.splice(0, count)) {
+      this.#record = record
       this.#present = value
       written(changes.length)
     }
@@ -199,7 +203,7 @@ export class Target {
   async #confirm(written: Written = () => undefined): Promise<void> {
     const sent = this.#sent
     await Promise.all(sent.map(({ outcome }) => outcome))
-    const { kvs } = await this.#client.call(Range, { key: NOTE_KEY })
+    const { kvs } = await this.#client.call(Range, { key: PROGRESS_KEY })
     const present = kvs[0]?.value ?? null
     const newest = sent.findLastIndex(({ value }) => isSame(value, present))
     if (newest < 0 && !isSame(this.#present, present)) {
@@ -211,18 +215,18 @@ export class Target {
 
   /** Sends one transaction. Returns a BalsaError instead of throwing it. */
   async #try({ changes, value, before }: Omit<Batch, 'outcome'>): Promise<Outcome> {
-    const note = { key: NOTE_KEY, result: EQUAL } as const
+    const record = { key: PROGRESS_KEY, result: EQUAL } as const
     const condition: CompareInit =
       before === null
-        ? { ...note, target: 1, targetUnion: { case: 'createRevision', value: 0 } }
-        : { ...note, target: 3, targetUnion: { case: 'value', value: before } }
+        ? { ...record, target: 1, targetUnion: { case: 'createRevision', value: 0 } }
+        : { ...record, target: 3, targetUnion: { case: 'value', value: before } }
     try {
       const { succeeded, responses } = await this.#client.call(
         Txn,
         {
           compare: [condition],
-          success: [...changes.map(operationOf), { request: { case: 'requestPut', value: { key: NOTE_KEY, value } } }],
-          failure: [{ request: { case: 'requestRange', value: { key: NOTE_KEY } } }],
+          success: [...changes.map(operationOf), { request: { case: 'requestPut', value: { key: PROGRESS_KEY, value } } }],
+          failure: [{ request: { case: 'requestRange', value: { key: PROGRESS_KEY } } }],
         },
         { repeatable: true },
       )

@@ -10,7 +10,7 @@ import { Samples } from '../samples.js'
 import { Value } from '../value.js'
 import { clusterScreen } from './cluster-screen.js'
 import type { Context, Screen, Seen } from './context.js'
-import { askLogIn } from './dialogs.js'
+import { showLogIn } from './dialogs.js'
 import { button, h, setAttribute, setText } from './dom.js'
 import { jobsScreen } from './jobs-screen.js'
 import { keysScreen } from './keys-screen.js'
@@ -44,7 +44,7 @@ function createContext(user: Value<string | null>): Context {
   const login = new Value(0)
   const explain = (error: unknown): string => {
     if (error instanceof Refused && error.wantsLogin)
-      askLogIn(gateway, error.message, (name) => {
+      showLogIn(gateway, error.message, (name) => {
         user.set(name)
         login.set(login.current + 1)
       })
@@ -72,9 +72,9 @@ async function poll(context: Context): Promise<void> {
       const report = JSON.parse(text) as ClusterReport
       const nowMs = Date.now()
       samples.add(nowMs, parseMetrics(metrics))
-      const asked = report.members.find(({ id }) => id === report.askedId)
+      const responder = report.members.find(({ id }) => id === report.askedId)
       const leader = report.members.find(({ id }) => id === report.leaderId)
-      samples.lead(nowMs, asked?.status?.term ?? 0, leader?.name ?? null)
+      samples.lead(nowMs, responder?.status?.term ?? 0, leader?.name ?? null)
       seen.set({ report, trouble: null })
       sampledAtMs.set(nowMs)
     } catch (error) {
@@ -88,11 +88,11 @@ function header(context: Context, user: Value<string | null>, links: readonly HT
   const { gateway, seen, mayChange } = context
   const who = h('p', { class: 'who' })
   seen.watch(({ report, trouble }) => {
-    const asked = report?.members.find(({ id }) => id === report.askedId)
-    const role = asked === undefined ? '' : `, ${roleOf(asked)}`
-    setText(who, trouble !== null ? `${asked?.name ?? location.host}: no answer` : `${asked?.name ?? ''}${role}`)
+    const responder = report?.members.find(({ id }) => id === report.askedId)
+    const role = responder === undefined ? '' : `, ${roleOf(responder)}`
+    setText(who, trouble !== null ? `${responder?.name ?? location.host}: no answer` : `${responder?.name ?? ''}${role}`)
     setAttribute(who, 'data-level', trouble === null ? 'none' : 'bad')
-    document.title = asked === undefined ? 'Balsa' : `${asked.name} – Balsa`
+    document.title = responder === undefined ? 'Balsa' : `${responder.name} – Balsa`
   })
   const allow = h('input', { type: 'checkbox', role: 'switch', onchange: () => mayChange.set(allow.checked) })
   const logOut = button('', () => {

@@ -114,9 +114,9 @@ function positionsText(applied: number, committed: number, last: number): string
 }
 
 function ownFacts(report: ClusterReport): readonly HTMLElement[] {
-  const asked = report.members.find(({ id }) => id === report.askedId)
-  if (asked === undefined || asked.status === null) return []
-  const { keys, dataBytes, revision, logBytes, snapshotIndex, sessions } = asked.status
+  const responder = report.members.find(({ id }) => id === report.askedId)
+  if (responder === undefined || responder.status === null) return []
+  const { keys, dataBytes, revision, logBytes, snapshotIndex, sessions } = responder.status
   const pairs = [
     ['Keys', formatCount(keys)],
     ['Keys and values', formatBytes(dataBytes)],
@@ -127,5 +127,5 @@ function ownFacts(report: ClusterReport): readonly HTMLElement[] {
     ['Member id', report.askedId],
     ['Cluster id', report.clusterId],
   ] as const
-  return [h('h2', {}, `What ${asked.name} holds`), facts(pairs)]
+  return [h('h2', {}, `What ${responder.name} holds`), facts(pairs)]
 }

@@ -41,12 +41,12 @@ export function confirm({ title, text, act, typed, more }: Question): Promise<bo
   })
 }
 
-let asking = false
+let isLogInOpen = false
 
 /** Opens the login dialog, unless it is already open. Calls `done` after a successful login. */
-export function askLogIn(gateway: Gateway, reason: string, done: (name: string) => void): void {
-  if (asking) return
-  asking = true
+export function showLogIn(gateway: Gateway, reason: string, done: (name: string) => void): void {
+  if (isLogInOpen) return
+  isLogInOpen = true
   const name = h('input', { name: 'name', autocomplete: 'username', required: true, autocapitalize: 'none', spellcheck: 'false' })
   const password = h('input', { name: 'password', type: 'password', autocomplete: 'current-password' })
   const trouble = h('p', { class: 'trouble', role: 'alert' })
@@ -62,7 +62,7 @@ export function askLogIn(gateway: Gateway, reason: string, done: (name: string) 
     h('div', { class: 'row end' }, leave, enter),
   )
   const dialog = open('Log in', form)
-  dialog.addEventListener('close', () => (asking = false))
+  dialog.addEventListener('close', () => (isLogInOpen = false))
   form.addEventListener('submit', (event) => {
     event.preventDefault()
     enter.disabled = true

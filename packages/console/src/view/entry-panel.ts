@@ -271,7 +271,7 @@ export class EntryPanel {
   async #change(key: Uint8Array, change: Promise<Change>, done: (now: Entry | null) => void): Promise<void> {
     const shown = this.#key
     // If the user has opened another key meanwhile, name the key that the message is about.
-    const tell = (text: string): void => setText(this.#status, shown === this.#key ? text : `${showKey(key)}: ${text}`)
+    const showStatus = (text: string): void => setText(this.#status, shown === this.#key ? text : `${showKey(key)}: ${text}`)
     try {
       const result = await change
       const isShown = shown === this.#key
@@ -279,11 +279,11 @@ export class EntryPanel {
         if (isShown) done(result.now)
         this.#handlers.onChanged()
       } else if (isShown) this.#showConflict(key, result.now)
-      else tell('Nothing was changed, because another client modified the key.')
+      else showStatus('Nothing was changed, because another client modified the key.')
     } catch (error) {
       const isCertain = error instanceof Refused && error.isCertain
       const then = isCertain ? 'Nothing was changed.' : 'The change may have been applied: reload the key to check.'
-      tell(`${sentence(this.#context.explain(error))} ${then}`)
+      showStatus(`${sentence(this.#context.explain(error))} ${then}`)
     }
   }
 

@@ -30,7 +30,7 @@ class KeysScreen {
   readonly #panel: EntryPanel
   readonly #earlier = button('Previous page', () => this.#turn(-1))
   readonly #later = button('Next page', () => this.#turn(1))
-  readonly #deleteAll = button('Delete all of these …', () => this.#askDelete(), { class: 'danger' })
+  readonly #deleteAll = button('Delete all of these …', () => this.#confirmDelete(), { class: 'danger' })
   readonly #up = button('Up', () => this.open(parentOf(this.#prefix)), { title: 'One folder up' })
   readonly #columns: HTMLElement
   #prefix: Uint8Array = new Uint8Array(0)
@@ -216,7 +216,7 @@ class KeysScreen {
     event.preventDefault()
   }
 
-  async #askDelete(): Promise<void> {
+  async #confirmDelete(): Promise<void> {
     const { gateway, commands, explain } = this.#context
     // Capture the prefix, because Back can change the folder while the dialog is open.
     const prefix = this.#prefix

@@ -72,7 +72,7 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
     follow(gateway, place, mine.signal, {
       onEvents: (happened) => events.add(happened.map((event) => lineOf(event, Date.now()))),
       onGap: (first, last) => events.add([gapLine(first, last, Date.now())], 0),
-      onTrouble: (reason) => setText(status, reason === null ? watching : `${sentence(reason)} Trying again …`),
+      onError: (reason) => setText(status, reason === null ? watching : `${sentence(reason)} Trying again …`),
     }).then(
       () => {
         if (abort === null) setText(status, 'Stopped.')

@@ -72,7 +72,7 @@ export class SegmentSet {
   }
 
   /** False while writers should wait for the disk. */
-  get hasRoom(): boolean {
+  get hasBufferSpace(): boolean {
     return this.#buffers.unwrittenBytes < 2 * this.context.limits.segmentBytes
   }
 

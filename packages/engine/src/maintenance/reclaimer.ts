@@ -117,11 +117,11 @@ export class Reclaimer {
 
   /** The emptiest candidates that one pass may copy. It must not fill the disk, because its space returns only at its end. */
   async #affordable(candidates: readonly Segment[]): Promise<Segment[]> {
-    const room = ((await this.#hooks.freeBytes()) ?? Number.POSITIVE_INFINITY) / 2
+    const usableBytes = ((await this.#hooks.freeBytes()) ?? Number.POSITIVE_INFINITY) / 2
     const budget = COPY_SHARE * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes / 2
     const victims: Segment[] = []
     for (const segment of candidates.toSorted((a, b) => fillOf(a) - fillOf(b))) {
-      if (liveOf(victims) + segment.liveBytes <= (victims.length === 0 ? room : Math.min(room, budget))) victims.push(segment)
+      if (liveOf(victims) + segment.liveBytes <= (victims.length === 0 ? usableBytes : Math.min(usableBytes, budget))) victims.push(segment)
     }
     return victims
   }
@@ -136,7 +136,7 @@ export class Reclaimer {
       await state.context.inSlices(relocation.steps(), () => {
         this.#check()
         // An open batch has forked the tables, and its commit would undo the step.
-        return state.openBatchTime === null && state.segments.hasRoom && !this.#checkpointer.isBehind
+        return state.openBatchTime === null && state.segments.hasBufferSpace && !this.#checkpointer.isBehind
       })
       await this.#checkpoint()
       this.#hooks.onReclaimed()
@@ -172,7 +172,7 @@ export class Reclaimer {
       for (let left = chosen; left.length > 0; ) {
         await segments.settled()
         const victims = await this.#affordable(left)
-        if (victims.length === 0) throw noRoom()
+        if (victims.length === 0) throw noSpaceError()
         await this.#empty(victims)
         left = left.filter((segment) => !victims.includes(segment))
       }
@@ -202,7 +202,7 @@ export class Reclaimer {
   }
 }
 
-const noRoom = (): BalsaError =>
+const noSpaceError = (): BalsaError =>
   new BalsaError('UNAVAILABLE', 'there is no room on the disk to rewrite the data files', {
     hint: 'Free twice the size of the largest data file, then try again.',
   })

@@ -22,7 +22,7 @@ async function victim(limits: Partial<TcpTransportLimits> = {}): Promise<Node> {
   return node
 }
 
-function knock(node: Node): RawClient {
+function dial(node: Node): RawClient {
   const client = new RawClient(node.address)
   clients.push(client)
   return client
@@ -31,16 +31,16 @@ function knock(node: Node): RawClient {
 const message = (text: string) => encodeFrame(Buffer.concat([Uint8Array.of(PeerFrame.message), Buffer.from(text)]), crc32)
 
 /** The node must still serve a well-behaved peer. */
-async function demandService(node: Node): Promise<void> {
+async function expectStillServing(node: Node): Promise<void> {
   const before = node.received.length
-  const client = knock(node)
+  const client = dial(node)
   client.write(helloBytes({ ...goodHello, memberId: three }), message('still there'))
   await until(() => node.received.length > before, 'a message after the attack')
   expect(Buffer.from(node.received.at(-1)?.message ?? []).toString()).toBe('still there')
 }
 
 it('sends unsolicited pongs while a large message is arriving, because the ping is queued behind it', async () => {
-  const client = knock(await victim())
+  const client = dial(await victim())
   client.write(helloBytes(goodHello))
   await until(() => client.frames.length === 1, 'the welcome')
   client.write(message('x'.repeat(1000)).subarray(0, 500))
@@ -84,50 +84,50 @@ describe('an unauthenticated peer', () => {
     ],
   ])('is disconnected without a response for %s', async (_name, bytes) => {
     const node = await victim()
-    const client = knock(node).write(bytes)
+    const client = dial(node).write(bytes)
     await until(() => client.closed, 'the end of the connection')
     expect(client.bytes.length).toBe(0)
     expect(node.events).toContainEqual(expect.objectContaining({ type: 'malformed', direction: 'incoming', peer: null }))
-    await demandService(node)
+    await expectStillServing(node)
   })
 
   it('is disconnected if it does not complete the handshake in time', async () => {
     const node = await victim({ handshakeTimeoutMs: 20 })
-    const silent = knock(node)
-    const slow = knock(node).write(PEER_MAGIC.subarray(0, 5))
-    const half = knock(node).write(helloBytes(goodHello).subarray(0, 20))
+    const silent = dial(node)
+    const slow = dial(node).write(PEER_MAGIC.subarray(0, 5))
+    const half = dial(node).write(helloBytes(goodHello).subarray(0, 20))
     await until(() => silent.closed && slow.closed && half.closed, 'the end of silent connections')
     expect(node.events.filter(({ type }) => type === 'rejected').length).toBe(3)
-    await demandService(node)
+    await expectStillServing(node)
   })
 
   it('may disconnect in the middle of a frame', async () => {
     const node = await victim()
-    const client = knock(node).write(helloBytes(goodHello), message('x'.repeat(1000)).subarray(0, 500))
+    const client = dial(node).write(helloBytes(goodHello), message('x'.repeat(1000)).subarray(0, 500))
     await until(() => client.bytes.length > 0, 'the welcome')
     client.socket.destroy()
     await until(() => node.states.includes('2 down'), 'the connection to be noticed as closed')
     expect(node.received).toEqual([])
-    await demandService(node)
+    await expectStillServing(node)
   })
 
   it('cannot crash the node with random input', async () => {
     const node = await victim()
-    const piece = fc.oneof(
+    const chunk = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
       fc.uint8Array({ minLength: 1, maxLength: 40 }).map((body) => encodeFrame(body, crc32)),
       fc.constantFrom(helloBytes(goodHello), Buffer.from(PEER_MAGIC), message('m'), encodeFrame(Uint8Array.of(PeerFrame.ping), crc32)),
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(piece, { minLength: 1, maxLength: 6 }), async (pieces) => {
-        const client = knock(node)
-        client.write(...pieces)
+      fc.asyncProperty(fc.array(chunk, { minLength: 1, maxLength: 6 }), async (chunks) => {
+        const client = dial(node)
+        client.write(...chunks)
         client.socket.end()
         await until(() => client.closed, 'the end of the connection')
       }),
       { numRuns: 100 },
     )
-    await demandService(node)
+    await expectStillServing(node)
   })
 })
 
@@ -141,7 +141,7 @@ describe('a mismatched handshake', () => {
     ['older versions only', { protocol: { min: 0, max: 0 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /0 to 0/],
   ])('%s is refused with the reason', async (_name, change, code, ours, theirs) => {
     const node = await victim()
-    const client = knock(node).write(helloBytes({ ...goodHello, ...change }), message('must not arrive'))
+    const client = dial(node).write(helloBytes({ ...goodHello, ...change }), message('must not arrive'))
     await until(() => client.closed, 'the end of the connection')
     const frame = decodePeerHandshake(client.frames[0] ?? new Uint8Array(0))
     expect(frame).toEqual({ type: 'refusal', refusal: { code, ours: expect.stringMatching(ours), theirs: expect.stringMatching(theirs) } })
@@ -149,12 +149,12 @@ describe('a mismatched handshake', () => {
       expect.objectContaining({ type: 'refused', direction: 'incoming', error: expect.objectContaining({ code }) }),
     )
     expect(node.received).toEqual([])
-    await demandService(node)
+    await expectStillServing(node)
   })
 
   it('with another framing version gets VERSION_MISMATCH', async () => {
     const node = await victim()
-    const client = knock(node).write('BALSAP\0\x02')
+    const client = dial(node).write('BALSAP\0\x02')
     await until(() => client.closed, 'the end of the connection')
     expect(decodePeerHandshake(client.frames[0] ?? new Uint8Array(0))).toMatchObject({
       type: 'refusal',
@@ -164,7 +164,7 @@ describe('a mismatched handshake', () => {
 
   it('does not keep the transport from closing if the refused peer stays connected', async () => {
     const node = await victim()
-    const client = knock(node)
+    const client = dial(node)
     client.socket.pause()
     client.write(helloBytes({ ...goodHello, clusterId: 1 }))
     await until(() => node.events.some(({ type }) => type === 'refused'), 'the refusal')
@@ -174,8 +174,8 @@ describe('a mismatched handshake', () => {
 })
 
 describe('an accepted peer', () => {
-  async function welcomed(node: Node, lane: 'append' | 'control' = 'append'): Promise<RawClient> {
-    const client = knock(node).write(helloBytes({ ...goodHello, lane }))
+  async function admitted(node: Node, lane: 'append' | 'control' = 'append'): Promise<RawClient> {
+    const client = dial(node).write(helloBytes({ ...goodHello, lane }))
     await until(() => client.bytes.length > 0, 'the welcome')
     expect(decodePeerHandshake(client.frames[0] ?? new Uint8Array(0))).toEqual({
       type: 'welcome',
@@ -193,26 +193,26 @@ describe('an accepted peer', () => {
     ['a ping with a body', encodeFrame(Uint8Array.of(PeerFrame.ping, 1), crc32)],
   ])('is disconnected for %s', async (_name, bytes) => {
     const node = await victim({ maxFrameBytes: 1000 })
-    const client = await welcomed(node)
+    const client = await admitted(node)
     client.write(message('before'), bytes, Uint8Array.of(4))
     await until(() => client.closed, 'the end of the connection')
     expect(node.received.map(({ message: bytesReceived }) => Buffer.from(bytesReceived).toString())).toEqual(['before'])
     expect(node.events).toContainEqual(expect.objectContaining({ type: 'malformed', peer: two }))
-    await demandService(node)
+    await expectStillServing(node)
   })
 
   it('may send a frame of exactly the limit', async () => {
     const node = await victim({ maxFrameBytes: 1000 })
-    const client = await welcomed(node)
+    const client = await admitted(node)
     client.write(message('x'.repeat(1000 - 9)))
     await until(() => node.received.length === 1, 'the message')
   })
 
   it('is replaced by its next connection in the same lane only', async () => {
     const node = await victim()
-    const first = await welcomed(node)
-    const control = await welcomed(node, 'control')
-    const second = await welcomed(node)
+    const first = await admitted(node)
+    const control = await admitted(node, 'control')
+    const second = await admitted(node)
     await until(() => first.closed, 'the end of the first connection')
     second.write(message('second'))
     control.write(message('control'))
@@ -222,7 +222,7 @@ describe('an accepted peer', () => {
 
   it('is disconnected when it is no longer a member', async () => {
     const node = await victim()
-    const client = await welcomed(node)
+    const client = await admitted(node)
     node.transport.setPeers([member(one, node.address)])
     await until(() => client.closed, 'the end of the connection')
     expect(node.states).toEqual(['2 up', '2 down'])
@@ -230,7 +230,7 @@ describe('an accepted peer', () => {
 
   it('gets a pong for its pings', async () => {
     const node = await victim()
-    const client = await welcomed(node)
+    const client = await admitted(node)
     client.write(encodeFrame(Uint8Array.of(PeerFrame.ping), crc32))
     await until(() => client.frames.length === 2, 'the pong')
     expect([...(client.frames[1] ?? [])]).toEqual([PeerFrame.pong])
@@ -240,24 +240,24 @@ describe('an accepted peer', () => {
 describe('connections at the limit', () => {
   it('are evicted oldest first if they have no handshake, so that members can still connect', async () => {
     const node = await victim({ maxConnections: 3 })
-    const existing = knock(node).write(helloBytes(goodHello))
+    const existing = dial(node).write(helloBytes(goodHello))
     await until(() => existing.bytes.length > 0, 'the welcome')
-    const idle = [knock(node), knock(node)]
+    const idle = [dial(node), dial(node)]
     await until(() => idle.every(({ socket }) => !socket.connecting), 'idle connections')
-    const extra = [knock(node), knock(node)]
+    const extra = [dial(node), dial(node)]
     await until(() => idle.every(({ closed }) => closed), 'the end of those that were there before')
     existing.write(message('still here'))
     await until(() => node.received.length === 1, 'the message')
     expect(node.events.filter((event) => event.type === 'rejected' && event.reason === 'too many connections').length).toBe(2)
     expect(extra.some(({ closed }) => closed)).toBe(false)
-    await demandService(node)
+    await expectStillServing(node)
   })
 
   it('are limited per address too', async () => {
     const node = await victim({ maxConnectionsPerAddress: 2 })
-    const clients = [knock(node), knock(node)]
+    const clients = [dial(node), dial(node)]
     await until(() => clients.every(({ socket }) => !socket.connecting), 'two connections')
-    const third = knock(node)
+    const third = dial(node)
     await until(() => clients.some(({ closed }) => closed), 'the end of the first')
     expect([clients[1]?.closed, third.closed]).toEqual([false, false])
   })

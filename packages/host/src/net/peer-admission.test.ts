@@ -23,7 +23,7 @@ afterEach(async () => {
   await bench.dispose()
 })
 
-function knock(node: Node, change: Partial<typeof goodHello> = {}): RawClient {
+function dial(node: Node, change: Partial<typeof goodHello> = {}): RawClient {
   const client = new RawClient(node.address).write(helloBytes({ ...goodHello, ...change }))
   clients.push(client)
   return client
@@ -48,8 +48,8 @@ describe('a member with another data directory', () => {
   it('is refused with both incarnations named, while the original is still accepted', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([member(two, '127.0.0.1:1')])
-    expect(await answered(knock(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
-    expect(await answered(knock(node, { incarnation: 0xb }))).toEqual({
+    expect(await answered(dial(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
+    expect(await answered(dial(node, { incarnation: 0xb }))).toEqual({
       type: 'refusal',
       refusal: {
         code: 'DISK_REPLACED',
@@ -57,14 +57,14 @@ describe('a member with another data directory', () => {
         theirs: 'data directory 00000000000b',
       },
     })
-    expect(await answered(knock(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
+    expect(await answered(dial(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
   })
 
   it('is also detected by the dialing side', async () => {
     const a = await bench.start(one)
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
-    knock(a, { incarnation: 0xa })
+    dial(a, { incarnation: 0xa })
     await until(() => a.states.includes('2 up'), 'the first meeting')
     await until(() => a.events.some((event) => event.type === 'refused' && event.by === 'us'), 'the refusal')
     expect(a.events).toContainEqual(
@@ -81,9 +81,9 @@ describe('a member with another data directory', () => {
     await b.transport.close()
     const wiped = await start(two, { incarnation: 2 })
     wiped.transport.setPeers([member(one, a.address)])
-    const told = () => wiped.events.find((event) => event.type === 'refused' && event.by === 'peer')
-    await until(() => told() !== undefined, 'the refusal')
-    expect(told()).toMatchObject({ peer: one, error: { code: 'DISK_REPLACED', family: 'fatal' } })
+    const refusal = () => wiped.events.find((event) => event.type === 'refused' && event.by === 'peer')
+    await until(() => refusal() !== undefined, 'the refusal')
+    expect(refusal()).toMatchObject({ peer: one, error: { code: 'DISK_REPLACED', family: 'fatal' } })
     expect(a.received).toEqual([])
   })
 })
@@ -93,7 +93,7 @@ describe('a member with another data directory, whose log is empty', () => {
     const asked: Socket[] = []
     const address = await bench.listen((socket) => socket.once('data', () => asked.push(socket)))
     const wiped = await bench.start(one)
-    const caller = knock(wiped, { peerAddress: address })
+    const caller = dial(wiped, { peerAddress: address })
     await until(() => asked.length === 2, 'its own calls')
     caller.socket.destroy()
     await until(() => wiped.states.includes('2 down'), 'the end of the call')
@@ -112,9 +112,9 @@ describe('a member that is removed before its log has a configuration', () => {
     a.transport.setPeers([member(two, b.address)])
     await until(() => a.states.includes('2 up') && b.states.includes('1 up'), 'connections')
     a.transport.setPeers([], [two])
-    const told = () => b.events.find((event) => event.type === 'refused' && event.by === 'peer')
-    await until(() => told() !== undefined, 'the refusal')
-    expect(told()).toMatchObject({ peer: one, error: { code: 'MEMBER_REMOVED' } })
+    const refusal = () => b.events.find((event) => event.type === 'refused' && event.by === 'peer')
+    await until(() => refusal() !== undefined, 'the refusal')
+    expect(refusal()).toMatchObject({ peer: one, error: { code: 'MEMBER_REMOVED' } })
   })
 })
 
@@ -127,7 +127,7 @@ describe("a peer's first connection", () => {
     }
     const node = await bench.start(one, {}, { memory })
     node.transport.setPeers([member(two, '127.0.0.1:1')])
-    const client = knock(node).write(message('early'))
+    const client = dial(node).write(message('early'))
     await until(() => writes.length === 1, 'the hello')
     await new Promise((resolve) => setImmediate(resolve))
     expect([client.bytes.length, node.received.length]).toEqual([0, 0])
@@ -140,7 +140,7 @@ describe("a peer's first connection", () => {
     const memory: PeerMemory = { meet: () => Promise.reject(new Error('disk full')), setMembers: () => Promise.resolve() }
     const node = await bench.start(one, {}, { memory })
     node.transport.setPeers([member(two, '127.0.0.1:1')])
-    expect(await answered(knock(node))).toMatchObject({ refusal: { code: 'UNAVAILABLE', ours: expect.stringContaining('disk full') } })
+    expect(await answered(dial(node))).toMatchObject({ refusal: { code: 'UNAVAILABLE', ours: expect.stringContaining('disk full') } })
   })
 })
 
@@ -148,12 +148,12 @@ describe('a removed member', () => {
   it('is disconnected, and then refused with MEMBER_REMOVED', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([member(two, '127.0.0.1:1')])
-    const client = knock(node)
+    const client = dial(node)
     expect(await answered(client)).toMatchObject({ type: 'welcome' })
     node.transport.setPeers([], [two])
     await until(() => client.closed, 'the end of the connection')
-    expect(await answered(knock(node))).toMatchObject({ refusal: { code: 'MEMBER_REMOVED', theirs: 'member 000000000002' } })
-    expect(await answered(knock(node, { peerAddress: '127.0.0.1:1' }))).toMatchObject({ refusal: { code: 'MEMBER_REMOVED' } })
+    expect(await answered(dial(node))).toMatchObject({ refusal: { code: 'MEMBER_REMOVED', theirs: 'member 000000000002' } })
+    expect(await answered(dial(node, { peerAddress: '127.0.0.1:1' }))).toMatchObject({ refusal: { code: 'MEMBER_REMOVED' } })
   })
 })
 
@@ -194,9 +194,9 @@ describe('a peer that is not in the configuration', () => {
     const node = await bench.start(one)
     node.transport.setPeers([])
     for (let id = 10; id < 26; id++) {
-      expect(await answered(knock(node, { memberId: id as never, peerAddress: '127.0.0.1:1' }))).toMatchObject({ type: 'welcome' })
+      expect(await answered(dial(node, { memberId: id as never, peerAddress: '127.0.0.1:1' }))).toMatchObject({ type: 'welcome' })
     }
-    expect(await answered(knock(node, { memberId: 26 as never, peerAddress: '127.0.0.1:1' }))).toMatchObject({
+    expect(await answered(dial(node, { memberId: 26 as never, peerAddress: '127.0.0.1:1' }))).toMatchObject({
       refusal: { code: 'UNAVAILABLE', ours: expect.stringContaining('16 unknown peers') },
     })
   })
@@ -219,7 +219,7 @@ describe('a member whose address has changed', () => {
     a.transport.send(two, 'control', Uint8Array.of(2))
     await until(() => b.received.at(-1)?.message[0] === 2, 'a message')
     expect(a.states).toEqual(states)
-    const moved = await bench.handmadePeer()
+    const moved = await bench.fakePeer()
     a.transport.setPeers([member(two, moved.address)])
     await until(() => moved.accepted.size === 2 || a.events.some(({ type }) => type === 'refused'), 'the newer place')
   })
@@ -241,10 +241,10 @@ describe('a member whose address was taken by another', () => {
   it('is redialed as soon as it connects itself', async () => {
     const a = await bench.start(one, {}, { clock: new ManualClock() })
     const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 1, incarnation: 33 })
-    const other = await bench.handmadePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
+    const other = await bench.fakePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
     a.transport.setPeers([member(two, other.address)])
     await until(() => a.events.filter(({ type }) => type === 'disconnected').length === 2, 'both lanes to wait for long')
-    expect(await answered(knock(a))).toMatchObject({ type: 'welcome' })
+    expect(await answered(dial(a))).toMatchObject({ type: 'welcome' })
     await until(() => other.dials() === 4, 'another attempt', 5000)
   })
 })
@@ -252,7 +252,7 @@ describe('a member whose address was taken by another', () => {
 describe('malformed handshake responses', () => {
   it('lead to a long backoff after a few attempts', async () => {
     const a = await bench.start(one, { minBackoffMs: 1, maxBackoffMs: 1 })
-    const peer = await bench.handmadePeer(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))
+    const peer = await bench.fakePeer(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))
     a.transport.setPeers([member(two, peer.address)])
     const late = () => a.events.filter((event) => event.type === 'disconnected' && event.retryInMs >= 5000)
     await until(() => late().length === 2, 'both lanes to wait for long')

@@ -18,7 +18,7 @@ describe('a slow or dead peer', () => {
   it('uses no more memory than the queue limit', async () => {
     const maxQueuedBytes = 1 << 20
     const a = await bench.start(one, { maxQueuedBytes, livenessTimeoutMs: 3_600_000 })
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
     await until(() => peer.accepted.has('append'), 'the connection')
     peer.accepted.get('append')?.pause()
@@ -36,7 +36,7 @@ describe('a slow or dead peer', () => {
 
   it('still gets heartbeats while its append lane is full', async () => {
     const a = await bench.start(one, { livenessTimeoutMs: 3_600_000 })
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
     await until(() => peer.accepted.size === 2, 'connections')
     peer.accepted.get('append')?.pause()
@@ -57,7 +57,7 @@ describe('a slow or dead peer', () => {
 
   it('is detected by the liveness timeout and redialed', async () => {
     const a = await bench.start(one, { livenessTimeoutMs: 30 })
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
     await until(() => peer.accepted.size === 2, 'connections')
     a.transport.send(two, 'append', Uint8Array.of(1))
@@ -110,7 +110,7 @@ describe('a bad handshake response', () => {
     ],
   ])('is reported as a refusal, with a long backoff: %s', async (_name, bytes, code) => {
     const a = await bench.start(one)
-    const peer = await bench.handmadePeer(bytes)
+    const peer = await bench.fakePeer(bytes)
     a.transport.setPeers([member(two, peer.address)])
     await until(() => refusals(a).length === 2, 'the refusals')
     expect(refusals(a)).toContainEqual(expect.objectContaining({ peer: two, error: expect.objectContaining({ code }) }))
@@ -126,7 +126,7 @@ describe('a bad handshake response', () => {
     ['messages on a connection that only receives', Buffer.concat([goodWelcome, encodeFrame(Uint8Array.of(PeerFrame.message, 1), crc32)])],
   ])('is reported as malformed, and retried: %s', async (_name, bytes) => {
     const a = await bench.start(one)
-    const peer = await bench.handmadePeer(bytes)
+    const peer = await bench.fakePeer(bytes)
     a.transport.setPeers([member(two, peer.address)])
     await until(() => a.events.some((event) => event.type === 'malformed' && event.direction === 'outgoing'), 'the report')
     await until(() => peer.dials() > 2, 'another attempt')

@@ -133,7 +133,7 @@ export class PeerLink {
   }
 
   send(message: Uint8Array, version = 1): void {
-    if (this.#state === 'closed' || version > (this.version ?? version) || !this.#makeRoom(message)) {
+    if (this.#state === 'closed' || version > (this.version ?? version) || !this.#makeQueueSpace(message)) {
       this.#context.statistics.dropped += 1
       return
     }
@@ -159,7 +159,7 @@ export class PeerLink {
    * Returns whether the message fits the queue. The control lane drops its oldest messages, because votes and heartbeats go stale. The
    * other lanes drop the new one, because appends after a gap would be rejected.
    */
-  #makeRoom(message: Uint8Array): boolean {
+  #makeQueueSpace(message: Uint8Array): boolean {
     const { maxFrameBytes, maxQueuedBytes } = this.#context.limits
     const size = message.length + FRAME_OVERHEAD_BYTES
     if (size > maxFrameBytes) return false
@@ -199,7 +199,7 @@ export class PeerLink {
 
   #connect(host: string, { host: name, port }: HostPort): void {
     const { crc32, sockets } = this.#context
-    const socket = sockets.connect({ host, port, name }, () => this.#socket === socket && this.#sayHello(socket))
+    const socket = sockets.connect({ host, port, name }, () => this.#socket === socket && this.#sendHello(socket))
     this.#socket = socket
     this.#decoder = new FrameDecoder({ crc32, maxBodyBytes: MAX_ANSWER_BYTES, magic: PEER_MAGIC })
     this.#context.track(socket)
@@ -210,7 +210,7 @@ export class PeerLink {
     socket.on('drain', () => this.#socket === socket && this.#onDrain())
   }
 
-  #sayHello(socket: Socket): void {
+  #sendHello(socket: Socket): void {
     const { crc32, identity } = this.#context
     const hello = {
       ...identity,

@@ -36,7 +36,7 @@ const BACKLOG = 4096
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 
 /** Resolves when `server` listens at the address. Throws CONFIG (fatal) if it cannot. */
-export async function listenAt(server: Server, at: ListenAddress, whom: 'peers' | 'clients'): Promise<void> {
+export async function listenAt(server: Server, at: ListenAddress, purpose: 'peers' | 'clients'): Promise<void> {
   const { host, port, path } = at
   try {
     if (path !== undefined) await listenOnPath(server, path)
@@ -46,7 +46,7 @@ export async function listenAt(server: Server, at: ListenAddress, whom: 'peers' 
     const { code, message } = cause as NodeJS.ErrnoException
     const hint =
       code === 'EADDRINUSE' ? 'Another process listens there. Choose another port or stop it.' : 'Check the host and the port to listen on.'
-    throw new BalsaError('CONFIG', `cannot listen for ${whom} at ${path ?? formatAddress(at)}: ${code ?? message}`, { cause, hint })
+    throw new BalsaError('CONFIG', `cannot listen for ${purpose} at ${path ?? formatAddress(at)}: ${code ?? message}`, { cause, hint })
   }
 }
 
@@ -111,8 +111,8 @@ export async function withFreePorts(
   }
 }
 
-async function tryListening(at: ListenAddress, whom: 'peers' | 'clients'): Promise<void> {
+async function tryListening(at: ListenAddress, purpose: 'peers' | 'clients'): Promise<void> {
   const server = createServer((socket) => socket.destroy())
-  await listenAt(server, at, whom)
+  await listenAt(server, at, purpose)
   await new Promise((resolve) => server.close(resolve))
 }

@@ -41,19 +41,19 @@ describe('TcpDialer', () => {
   })
 
   it('coalesces synchronous writes', async () => {
-    const pieces: number[] = []
-    const address = await bench.listen((socket) => socket.on('data', (data) => pieces.push(data.length)))
+    const chunks: number[] = []
+    const address = await bench.listen((socket) => socket.on('data', (data) => chunks.push(data.length)))
     const { connection, log } = dial(address)
     await until(() => log.includes('open'), 'the connection')
     for (let count = 0; count < 100; count++) connection.write(new Uint8Array(10))
-    await until(() => pieces.length > 0, 'the piece')
-    expect(pieces).toEqual([1000])
+    await until(() => chunks.length > 0, 'the piece')
+    expect(chunks).toEqual([1000])
   })
 
   it('delivers what was written before close, then ends both sides once', async () => {
-    let got = ''
+    let received = ''
     let ended = false
-    const address = await bench.listen((socket) => socket.on('data', (data) => (got += data)).on('end', () => (ended = true)))
+    const address = await bench.listen((socket) => socket.on('data', (data) => (received += data)).on('end', () => (ended = true)))
     const { connection, log, clock } = dial(address)
     await until(() => log.includes('open'), 'the connection')
     connection.write(Buffer.from('last words'))
@@ -62,7 +62,7 @@ describe('TcpDialer', () => {
     connection.write(Buffer.from('too late'))
     expect(log).toEqual(['open'])
     await until(() => ended && clock.pending === 0, 'the end')
-    expect(got).toBe('last words')
+    expect(received).toBe('last words')
     expect(log).toEqual(['open', 'close closed by this side'])
   })
 
@@ -107,9 +107,9 @@ describe('TcpDialer', () => {
     const dialer = new TcpDialer({ clock, resolver, connect })
     const log: string[] = []
     const handlers = { onOpen: () => undefined, onData: () => log.push('echo'), onClose: () => undefined }
-    const impatient = dialer.dial(`name:${port}`, handlers)
+    const cancelled = dialer.dial(`name:${port}`, handlers)
     await until(() => tried.length > 0, 'the first attempt')
-    impatient.close()
+    cancelled.close()
     for (const echoes of [1, 2]) {
       dialled.push(dialer.dial(`name:${port}`, handlers))
       dialled.at(-1)?.write(Uint8Array.of(1))

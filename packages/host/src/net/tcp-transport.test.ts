@@ -36,16 +36,16 @@ describe('TcpTransport', () => {
     const memory = new Set<ArrayBufferLike>()
     for (let at = 0; at < 60; at++) {
       const data = new Uint8Array(200_000).fill(at)
-      const piece = encodeMessage({ type: 'installSnapshot', from: one, to: two, term, snapshot, offset: 200_000 * at, data, done: false })
-      memory.add(piece.buffer)
-      a.transport.send(two, 'snapshot', piece)
+      const chunk = encodeMessage({ type: 'installSnapshot', from: one, to: two, term, snapshot, offset: 200_000 * at, data, done: false })
+      memory.add(chunk.buffer)
+      a.transport.send(two, 'snapshot', chunk)
       // Keep several chunks in flight.
       if (at % 4 === 3) await until(() => b.received.length === at + 1, 'the pieces so far')
     }
     expect(memory.size).toBeLessThan(30)
     const whole = b.received.filter(({ message }, at) => {
-      const piece = decodeMessage(message)
-      return piece.type === 'installSnapshot' && Buffer.alloc(200_000, at).equals(piece.data)
+      const chunk = decodeMessage(message)
+      return chunk.type === 'installSnapshot' && Buffer.alloc(200_000, at).equals(chunk.data)
     })
     expect(whole).toHaveLength(60)
   })
@@ -115,7 +115,7 @@ describe('TcpTransport', () => {
 
   it('dials the snapshot lane only when a snapshot is queued', async () => {
     const a = await bench.start(one)
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
     await until(() => peer.accepted.size === 2, 'the eager lanes')
     expect([...peer.accepted.keys()].sort()).toEqual(['append', 'control'])
@@ -134,7 +134,7 @@ describe('TcpTransport', () => {
 
   it('keeps links to peers that setPeers names again', async () => {
     const a = await bench.start(one)
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
     await until(() => a.states.includes('2 up') && peer.accepted.size === 2, 'connections')
     a.transport.setPeers([member(three, '127.0.0.1:1'), member(two, peer.address)])
@@ -167,7 +167,7 @@ describe('close', () => {
     const before = openSockets()
     const a = await bench.start(one, { handshakeTimeoutMs: 3_600_000, refusedBackoffMs: 3_600_000 })
     const silent = await bench.listen()
-    const peer = await bench.handmadePeer()
+    const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address), member(three, silent)])
     await until(() => a.states.includes('2 up') && bench.sockets.length >= 4, 'an open and a silent peer')
     a.transport.send(two, 'append', new Uint8Array(1000))

@@ -80,7 +80,7 @@ interface Peer {
   /** An address of this peer at which a different member responded, possibly this one. */
   replacedAt: string | null
   /** Whether a disconnected guest has been dialed once more. It may have removed this member, which has no other way to find out. */
-  asked: boolean
+  wasRedialed: boolean
   /** The peer's newest incoming connection, while it is open. */
   lastAccepted: PeerAcceptor | null
   readonly links: ReadonlyMap<Lane, PeerLink>
@@ -89,7 +89,7 @@ interface Peer {
 /**
  * The limit on peers outside the configuration. More than a cluster could add while this member was down indicates an error or an attack.
  */
-const MAX_GUESTS = 16
+const MAX_UNLISTED_PEERS = 16
 const LARGEST_INCARNATION = 2 ** 48
 
 /**
@@ -138,8 +138,8 @@ export class TcpTransport implements Transport {
       statistics: this.#statistics,
       report: (event) => {
         onEvent?.(event)
-        if (event.type === 'disconnected') this.#dropGuest(event.peer)
-        this.#noteReplaced(event)
+        if (event.type === 'disconnected') this.#dropUnlisted(event.peer)
+        this.#recordReplaced(event)
         const expelled = expelledBy(event)
         if (expelled !== null) this.#handlers?.onExpelled?.(expelled)
       },
@@ -296,7 +296,7 @@ export class TcpTransport implements Transport {
       address,
       claimed,
       replacedAt: null,
-      asked: false,
+      wasRedialed: false,
       lastAccepted: null,
       links: new Map(LANES.map((lane) => [lane, link(lane)])),
     }
@@ -344,42 +344,44 @@ export class TcpTransport implements Transport {
         theirs: `${theirs}, with a certificate for another host`,
       }
     if (known !== undefined) return null
-    const guests = [...this.#peers.values()].filter(({ address }) => address === null).length
-    return guests < MAX_GUESTS ? null : { code: 'UNAVAILABLE', ours: `no such member, and already ${guests} unknown peers`, theirs }
+    const unlisted = [...this.#peers.values()].filter(({ address }) => address === null).length
+    return unlisted < MAX_UNLISTED_PEERS
+      ? null
+      : { code: 'UNAVAILABLE', ours: `no such member, and already ${unlisted} unknown peers`, theirs }
   }
 
   #onGone(id: MemberId, connection: PeerAcceptor): void {
     const peer = this.#peers.get(id)
     if (peer?.lastAccepted === connection) peer.lastAccepted = null
     this.#count(id, false)
-    this.#dropGuest(id)
+    this.#dropUnlisted(id)
   }
 
   /** Drops a guest that has neither an incoming connection nor a dial in progress. It is dialed one last time to learn why it left. */
-  #dropGuest(id: MemberId): void {
+  #dropUnlisted(id: MemberId): void {
     const peer = this.#peers.get(id)
     if (peer === undefined || peer.address !== null) return
     const calls = [...this.#accepted].some((connection) => connection.peer === id)
     if (calls || [...peer.links.values()].some((link) => link.connecting)) return
     this.#drop(peer)
-    if (!peer.asked) this.#peers.set(id, { ...this.#createPeer(id, null, peer.claimed), asked: true })
+    if (!peer.wasRedialed) this.#peers.set(id, { ...this.#createPeer(id, null, peer.claimed), wasRedialed: true })
   }
 
-  #noteReplaced(event: TransportEvent): void {
+  #recordReplaced(event: TransportEvent): void {
     if (event.type !== 'refused' || event.direction !== 'outgoing' || event.error.code !== 'IDENTITY_MISMATCH') return
     const peer = event.peer === null ? undefined : this.#peers.get(event.peer)
     if (peer !== undefined) peer.replacedAt = event.remote
   }
 
   /** Dials a peer at its advertised address, because a member that has moved can neither lead nor follow until its peers reach it. */
-  #welcome(id: MemberId, said: string): void {
+  #dialAdvertised(id: MemberId, advertised: string): void {
     const peer = this.#peers.get(id)
-    const claimed = said === '' ? null : said
+    const claimed = advertised === '' ? null : advertised
     if (peer === undefined) {
       this.#peers.set(id, this.#createPeer(id, null, claimed))
       return
     }
-    peer.asked = false
+    peer.wasRedialed = false
     if (claimed === peer.address) peer.replacedAt = null
     if (claimed !== null && (peer.claimed ?? peer.address) !== claimed) {
       peer.claimed = claimed === peer.address ? null : claimed
@@ -390,7 +392,7 @@ export class TcpTransport implements Transport {
   #onAccepted(connection: PeerAcceptor, { memberId: peer, lane, clientAddress, peerAddress }: PeerHello): void {
     this.#connections.isMember(connection.remote)
     this.#clientAddresses.set(peer, clientAddress)
-    this.#welcome(peer, peerAddress)
+    this.#dialAdvertised(peer, peerAddress)
     const known = this.#peers.get(peer)
     if (known !== undefined) known.lastAccepted = connection
     // A peer redials only after abandoning its previous connection, which this side may not have noticed yet.

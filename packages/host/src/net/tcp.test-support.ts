@@ -158,7 +158,7 @@ export class RawClient {
   }
 }
 
-const listenAnywhere = (server: Server): Promise<string> =>
+const listenOnFreePort = (server: Server): Promise<string> =>
   new Promise((resolve) =>
     server.listen(0, '127.0.0.1', () => {
       const bound = server.address()
@@ -194,13 +194,13 @@ export class TestBench {
       onSocket(socket)
     })
     this.#servers.push(server)
-    return listenAnywhere(server)
+    return listenOnFreePort(server)
   }
 
   /**
    * Starts a fake peer that responds to every hello with these bytes, and then stays silent. Exposes its sockets by lane and a dial count.
    */
-  async handmadePeer(answer: Uint8Array = goodWelcome) {
+  async fakePeer(answer: Uint8Array = goodWelcome) {
     const accepted = new Map<Lane, Socket>()
     let dials = 0
     const address = await this.listen((socket) => {

@@ -8,7 +8,7 @@ describe('crc32', () => {
   const bytes = Uint8Array.from({ length: 20_000 }, (_, at) => Math.imul(at, at + 77) >> 5)
 
   it('matches the reference implementation for any offset, length and previous value', () => {
-    const upTo = (most: number): fc.Arbitrary<number> => fc.noBias(fc.nat(most))
+    const upTo = (max: number): fc.Arbitrary<number> => fc.noBias(fc.nat(max))
     fc.assert(
       fc.property(upTo(10_000), upTo(10_000), fc.noBias(fc.integer({ min: 0, max: 0xffff_ffff })), (from, length, previous) => {
         const part = bytes.subarray(from, from + length)

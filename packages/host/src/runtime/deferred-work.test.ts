@@ -91,9 +91,9 @@ describe('deferred work', () => {
   })
 
   it('runs every task in order, and starts none after the budget is used up', () => {
-    const piece = fc.record({ ms: fc.integer({ min: 0, max: 9 }), children: fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 3 }) })
+    const task = fc.record({ ms: fc.integer({ min: 0, max: 9 }), children: fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 3 }) })
     fc.assert(
-      fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
+      fc.property(fc.array(task, { maxLength: 40 }), (tasks) => {
         const loop = new Loop()
         const pushed: string[] = []
         const began = new Map<number, number>()
@@ -107,7 +107,7 @@ describe('deferred work', () => {
             for (const child of children) push(child, [])
           })
         }
-        for (const { ms, children } of pieces) push(ms, children)
+        for (const { ms, children } of tasks) push(ms, children)
         loop.run()
         expect(loop.ran.map(([name]) => name)).toEqual(pushed)
       }),

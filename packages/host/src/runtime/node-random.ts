@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Random } from '@balsa/raft'
 
 const POOL_BYTES = 1024
-const BYTES_EACH = 4
+const BYTES_PER_DRAW = 4
 const TWO_32 = 0x1_0000_0000
 
 /** Random numbers from the system's generator, so that members that start together draw different election timeouts. */
@@ -16,7 +16,7 @@ export class NodeRandom implements Random {
       this.#used = 0
     }
     const value = this.#pool.readUInt32LE(this.#used)
-    this.#used += BYTES_EACH
+    this.#used += BYTES_PER_DRAW
     return value / TWO_32
   }
 }

@@ -94,12 +94,12 @@ describe('commands that span several time slices, on disk', () => {
     const directory = await newDirectory()
     let durable = 0
     let inTheMiddle = 0
-    for (let life = 0; ; life++) {
+    for (let start = 0; ; start++) {
       const member = await Member.open(directory)
       const { appliedIndex } = member.machine
       expect(appliedIndex).toBeGreaterThanOrEqual(durable)
       if (appliedIndex > 0) expect(stateOf(member)).toBe(hashes.get(appliedIndex))
-      const end = life < 24 ? { atTurn: 3 + ((life * 7) % 23), flush: life % 3 === 0, flushesBefore: life % 2 === 0 } : null
+      const end = start < 24 ? { atTurn: 3 + ((start * 7) % 23), flush: start % 3 === 0, flushesBefore: start % 2 === 0 } : null
       await member.replay(log, end, (seen) => {
         const { appliedIndex: index } = seen.machine
         if (index > 0) expect(stateOf(seen)).toBe(hashes.get(index))

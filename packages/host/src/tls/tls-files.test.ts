@@ -81,33 +81,33 @@ describe('TlsFiles', () => {
     const clock = new ManualClock()
     const files = await TlsFiles.read(names())
     const changed = vi.fn()
-    const told: (string | null)[] = []
+    const reported: (string | null)[] = []
     files.onChange(changed)
-    files.watch(clock, (failure: BalsaError | null) => told.push(failure?.message ?? null))
-    const look = async (): Promise<void> => {
+    files.watch(clock, (failure: BalsaError | null) => reported.push(failure?.message ?? null))
+    const poll = async (): Promise<void> => {
       clock.advance(10_000)
       // Joins the refresh that the timer has started.
       await files.refresh().catch(() => undefined)
     }
-    await look()
-    expect(told).toEqual([])
+    await poll()
+    expect(reported).toEqual([])
 
     await use('client')
-    await look()
-    expect(told).toEqual([null])
+    await poll()
+    expect(reported).toEqual([null])
     expect(files.current.cert).toBe(pem('client.pem'))
     expect(changed).toHaveBeenCalledTimes(1)
 
     await writeFile(at('cert.pem'), 'half of a certif')
-    await look()
-    expect(told).toEqual([null, expect.stringMatching(/holds no certificate/)])
-    await look()
-    expect(told).toHaveLength(2)
+    await poll()
+    expect(reported).toEqual([null, expect.stringMatching(/holds no certificate/)])
+    await poll()
+    expect(reported).toHaveLength(2)
     expect(files.current.cert).toBe(pem('client.pem'))
 
     files.close()
     await use('server')
     clock.advance(60_000)
-    expect(told).toHaveLength(2)
+    expect(reported).toHaveLength(2)
   })
 })

@@ -49,7 +49,7 @@ const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => 
  * Lets an outgoing connection accept a server whose CA shares its subject with another in `ca`. Node.js has no verification callback, so
  * this withdraws OpenSSL's error before Node.js reads it and checks the host name. A runtime without that handle keeps OpenSSL's verdict.
  */
-export function acceptNamesakeCas(socket: Socket, { ca }: TlsOptions): void {
+export function acceptSameNameCas(socket: Socket, { ca }: TlsOptions): void {
   if (ca === undefined) return
   socket.prependOnceListener('secure', () => {
     const handle = Reflect.get(socket, '_handle') as { verifyError?: () => NodeJS.ErrnoException | null } | null | undefined
@@ -62,7 +62,7 @@ export function acceptNamesakeCas(socket: Socket, { ca }: TlsOptions): void {
 }
 
 /** Why a client's certificate is not trusted, or null. */
-function distrustOf(socket: TLSSocket, anchors: ClientAnchors): string | null {
+function trustErrorOf(socket: TLSSocket, anchors: ClientAnchors): string | null {
   if (socket.authorized) return null
   const [error, chain] = [String(socket.authorizationError), reportedChain(socket)]
   const authorized = anchors.overrules(error, chain, Date.now())
@@ -138,7 +138,7 @@ function connectTls({ host, port, name, path }: ConnectTarget, tls: Dialing, gat
     if (rejection === null) onReady()
     else socket.destroy(new Error(rejection))
   })
-  acceptNamesakeCas(socket, tls.current)
+  acceptSameNameCas(socket, tls.current)
   socket.setNoDelay(true)
   socket.once('connect', () => socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay))
   return socket
@@ -180,7 +180,7 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
       ...SOCKET_OPTIONS,
     },
     (socket) => {
-      const rejection = (verifiedHere.has(socket) ? distrustOf(socket, anchors) : null) ?? (demandCertificate ? gate(socket) : null)
+      const rejection = (verifiedHere.has(socket) ? trustErrorOf(socket, anchors) : null) ?? (demandCertificate ? gate(socket) : null)
       if (source.policy?.noCertificateLogin === true) withoutLogin.add(socket)
       if (rejection === null) return onConnection(socket)
       server.emit('tlsClientError', new Error(rejection), socket)

@@ -65,9 +65,9 @@ describe('the embedded store over a real replica', () => {
   it('keeps revisions, values and the state hash through restarts from snapshot and log', async () => {
     const cluster = new OneMember()
     let expected = ''
-    for (let life = 0; life < 4; life++) {
+    for (let start = 0; start < 4; start++) {
       const store = await cluster.open()
-      const tokens = Array.from({ length: 60 }, (_, at) => `<${life}.${at}>`)
+      const tokens = Array.from({ length: 60 }, (_, at) => `<${start}.${at}>`)
       for (const token of tokens) {
         expected += token
         await cluster.clock.settled(store.append('log', token))
@@ -75,7 +75,7 @@ describe('the embedded store over a real replica', () => {
       await cluster.clock.settled(Promise.all(tokens.map((token) => store.put(token, token))))
       expect((await cluster.clock.settled(store.get('log')))?.text()).toBe(expected)
       const revision = (await cluster.clock.settled(store.put('last', 'x'))).revision
-      expect(revision).toBe(1 + (life + 1) * 121)
+      expect(revision).toBe(1 + (start + 1) * 121)
       const { stateHash, appliedIndex } = cluster.machine
       await cluster.clock.settled(store.close())
       const again = await cluster.open()
@@ -83,7 +83,7 @@ describe('the embedded store over a real replica', () => {
       // closeSession was one more command.
       expect(cluster.machine.appliedIndex).toBe(appliedIndex + 1)
       expect(cluster.machine.stateHash).not.toBe(stateHash)
-      expect(cluster.machine.query({ type: 'stats' })).toMatchObject({ keys: (life + 1) * 60 + 2, sessions: 0, revision })
+      expect(cluster.machine.query({ type: 'stats' })).toMatchObject({ keys: (start + 1) * 60 + 2, sessions: 0, revision })
       await cluster.clock.settled(again.close())
     }
   })

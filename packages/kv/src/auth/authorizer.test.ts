@@ -112,21 +112,21 @@ describe('authorization of a user', () => {
 })
 
 it('checks each lease once per command, and bounds the keys that it examines', () => {
-  let looked = 0
+  let lookups = 0
   const large = (lease: bigint) => {
-    looked += 1
+    lookups += 1
     return lease === 9n ? [] : Array.from({ length: 4000 }, () => 'b')
   }
   const puts = (...leases: readonly bigint[]): Command => ({
     type: 'txn', ...stamped, user: 'ann', txn: { compares: [], success: leases.map((lease) => put('b', { lease })), failure: [] },
   }) // biome-ignore format: short
   expect(authorizer.ofCommand(puts(...Array.from({ length: 10_000 }, () => 5n)), large)).toBeNull()
-  expect(looked).toBe(1)
+  expect(lookups).toBe(1)
   expect(authorizer.ofCommand(puts(5n, 6n), large)).toBeNull()
   expect(authorizer.ofCommand(puts(5n, 6n, 7n, 8n), large)).toBe('PERMISSION_DENIED')
-  looked = 0
+  lookups = 0
   expect(authorizer.ofCommand(puts(5n, 6n, 7n, 8n, 10n, 11n), large)).toBe('PERMISSION_DENIED')
-  expect(looked).toBeLessThan(5)
+  expect(lookups).toBeLessThan(5)
 })
 
 it('allows maintenance commands without a user', () => {

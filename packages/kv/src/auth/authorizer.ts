@@ -69,7 +69,7 @@ export class Authorizer {
     if (!this.enabled || query.type === 'stats') return null
     const rights = this.#of(principal)
     if (rights === null) return 'UNAUTHENTICATED'
-    return rights.root || mayAsk(rights, query, this.#tables) ? null : 'PERMISSION_DENIED'
+    return rights.root || mayQuery(rights, query, this.#tables) ? null : 'PERMISSION_DENIED'
   }
 
   ofLeaseKeys(principal: Principal, keys: readonly ByteString[]): RefusalCode | null {
@@ -226,7 +226,7 @@ function mayDo(rights: Rights, operation: TxnOperation, mayEnd: MayEnd): boolean
   }
 }
 
-function mayAsk(rights: Rights, query: KvQuery, tables: TableReader | null): boolean {
+function mayQuery(rights: Rights, query: KvQuery, tables: TableReader | null): boolean {
   switch (query.type) {
     case 'get':
       return covers(rights.read, ofKey(query.key))

@@ -93,18 +93,18 @@ describe('a state machine with users', () => {
 
   it('keeps users and roles across restarts and snapshots, and notifies listeners', async () => {
     const backend = new MemoryBackend({ persistent: true })
-    const [lasting, other] = [new KvStateMachine({ backend }), new KvStateMachine()]
-    const told = vi.fn()
-    other.guard.onChange(told)
-    const log = new Log(lasting, other)
+    const [persistent, other] = [new KvStateMachine({ backend }), new KvStateMachine()]
+    const listener = vi.fn()
+    other.guard.onChange(listener)
+    const log = new Log(persistent, other)
     log.apply(...SET_UP, { type: 'openSession', ttlMs: 10_000, clientNonce: new Uint8Array(16), user: 'ann' })
-    expect(told).toHaveBeenCalledTimes(1)
+    expect(listener).toHaveBeenCalledTimes(1)
     expect(new KvStateMachine({ backend }).guard.state).toEqual(other.guard.state)
 
     const copy = new KvStateMachine()
-    copy.guard.onChange(told)
-    await copy.restore(lasting.snapshot())
-    expect(told).toHaveBeenCalledTimes(2)
+    copy.guard.onChange(listener)
+    await copy.restore(persistent.snapshot())
+    expect(listener).toHaveBeenCalledTimes(2)
     expect(copy.guard.state).toEqual(other.guard.state)
     log.machines.push(copy, new KvStateMachine({ backend }))
     log.machines.shift()

@@ -84,10 +84,10 @@ export interface TableReader {
   /** As `page`, without reading values. */
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[]
   /**
-   * Counts one step of a large range, upwards from `from`: about `most` keys, or fewer if they are slow to read or the range ends. Ignores
+   * Counts one step of a large range, upwards from `from`: about `limit` keys, or fewer if they are slow to read or the range ends. Ignores
    * `reverse`.
    */
-  countSome(table: Table, range: TableRange, most: number): CountedKeys
+  countSome(table: Table, range: TableRange, limit: number): CountedKeys
 }
 
 export interface WriteBatch extends TableReader {

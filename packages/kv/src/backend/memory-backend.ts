@@ -47,9 +47,9 @@ class MapsReader implements TableReader {
     return this.maps[table].keys(from, to, reverse, limit)
   }
 
-  countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
-    const keys = this.maps[table].keys(from, to, false, most + 1)
-    return { keys: Math.min(keys.length, most), rest: keys[most] ?? null }
+  countSome(table: Table, { from, to }: TableRange, limit: number): CountedKeys {
+    const keys = this.maps[table].keys(from, to, false, limit + 1)
+    return { keys: Math.min(keys.length, limit), rest: keys[limit] ?? null }
   }
 }
 

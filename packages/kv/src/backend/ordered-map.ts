@@ -81,9 +81,9 @@ function keys<V>(root: Node<V>, from: string, to: string | null, reverse: boolea
   const found: string[] = []
   const walk = reverse ? walkDown : walkUp
   walk(root, from, to, (leaf, begin, end) => {
-    const room = limit - found.length
-    if (reverse) for (let at = end - 1; at >= begin && end - at <= room; at--) found.push(leaf.keys[at] as string)
-    else for (let at = begin; at < end && at - begin < room; at++) found.push(leaf.keys[at] as string)
+    const remaining = limit - found.length
+    if (reverse) for (let at = end - 1; at >= begin && end - at <= remaining; at--) found.push(leaf.keys[at] as string)
+    else for (let at = begin; at < end && at - begin < remaining; at++) found.push(leaf.keys[at] as string)
     return found.length < limit
   })
   return found

@@ -19,8 +19,8 @@ export class Page {
   }
 
   /** A page for a `countSome` that has to list the keys. */
-  static toCount(most: number): Page {
-    return new Page(most, COUNTED_BYTES)
+  static toCount(limit: number): Page {
+    return new Page(limit, COUNTED_BYTES)
   }
 
   /** The result for `countSome`, once the page is complete. */

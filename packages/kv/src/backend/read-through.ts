@@ -28,8 +28,8 @@ export abstract class ReadThrough implements TableReader {
     return this.reader().keys(table, range, limit)
   }
 
-  countSome(table: Table, range: TableRange, most: number): CountedKeys {
-    return this.reader().countSome(table, range, most)
+  countSome(table: Table, range: TableRange, limit: number): CountedKeys {
+    return this.reader().countSome(table, range, limit)
   }
 }
 

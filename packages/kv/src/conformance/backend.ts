@@ -9,7 +9,7 @@ import {
 } from '../backend/backend.js'
 import { countOf } from '../backend/all-of.js'
 import { type ByteString, bytesEqual } from '../backend/byte-string.js'
-import { demand, demandCode, demandEntries, entriesOf, show, textOf, value } from './demands.js'
+import { assert, assertCode, assertEntries, entriesOf, show, textOf, value } from './backend-assertions.js'
 
 /** One requirement as a check that rejects on failure. It needs no test framework. */
 export interface BackendConformanceCase {
@@ -77,48 +77,48 @@ function trickyKeys(): string[] {
 }
 
 /** Checks point reads, scans in both directions, and seeks to each key. Each key's value must be `v` followed by its length. */
-function demandOrder(backend: Backend, sorted: readonly string[]): void {
-  for (const key of sorted) demand(textOf(backend.get('past', key)) === `v${key.length}`, `reads ${show(key)}`)
-  demandEntries(
+function assertOrder(backend: Backend, sorted: readonly string[]): void {
+  for (const key of sorted) assert(textOf(backend.get('past', key)) === `v${key.length}`, `reads ${show(key)}`)
+  assertEntries(
     backend,
     'past',
     sorted.map((key) => [key, `v${key.length}`]),
     'upwards',
   )
   const down = entriesOf(backend, 'past', true).map(([key]) => key)
-  demand(down.join('|') === sorted.toReversed().join('|'), 'downwards is the reverse')
+  assert(down.join('|') === sorted.toReversed().join('|'), 'downwards is the reverse')
   for (const bound of sorted) {
     const below = backend.keys('past', { from: '', to: bound, reverse: true }, 1)[0]
-    demand(below === sorted[sorted.indexOf(bound) - 1], `the greatest key below ${show(bound)}`)
-    demand(backend.keys('past', { from: bound, to: null }, 1)[0] === bound, `the first key from ${show(bound)}`)
+    assert(below === sorted[sorted.indexOf(bound) - 1], `the greatest key below ${show(bound)}`)
+    assert(backend.keys('past', { from: bound, to: null }, 1)[0] === bound, `the first key from ${show(bound)}`)
   }
 }
 
 const reading: Readonly<Record<string, Check>> = {
   'starts empty, at index 0': async ({ backend }) => {
-    demand(backend.appliedIndex === 0 && backend.durableIndex === 0, 'both indexes are 0')
+    assert(backend.appliedIndex === 0 && backend.durableIndex === 0, 'both indexes are 0')
     for (const table of TABLES) {
-      demand(backend.get(table, 'k') === undefined, `${table} has no key`)
-      demandEntries(backend, table, [], table)
-      demand(countOf(backend, table, { from: '', to: null }, 10) === 0, `${table} counts nothing`)
+      assert(backend.get(table, 'k') === undefined, `${table} has no key`)
+      assertEntries(backend, table, [], table)
+      assert(countOf(backend, table, { from: '', to: null }, 10) === 0, `${table} counts nothing`)
     }
   },
   'returns what a batch wrote, and keeps tables separate': async ({ backend }) => {
     backend.write(3, (batch) => TABLES.forEach((table, at) => batch.put(table, 'k', value(`${table}${at}`))))
-    TABLES.forEach((table, at) => demand(textOf(backend.get(table, 'k')) === `${table}${at}`, `${table} has its own value`))
-    demand(backend.appliedIndex === 3, 'the applied index is that of the batch')
-    demand(backend.write(3, () => 'answer') === 'answer', 'a batch answers what its function answers')
+    TABLES.forEach((table, at) => assert(textOf(backend.get(table, 'k')) === `${table}${at}`, `${table} has its own value`))
+    assert(backend.appliedIndex === 3, 'the applied index is that of the batch')
+    assert(backend.write(3, () => 'answer') === 'answer', 'a batch answers what its function answers')
   },
   'orders keys of any content and length by their bytes': async ({ backend }) => {
     const keys = trickyKeys()
     const sorted = [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1))
     backend.write(1, (batch) => keys.forEach((key) => batch.put('past', key, value(`v${key.length}`))))
-    demandOrder(backend, sorted)
+    assertOrder(backend, sorted)
     await backend.flush()
-    demandOrder(backend, sorted)
+    assertOrder(backend, sorted)
     backend.write(2, (batch) => sorted.forEach((key, at) => at % 2 === 0 && batch.delete('past', key)))
     const odd = sorted.filter((_, at) => at % 2 === 1)
-    demand(
+    assert(
       entriesOf(backend, 'past')
         .map(([key]) => key)
         .join('|') === odd.join('|'),
@@ -131,8 +131,8 @@ const reading: Readonly<Record<string, Check>> = {
       batch.put('current', 'empty', new Uint8Array(0))
       batch.put('current', 'longest', longest)
     })
-    demand(backend.get('current', 'empty')?.length === 0, 'an empty value is a value')
-    demand(bytesEqual(backend.get('current', 'longest') ?? new Uint8Array(0), longest), 'the longest value comes back')
+    assert(backend.get('current', 'empty')?.length === 0, 'an empty value is a value')
+    assert(bytesEqual(backend.get('current', 'longest') ?? new Uint8Array(0), longest), 'the longest value comes back')
   },
   'copies values that are put from its scratch buffer': async ({ backend }) => {
     const lengths = [0, 1, 300, 300, 1024, 1024, 1025, 1025, 70_000, 70_000]
@@ -141,7 +141,7 @@ const reading: Readonly<Record<string, Check>> = {
       for (const [at, bytes] of expected.entries()) batch.put('current', `k${at}`, batch.scratch?.(bytes.length)?.fill(at) ?? bytes.slice())
     })
     for (const [at, bytes] of expected.entries())
-      demand(
+      assert(
         bytesEqual(backend.get('current', `k${at}`) ?? Uint8Array.of(255), bytes),
         `a value of ${bytes.length} bytes stays what it was`,
       )
@@ -156,19 +156,19 @@ const reading: Readonly<Record<string, Check>> = {
         const found = batch.get('current', key)
         const seen = batch.peek === undefined ? found : batch.peek('current', key)
         batch.put('current', key, batch.scratch?.(3)?.fill(1) ?? value('any'))
-        demand(found === undefined ? seen === undefined : seen !== undefined && bytesEqual(seen, found), `"${key}" is as it was read`)
+        assert(found === undefined ? seen === undefined : seen !== undefined && bytesEqual(seen, found), `"${key}" is as it was read`)
       }
     })
   },
   'a range is half-open, may be empty, and counts no further than asked': async ({ backend }) => {
     backend.write(1, (batch) => ['a', 'b', 'c', 'd'].forEach((key) => batch.put('current', key, value(key))))
     const keys = (from: string, to: string | null, reverse = false): string => backend.keys('current', { from, to, reverse }, 10).join('')
-    demand(keys('b', 'd') === 'bc' && keys('b', 'd', true) === 'cb', 'from is in it, to is not')
-    demand(keys('', 'b\0') === 'ab' && keys('b\0', null) === 'cd', 'bounds need not be keys')
-    demand(keys('c', 'c') === '' && keys('d', 'b') === '' && keys('d', 'b', true) === '', 'an empty range is no error')
-    demand(countOf(backend, 'current', { from: 'b', to: null }, 100) === 3, 'counts the range')
-    demand(countOf(backend, 'current', { from: '', to: null }, 2) === 2, 'counts to the limit')
-    demand(
+    assert(keys('b', 'd') === 'bc' && keys('b', 'd', true) === 'cb', 'from is in it, to is not')
+    assert(keys('', 'b\0') === 'ab' && keys('b\0', null) === 'cd', 'bounds need not be keys')
+    assert(keys('c', 'c') === '' && keys('d', 'b') === '' && keys('d', 'b', true) === '', 'an empty range is no error')
+    assert(countOf(backend, 'current', { from: 'b', to: null }, 100) === 3, 'counts the range')
+    assert(countOf(backend, 'current', { from: '', to: null }, 2) === 2, 'counts to the limit')
+    assert(
       backend
         .page('current', { from: '', to: null, reverse: true }, 2)
         .map(({ key }) => key)
@@ -185,7 +185,7 @@ const reading: Readonly<Record<string, Check>> = {
       for (let at = 0; at < 200; at++) batch.put('current', `k${at}`, value('y'.repeat(100)))
     })
     for (let at = 0; at < 200; at++) backend.get('current', `k${at}`)
-    demand(held.map((bytes) => textOf(bytes)?.[50]).join('') === 'aabc', 'as they were read')
+    assert(held.map((bytes) => textOf(bytes)?.[50]).join('') === 'aabc', 'as they were read')
   },
 }
 
@@ -194,9 +194,9 @@ const writing: Readonly<Record<string, Check>> = {
     const reached = (): number => 4
     backend.limitDurability(4)
     backend.write(9, (batch) => batch.put('current', 'k', value('four')), reached)
-    demand(backend.appliedIndex === 4, 'at once')
+    assert(backend.appliedIndex === 4, 'at once')
     await backend.flush()
-    demand(reopen === undefined || (await reopen()).appliedIndex === 4, 'after a restart')
+    assert(reopen === undefined || (await reopen()).appliedIndex === 4, 'after a restart')
   },
   'a batch sees what it has written so far': async ({ backend }) => {
     backend.write(1, (batch) => ['a', 'b', 'c'].forEach((key) => batch.put('current', key, value(key))))
@@ -204,18 +204,18 @@ const writing: Readonly<Record<string, Check>> = {
       batch.put('current', 'bb', value('new'))
       batch.put('current', 'a', value('changed'))
       for (const key of ['c', 'c', 'x', 'x'.repeat(3000)]) batch.delete('current', key)
-      demand(textOf(batch.get('current', 'bb')) === 'new' && textOf(batch.get('current', 'a')) === 'changed', 'reads its own puts')
-      demand(batch.get('current', 'c') === undefined, 'reads its own deletes')
-      demand(batch.keys('current', { from: '', to: null }, 10).join() === 'a,b,bb', 'pages see them too')
-      demand(countOf(batch, 'current', { from: 'b', to: null }, 10) === 2, 'and counts')
+      assert(textOf(batch.get('current', 'bb')) === 'new' && textOf(batch.get('current', 'a')) === 'changed', 'reads its own puts')
+      assert(batch.get('current', 'c') === undefined, 'reads its own deletes')
+      assert(batch.keys('current', { from: '', to: null }, 10).join() === 'a,b,bb', 'pages see them too')
+      assert(countOf(batch, 'current', { from: 'b', to: null }, 10) === 2, 'and counts')
     })
-    demandEntries(backend, 'current', [['a', 'changed'], ['b', 'b'], ['bb', 'new']], 'afterwards') // biome-ignore format: a table
+    assertEntries(backend, 'current', [['a', 'changed'], ['b', 'b'], ['bb', 'new']], 'afterwards') // biome-ignore format: a table
   },
   'the applied index never goes down': async ({ backend }) => {
     backend.write(5, (batch) => batch.put('current', 'k', value('v')))
     backend.write(5, (batch) => batch.put('current', 'k', value('w')))
-    demandCode(() => backend.write(4, () => undefined), 'INVARIANT', 'a lower index')
-    demand(backend.appliedIndex === 5, 'stays')
+    assertCode(() => backend.write(4, () => undefined), 'INVARIANT', 'a lower index')
+    assert(backend.appliedIndex === 5, 'stays')
   },
   'a batch that throws breaks the backend': async ({ backend }) => {
     backend.write(1, (batch) => batch.put('current', 'k', value('v')))
@@ -227,10 +227,10 @@ const writing: Readonly<Record<string, Check>> = {
       })
       throw new Error('the error of a batch is swallowed')
     } catch (error) {
-      demand(error === bug, `the error comes through: ${String(error)}`)
+      assert(error === bug, `the error comes through: ${String(error)}`)
     }
-    demandCode(() => backend.write(3, () => undefined), 'STATE_MACHINE_FAILED', 'a batch afterwards')
-    demandCode(() => backend.get('current', 'k'), 'STATE_MACHINE_FAILED', 'a read afterwards')
+    assertCode(() => backend.write(3, () => undefined), 'STATE_MACHINE_FAILED', 'a batch afterwards')
+    assertCode(() => backend.get('current', 'k'), 'STATE_MACHINE_FAILED', 'a read afterwards')
   },
   'applies backpressure only until the disk has caught up': async ({ backend }) => {
     for (let index = 1; index <= 200; index++) {
@@ -241,20 +241,20 @@ const writing: Readonly<Record<string, Check>> = {
       })
     }
     await backend.flush()
-    demand(backend.ready() === null, 'nothing waits after a flush')
-    demand(countOf(backend, 'past', { from: '', to: null }, 10_000) === 4000, 'everything is there')
+    assert(backend.ready() === null, 'nothing waits after a flush')
+    assert(countOf(backend, 'past', { from: '', to: null }, 10_000) === 4000, 'everything is there')
   },
   'makes nothing durable above its limit': async ({ backend }) => {
     backend.limitDurability(2)
     for (let index = 1; index <= 4; index++) backend.write(index, (batch) => batch.put('current', `k${index}`, value('v')))
     const flushed = backend.flush()
-    demand(backend.durableIndex <= 2, 'at once')
+    assert(backend.durableIndex <= 2, 'at once')
     backend.limitDurability(4)
     await flushed
-    demand(backend.durableIndex === (backend.persistent ? 4 : 0), 'with a higher limit the flush ends')
+    assert(backend.durableIndex === (backend.persistent ? 4 : 0), 'with a higher limit the flush ends')
     backend.limitDurability(1)
     backend.write(5, (batch) => batch.put('current', 'k5', value('v')))
-    demand(backend.keys('current', { from: '', to: null }, 10).length === 5, 'reads see all of it')
+    assert(backend.keys('current', { from: '', to: null }, 10).length === 5, 'reads see all of it')
   },
   'agrees with a plain sorted list over a long random history': async ({ backend }) => {
     const random = numbers(20_261_121)
@@ -275,7 +275,7 @@ const writing: Readonly<Record<string, Check>> = {
       // The flush includes deletes of missing keys.
       if (index % 100 === 0) await backend.flush()
       const sorted = [...expected].sort(([a], [b]) => (a < b ? -1 : 1))
-      demandEntries(backend, 'history', sorted, `after ${index} batches`)
+      assertEntries(backend, 'history', sorted, `after ${index} batches`)
     }
   },
 }
@@ -283,7 +283,7 @@ const writing: Readonly<Record<string, Check>> = {
 const KEYS_OF_OPEN_BATCH = 3000
 
 /** In an open batch, deletes every second key and adds new ones, awaiting `turn` periodically. Returns the commit function. */
-async function changeMuch(backend: Backend, appliedIndex: number, turn: () => Promise<void>): Promise<() => void> {
+async function changeManyKeys(backend: Backend, appliedIndex: number, turn: () => Promise<void>): Promise<() => void> {
   const batch = backend.begin(appliedIndex)
   for (let at = 0; at < KEYS_OF_OPEN_BATCH; at++) {
     const key = `k${String(at).padStart(6, '0')}`
@@ -291,71 +291,71 @@ async function changeMuch(backend: Backend, appliedIndex: number, turn: () => Pr
     batch.put('past', key, value('new'))
     if (at % 500 !== 0) continue
     await turn()
-    demand(batch.get('current', key) === undefined, 'its owner does not see what it has deleted')
-    demand(countOf(batch, 'past', { from: '', to: null }, KEYS_OF_OPEN_BATCH) === at + 1, 'its owner sees what it has written so far')
+    assert(batch.get('current', key) === undefined, 'its owner does not see what it has deleted')
+    assert(countOf(batch, 'past', { from: '', to: null }, KEYS_OF_OPEN_BATCH) === at + 1, 'its owner sees what it has written so far')
   }
   return () => batch.commit()
 }
 
-function fillMuch(backend: Backend, appliedIndex: number): void {
+function putManyKeys(backend: Backend, appliedIndex: number): void {
   backend.write(appliedIndex, (batch) => {
     for (let at = 0; at < KEYS_OF_OPEN_BATCH; at++) batch.put('current', `k${String(at).padStart(6, '0')}`, value('old'))
   })
 }
 
-function demandMuch(reader: TableReader, isChanged: boolean, what: string): void {
+function assertLargeBatch(reader: TableReader, isChanged: boolean, what: string): void {
   const all = { from: '', to: null }
-  const most = 2 * KEYS_OF_OPEN_BATCH
-  demand(countOf(reader, 'current', all, most) === (isChanged ? KEYS_OF_OPEN_BATCH / 2 : KEYS_OF_OPEN_BATCH), `${what}: the old keys`)
-  demand(reader.keys('past', all, most).length === (isChanged ? KEYS_OF_OPEN_BATCH : 0), `${what}: the new keys`)
-  demand((reader.get('current', 'k000000') === undefined) === isChanged, `${what}: a key that goes`)
+  const limit = 2 * KEYS_OF_OPEN_BATCH
+  assert(countOf(reader, 'current', all, limit) === (isChanged ? KEYS_OF_OPEN_BATCH / 2 : KEYS_OF_OPEN_BATCH), `${what}: the old keys`)
+  assert(reader.keys('past', all, limit).length === (isChanged ? KEYS_OF_OPEN_BATCH : 0), `${what}: the new keys`)
+  assert((reader.get('current', 'k000000') === undefined) === isChanged, `${what}: a key that goes`)
 }
 
 const openBatches: Readonly<Record<string, Check>> = {
   'an open batch shows nothing until it is committed, then everything': async ({ backend }) => {
-    fillMuch(backend, 3)
+    putManyKeys(backend, 3)
     const before = backend.snapshot()
-    const commit = await changeMuch(backend, 7, async () => {
-      demandMuch(backend, false, 'meanwhile')
-      demand(backend.appliedIndex === 3, 'the index is the old one')
+    const commit = await changeManyKeys(backend, 7, async () => {
+      assertLargeBatch(backend, false, 'meanwhile')
+      assert(backend.appliedIndex === 3, 'the index is the old one')
       const snapshot = backend.snapshot()
-      demandMuch(snapshot, false, 'a snapshot meanwhile')
-      demand(snapshot.appliedIndex === 3, 'and its index')
+      assertLargeBatch(snapshot, false, 'a snapshot meanwhile')
+      assert(snapshot.appliedIndex === 3, 'and its index')
       snapshot.close()
       await backend.flush()
     })
-    demandCode(() => backend.write(7, () => undefined), 'INVARIANT', 'a batch meanwhile')
-    demandCode(() => backend.begin(7), 'INVARIANT', 'a second one')
+    assertCode(() => backend.write(7, () => undefined), 'INVARIANT', 'a batch meanwhile')
+    assertCode(() => backend.begin(7), 'INVARIANT', 'a second one')
     commit()
-    demandCode(() => commit(), 'INVARIANT', 'a second commit')
-    demand(backend.appliedIndex === 7, 'the index is its own')
-    demandMuch(backend, true, 'afterwards')
-    demandMuch(before, false, 'an older snapshot')
+    assertCode(() => commit(), 'INVARIANT', 'a second commit')
+    assert(backend.appliedIndex === 7, 'the index is its own')
+    assertLargeBatch(backend, true, 'afterwards')
+    assertLargeBatch(before, false, 'an older snapshot')
     before.close()
     backend.write(8, (batch) => batch.put('current', 'later', value('v')))
     await backend.flush()
-    demand(textOf(backend.get('current', 'later')) === 'v', 'batches go on')
-    demand(backend.durableIndex === (backend.persistent ? 8 : 0), 'and become durable')
+    assert(textOf(backend.get('current', 'later')) === 'v', 'batches go on')
+    assert(backend.durableIndex === (backend.persistent ? 8 : 0), 'and become durable')
     backend.write(9, (batch) => batch.delete('current', 'later'))
-    demandMuch(backend, true, 'at the end')
+    assertLargeBatch(backend, true, 'at the end')
   },
   'an open batch becomes durable in order with the batches around it': async ({ backend }) => {
-    fillMuch(backend, 1)
+    putManyKeys(backend, 1)
     backend.limitDurability(1)
     await backend.flush()
     backend.write(2, (batch) => batch.put('meta', 'before', value('b')))
     const flushed = backend.flush()
-    const commit = await changeMuch(backend, 3, async () => undefined)
+    const commit = await changeManyKeys(backend, 3, async () => undefined)
     commit()
     backend.write(4, (batch) => batch.put('meta', 'after', value('a')))
-    demand(backend.durableIndex === (backend.persistent ? 1 : 0), 'nothing above the limit')
-    demandMuch(backend, true, 'before it is durable')
+    assert(backend.durableIndex === (backend.persistent ? 1 : 0), 'nothing above the limit')
+    assertLargeBatch(backend, true, 'before it is durable')
     backend.limitDurability(4)
     await flushed
     await backend.flush()
-    demand(backend.durableIndex === (backend.persistent ? 4 : 0), 'all of it is durable')
-    demandMuch(backend, true, 'when it is durable')
-    demand(textOf(backend.get('meta', 'before')) === 'b' && textOf(backend.get('meta', 'after')) === 'a', 'and so is the rest')
+    assert(backend.durableIndex === (backend.persistent ? 4 : 0), 'all of it is durable')
+    assertLargeBatch(backend, true, 'when it is durable')
+    assert(textOf(backend.get('meta', 'before')) === 'b' && textOf(backend.get('meta', 'after')) === 'a', 'and so is the rest')
   },
 }
 
@@ -375,14 +375,14 @@ const snapshots: Readonly<Record<string, Check>> = {
     )
     const second = backend.snapshot()
     backend.write(3, (batch) => expected.forEach(([key]) => batch.put('current', key, value('newest'))))
-    demand(first.appliedIndex === 1 && second.appliedIndex === 2 && backend.appliedIndex === 3, 'each has its applied index')
-    demandEntries(first, 'current', expected, 'the first')
-    demand(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'the second counts its own moment')
-    demand(textOf(second.get('current', 'k0001')) === 'new' && second.get('current', 'k0000') === undefined, 'and reads it')
+    assert(first.appliedIndex === 1 && second.appliedIndex === 2 && backend.appliedIndex === 3, 'each has its applied index')
+    assertEntries(first, 'current', expected, 'the first')
+    assert(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'the second counts its own moment')
+    assert(textOf(second.get('current', 'k0001')) === 'new' && second.get('current', 'k0000') === undefined, 'and reads it')
     first.close()
     first.close()
-    demandCode(() => first.get('current', 'k0001'), 'INVARIANT', 'a closed snapshot')
-    demand(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'closing one leaves the other')
+    assertCode(() => first.get('current', 'k0001'), 'INVARIANT', 'a closed snapshot')
+    assert(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'closing one leaves the other')
     second.close()
   },
   'a replacement shows nothing until it is committed, then everything': async ({ backend }) => {
@@ -395,17 +395,17 @@ const snapshots: Readonly<Record<string, Check>> = {
     for (let at = 0; at < 500; at++) replacement.put('current', `n${String(at).padStart(4, '0')}`, value(String(at)))
     replacement.put('meta', 'new', value('new'))
     await replacement.ready()
-    demandEntries(backend, 'current', [['old', 'old']], 'before')
+    assertEntries(backend, 'current', [['old', 'old']], 'before')
     backend.write(8, (batch) => batch.put('current', 'old', value('older')))
     await replacement.commit(4)
-    demand(backend.appliedIndex === 4, 'the applied index is the new content’s, also a lower one')
-    demand(countOf(backend, 'current', { from: '', to: null }, 1000) === 500, 'the new entries are there')
-    demand(backend.get('current', 'old') === undefined && backend.get('meta', 'old') === undefined, 'the old ones are gone')
-    demandEntries(snapshot, 'current', [['old', 'old']], 'an open snapshot')
+    assert(backend.appliedIndex === 4, 'the applied index is the new content’s, also a lower one')
+    assert(countOf(backend, 'current', { from: '', to: null }, 1000) === 500, 'the new entries are there')
+    assert(backend.get('current', 'old') === undefined && backend.get('meta', 'old') === undefined, 'the old ones are gone')
+    assertEntries(snapshot, 'current', [['old', 'old']], 'an open snapshot')
     snapshot.close()
     await replacement.abort()
     backend.write(5, (batch) => batch.put('current', 'later', value('later')))
-    demand(textOf(backend.get('current', 'later')) === 'later' && textOf(backend.get('current', 'n0499')) === '499', 'and can be written')
+    assert(textOf(backend.get('current', 'later')) === 'later' && textOf(backend.get('current', 'n0499')) === '499', 'and can be written')
   },
   'an aborted replacement leaves no trace': async ({ backend }) => {
     backend.write(1, (batch) => batch.put('current', 'k', value('v')))
@@ -413,69 +413,69 @@ const snapshots: Readonly<Record<string, Check>> = {
     given.put('current', 'other', value('w'))
     await given.abort()
     await given.abort()
-    demandEntries(backend, 'current', [['k', 'v']], 'afterwards')
+    assertEntries(backend, 'current', [['k', 'v']], 'afterwards')
     const empty = backend.replace()
     await empty.commit(0)
-    demandEntries(backend, 'current', [], 'an empty replacement')
-    demand(backend.appliedIndex === 0, 'its index')
+    assertEntries(backend, 'current', [], 'an empty replacement')
+    assert(backend.appliedIndex === 0, 'its index')
   },
   'flush makes all batches durable, and calls after close throw STOPPED': async ({ backend }) => {
     backend.write(6, (batch) => batch.put('current', 'k', value('v')))
     await backend.flush()
-    demand(backend.durableIndex === (backend.persistent ? 6 : 0), 'durable up to the newest batch')
+    assert(backend.durableIndex === (backend.persistent ? 6 : 0), 'durable up to the newest batch')
     await backend.close()
     await backend.close()
-    demandCode(() => backend.get('current', 'k'), 'STOPPED', 'a read after close')
-    demandCode(() => backend.write(7, () => undefined), 'STOPPED', 'a batch after close')
+    assertCode(() => backend.get('current', 'k'), 'STOPPED', 'a read after close')
+    assertCode(() => backend.write(7, () => undefined), 'STOPPED', 'a batch after close')
   },
 }
 
 const reopening: Readonly<Record<string, Check>> = {
   'keeps all data across close and reopen': async ({ backend, reopen }) => {
-    demand(reopen !== undefined && backend.persistent, 'the fixture can reopen')
+    assert(reopen !== undefined && backend.persistent, 'the fixture can reopen')
     const keys = trickyKeys()
     backend.write(9, (batch) => keys.forEach((key) => batch.put('past', key, value(String(key.length)))))
     backend.write(12, (batch) => batch.put('meta', 'm', value('meta')))
     const again = await reopen()
-    demand(again.appliedIndex === 12 && again.durableIndex === 12, 'with its index')
-    for (const key of keys) demand(textOf(again.get('past', key)) === String(key.length), `reads ${show(key)}`)
-    demand(textOf(again.get('meta', 'm')) === 'meta', 'all tables')
+    assert(again.appliedIndex === 12 && again.durableIndex === 12, 'with its index')
+    for (const key of keys) assert(textOf(again.get('past', key)) === String(key.length), `reads ${show(key)}`)
+    assert(textOf(again.get('meta', 'm')) === 'meta', 'all tables')
     const replacement = again.replace()
     replacement.put('current', 'n', value('new'))
     await replacement.commit(20)
     const third = await reopen()
-    demand(third.appliedIndex === 20 && third.get('meta', 'm') === undefined, 'a replacement survives too')
-    demandEntries(third, 'current', [['n', 'new']], 'the replaced content')
+    assert(third.appliedIndex === 20 && third.get('meta', 'm') === undefined, 'a replacement survives too')
+    assertEntries(third, 'current', [['n', 'new']], 'the replaced content')
   },
 }
 
 const losingPower: Readonly<Record<string, Check>> = {
   'an open batch is durable as a whole, and never before it was committed': async ({ backend, losePower }) => {
-    demand(losePower !== undefined, 'the fixture can lose power')
-    fillMuch(backend, 1)
-    await changeMuch(backend, 2, () => backend.flush())
+    assert(losePower !== undefined, 'the fixture can lose power')
+    putManyKeys(backend, 1)
+    await changeManyKeys(backend, 2, () => backend.flush())
     await backend.flush()
-    demand(backend.durableIndex === 1, 'only what came before is durable')
+    assert(backend.durableIndex === 1, 'only what came before is durable')
     const again = await losePower()
-    demand(again.appliedIndex === 1, `not committed, and there is index ${again.appliedIndex}`)
-    demandMuch(again, false, 'not committed')
-    const commit = await changeMuch(again, 2, async () => undefined)
+    assert(again.appliedIndex === 1, `not committed, and there is index ${again.appliedIndex}`)
+    assertLargeBatch(again, false, 'not committed')
+    const commit = await changeManyKeys(again, 2, async () => undefined)
     commit()
     await again.flush()
     const third = await losePower()
-    demand(third.appliedIndex === 2, `flushed, and there is index ${third.appliedIndex}`)
-    demandMuch(third, true, 'committed')
+    assert(third.appliedIndex === 2, `flushed, and there is index ${third.appliedIndex}`)
+    assertLargeBatch(third, true, 'committed')
   },
   'batches above the durability limit are lost on reopen': async ({ backend, reopen, losePower }) => {
-    demand(reopen !== undefined && losePower !== undefined, 'the fixture can reopen')
+    assert(reopen !== undefined && losePower !== undefined, 'the fixture can reopen')
     backend.limitDurability(3)
     for (let index = 1; index <= 5; index++) backend.write(index, (batch) => batch.put('current', `k${index}`, value('v')))
     const again = await reopen()
-    demand(again.appliedIndex === 3, `closing leaves ${again.appliedIndex}`)
-    demand(again.keys('current', { from: '', to: null }, 10).join() === 'k1,k2,k3', 'the batches below the limit')
+    assert(again.appliedIndex === 3, `closing leaves ${again.appliedIndex}`)
+    assert(again.keys('current', { from: '', to: null }, 10).join() === 'k1,k2,k3', 'the batches below the limit')
   },
   'a power loss leaves a whole batch, no older than durableIndex': async ({ backend, losePower }) => {
-    demand(losePower !== undefined, 'the fixture can lose power')
+    assert(losePower !== undefined, 'the fixture can lose power')
     for (let index = 1; index <= 20; index++) {
       backend.write(index, (batch) => {
         batch.put('current', 'index', value(String(index)))
@@ -485,19 +485,19 @@ const losingPower: Readonly<Record<string, Check>> = {
     }
     const promised = backend.durableIndex
     const again = await losePower()
-    demand(promised >= 10 && again.appliedIndex >= promised, `found ${again.appliedIndex}, promised ${promised}`)
+    assert(promised >= 10 && again.appliedIndex >= promised, `found ${again.appliedIndex}, promised ${promised}`)
     const text = String(again.appliedIndex)
-    demand(textOf(again.get('current', 'index')) === text && textOf(again.get('past', 'index')) === text, 'data and index belong together')
+    assert(textOf(again.get('current', 'index')) === text && textOf(again.get('past', 'index')) === text, 'data and index belong together')
   },
 }
 
-const PIECE_BYTES = 5000
+const CHUNK_BYTES = 5000
 
 async function receive(transfer: BackendTransfer, shared: SharedState, between: () => void): Promise<boolean> {
   const incoming = await transfer.receive(shared.index)
-  for (let at = 0; at < shared.sizeBytes; at += PIECE_BYTES) {
-    const data = await shared.read(at, Math.min(PIECE_BYTES, shared.sizeBytes - at))
-    demand(data.length === Math.min(PIECE_BYTES, shared.sizeBytes - at), 'exactly what was asked for is read')
+  for (let at = 0; at < shared.sizeBytes; at += CHUNK_BYTES) {
+    const data = await shared.read(at, Math.min(CHUNK_BYTES, shared.sizeBytes - at))
+    assert(data.length === Math.min(CHUNK_BYTES, shared.sizeBytes - at), 'exactly what was asked for is read')
     await incoming.write(data)
     between()
   }
@@ -507,13 +507,13 @@ async function receive(transfer: BackendTransfer, shared: SharedState, between: 
 const transferring: Readonly<Record<string, Check>> = {
   'a transferred state is point-in-time, and replaces the content atomically': async ({ backend, reopen }) => {
     const { transfer } = backend
-    demand(transfer !== undefined && reopen !== undefined, 'the fixture can transfer and reopen')
+    assert(transfer !== undefined && reopen !== undefined, 'the fixture can transfer and reopen')
     const keys = trickyKeys()
     backend.write(5, (batch) => keys.forEach((key) => batch.put('past', key, value(String(key.length)))))
     backend.write(6, (batch) => batch.put('current', 'then', value('then')))
     await backend.flush()
     const shared = await transfer.share()
-    demand(shared.index === 6 && backend.durableIndex >= 6, 'everything that was written is in it, and durable')
+    assert(shared.index === 6 && backend.durableIndex >= 6, 'everything that was written is in it, and durable')
     // Later batches must not become durable, because that would make the received state obsolete.
     backend.limitDurability(6)
     let index = 6
@@ -524,28 +524,28 @@ const transferring: Readonly<Record<string, Check>> = {
         batch.delete('past', keys[index % keys.length] as ByteString)
       })
     })
-    demand(isWhole, 'what was received is whole')
+    assert(isWhole, 'what was received is whole')
     shared.close()
     shared.close()
-    demand(textOf(backend.get('current', 'now')) === String(index), 'nothing shows before it is adopted')
-    demand(!(await transfer.adopt(5)), 'nothing was received with that index')
-    demand(await transfer.adopt(6), 'it is adopted')
+    assert(textOf(backend.get('current', 'now')) === String(index), 'nothing shows before it is adopted')
+    assert(!(await transfer.adopt(5)), 'nothing was received with that index')
+    assert(await transfer.adopt(6), 'it is adopted')
     const check = (reader: Backend): void => {
-      demand(reader.appliedIndex === 6 && reader.durableIndex === 6, 'with its index')
-      for (const key of keys) demand(textOf(reader.get('past', key)) === String(key.length), `reads ${show(key)}`)
-      demandEntries(reader, 'current', [['then', 'then']], 'the other content')
+      assert(reader.appliedIndex === 6 && reader.durableIndex === 6, 'with its index')
+      for (const key of keys) assert(textOf(reader.get('past', key)) === String(key.length), `reads ${show(key)}`)
+      assertEntries(reader, 'current', [['then', 'then']], 'the other content')
     }
     check(backend)
-    demand(!(await transfer.adopt(6)), 'once')
+    assert(!(await transfer.adopt(6)), 'once')
     check(await reopen())
   },
   'a received state can be adopted after a restart, but an empty one cannot': async ({ backend, reopen }) => {
-    demand(backend.transfer !== undefined && reopen !== undefined, 'the fixture can transfer and reopen')
+    assert(backend.transfer !== undefined && reopen !== undefined, 'the fixture can transfer and reopen')
     backend.write(9, (batch) => batch.put('current', 'k', value('nine')))
     await backend.flush()
     const shared = await backend.transfer.share()
     await backend.replace().commit(4)
-    demand(await receive(backend.transfer, shared, () => undefined), 'whole')
+    assert(await receive(backend.transfer, shared, () => undefined), 'whole')
     shared.close()
     const half = await backend.transfer.receive(20)
     await half.write(new Uint8Array(100))
@@ -553,11 +553,11 @@ const transferring: Readonly<Record<string, Check>> = {
     await half.abort()
     const again = await reopen()
     const { transfer } = again
-    demand(transfer !== undefined && (await transfer.adopt(9)), 'it is adopted after the restart')
-    demandEntries(again, 'current', [['k', 'nine']], 'the content')
+    assert(transfer !== undefined && (await transfer.adopt(9)), 'it is adopted after the restart')
+    assertEntries(again, 'current', [['k', 'nine']], 'the content')
     const nothing = await transfer.receive(30)
-    demand(!(await nothing.finish()), 'nothing at all is no content')
-    demand(!(await transfer.adopt(30)), 'and not adopted')
+    assert(!(await nothing.finish()), 'nothing at all is no content')
+    assert(!(await transfer.adopt(30)), 'and not adopted')
   },
 }
 

@@ -5,5 +5,5 @@ export {
   /** @deprecated Internal. */ type BackendConformanceCase,
   /** @deprecated Internal. */ type BackendFixture,
 } from './backend.js'
-export { /** @deprecated Internal. */ type DailyCallCase, /** @deprecated Internal. */ dailyCallConformance } from './daily-calls.js'
+export { /** @deprecated Internal. */ type DailyCallCase, /** @deprecated Internal. */ dailyCallConformance } from './convenience-calls.js'
 export { /** @deprecated Internal. */ storeConformance, /** @deprecated Internal. */ type StoreConformanceCase } from './key-value-store.js'

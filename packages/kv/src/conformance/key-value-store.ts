@@ -286,9 +286,9 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       equal(await takeFrom(store, { prefix: '' }, { fromRevision: 2, only: 'deletes' }, 1), ['4 delete a'], 'deletes only')
       equal(await takeFrom(store, { from: 'b', to: 'd' }, { fromRevision: 4, only: 'puts' }, 2), ['5 put b=x ...', '5 put c=y'], 'puts')
       const later = watchAll(store, { prefix: '' }, { fromRevision: 8 })
-      const told = later.take(1)
+      const received = later.take(1)
       await fill(store, ['f', 'g'])
-      equal(await told, ['8 put g=G'], 'a revision to come')
+      equal(await received, ['8 put g=G'], 'a revision to come')
       await later.end()
     },
   ],

@@ -41,13 +41,13 @@ async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]>
   return all
 }
 
-async function* pieces(chunks: readonly Uint8Array[], size = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
+async function* chunksOf(chunks: readonly Uint8Array[], size = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) for (let at = 0; at < chunk.length; at += size) yield chunk.subarray(at, Math.min(chunk.length, at + size))
 }
 
-async function copyOf(machine: KvStateMachine, pieceBytes?: number): Promise<KvStateMachine> {
+async function copyOf(machine: KvStateMachine, chunkBytes?: number): Promise<KvStateMachine> {
   const copy = new KvStateMachine()
-  await copy.restore(pieces(await collect(machine.snapshot()), pieceBytes))
+  await copy.restore(chunksOf(await collect(machine.snapshot()), chunkBytes))
   return copy
 }
 
@@ -227,7 +227,7 @@ describe('snapshot', () => {
     expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThanOrEqual(64 * 1024)
     for (const size of [7, 4097, 1_000_000_000]) {
       const copy = new KvStateMachine()
-      await copy.restore(pieces(chunks, size))
+      await copy.restore(chunksOf(chunks, size))
       expect(copy.query({ type: 'stats' })).toEqual(machine.query({ type: 'stats' }))
       expect(sameBytes(await collect(copy.snapshot()), chunks)).toBe(true)
     }
@@ -245,7 +245,7 @@ describe('snapshot', () => {
   it('resets everything when restored from an empty stream', async () => {
     const machine = filled(10)
     machine.applyAtOnce([entry(20, open(3))])
-    await machine.restore(pieces([]))
+    await machine.restore(chunksOf([]))
     expect(machine.query({ type: 'stats' })).toEqual(new KvStateMachine().query({ type: 'stats' }))
     expect(machine.applyAtOnce([entry(1, put('k', 'v'))])[0]).toMatchObject({ metadata: { modRevision: 2 } })
   })
@@ -257,7 +257,7 @@ describe('snapshot', () => {
     for (let length = 1; length < whole.length; length++) {
       const target = filled(3)
       const before = target.query({ type: 'stats' })
-      expect(await codeOf(() => target.restore(pieces([whole.subarray(0, length)])))).toBe('CORRUPT')
+      expect(await codeOf(() => target.restore(chunksOf([whole.subarray(0, length)])))).toBe('CORRUPT')
       expect(target.query({ type: 'stats' })).toEqual(before)
     }
     for (let at = 0; at < whole.length; at++) {
@@ -265,7 +265,7 @@ describe('snapshot', () => {
       damaged[at] = (damaged[at] ?? 0) ^ (1 << (at % 8))
       // Byte 5 is the format. The storage that holds a stream verifies its checksum.
       expect(at === 5 ? ['NEWER_VERSION'] : ['CORRUPT', 'no error']).toContain(
-        await codeOf(() => new KvStateMachine().restore(pieces([damaged]))),
+        await codeOf(() => new KvStateMachine().restore(chunksOf([damaged]))),
       )
     }
   })
@@ -379,7 +379,7 @@ describe('against the naive store', () => {
       fc.asyncProperty(fc.array(step, { minLength: 100, maxLength: 300, size: 'max' }), async (steps) => {
         const naive = new NaiveStore()
         let machine = new KvStateMachine()
-        const twin = new KvStateMachine()
+        const reference = new KvStateMachine()
         const cuts: { chunks: AsyncIterable<Uint8Array>; expected: NaiveStore }[] = []
         const sessions: number[] = []
         let timeMs = 0
@@ -392,7 +392,7 @@ describe('against the naive store', () => {
           const expected = naive.apply(index, timeMs, resolved)
           const [result] = machine.applyAtOnce([applied]) as [CommandResult]
           expect(result).toEqual(expected)
-          expect(twin.applyAtOnce([applied])).toEqual([result])
+          expect(reference.applyAtOnce([applied])).toEqual([result])
           if (result.type === 'sessionOpened' && !sessions.includes(result.session)) sessions.unshift(result.session)
           if (event === 0) machine = await copyOf(machine, 1 + (elapsedMs % 97))
           if (event === 1)
@@ -400,8 +400,8 @@ describe('against the naive store', () => {
         }
         expect(dump(machine)).toEqual(naiveDump(naive))
         expect(machine.revision).toBe(naive.revision)
-        expect(machine.stateHash).toBe(twin.stateHash)
-        expect(sameBytes(await collect(machine.snapshot()), await collect(twin.snapshot()))).toBe(true)
+        expect(machine.stateHash).toBe(reference.stateHash)
+        expect(sameBytes(await collect(machine.snapshot()), await collect(reference.snapshot()))).toBe(true)
         for (const { chunks, expected } of cuts) {
           const restored = new KvStateMachine()
           await restored.restore(chunks)
@@ -427,6 +427,6 @@ it('restores a snapshot in which a session holds the maximum number and size of 
   const chunks = await collect(machine.snapshot())
   expect(chunks.reduce((sum, { length }) => sum + length, 0)).toBeGreaterThan(0.98 * MAX_SESSION_RESULTS * MAX_KEPT_ANSWER_BYTES)
   const copy = new KvStateMachine()
-  await copy.restore(pieces(chunks))
+  await copy.restore(chunksOf(chunks))
   expect(copy.query({ type: 'stats' })).toEqual(machine.query({ type: 'stats' }))
 })

@@ -287,11 +287,11 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#maxKeys, this.clusterVersion, this.#pacing.stepTimer())
   }
 
-  /** Estimates how many keys the command would read or write now. Counting stops soon after `most`. */
-  keysConcerned(command: Command, most: number): number {
-    if (command.type === 'txn') return operationsIn(command.txn) + keysInRanges(this.#backend, command.txn, most)
+  /** Estimates how many keys the command would read or write now. Counting stops soon after `maxKeys`. */
+  keysConcerned(command: Command, maxKeys: number): number {
+    if (command.type === 'txn') return operationsIn(command.txn) + keysInRanges(this.#backend, command.txn, maxKeys)
     if (command.type !== 'leaseRevoke') return 1
-    const limit = hasRule(this.clusterVersion, 'atomicLeaseExpiry') ? most + 1 : Math.min(most + 1, LEASE_KEYS_ENDED_PER_COMMAND)
+    const limit = hasRule(this.clusterVersion, 'atomicLeaseExpiry') ? maxKeys + 1 : Math.min(maxKeys + 1, LEASE_KEYS_ENDED_PER_COMMAND)
     return keysOfLease(this.#backend, command.lease, '', limit).length
   }
 

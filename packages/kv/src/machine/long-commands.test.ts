@@ -15,7 +15,7 @@ const EVERYTHING = { key: bytes('\0'), rangeEnd: bytes('\0') }
 const LEASES: readonly [bigint, ...bigint[]] = [1n, 2n]
 
 /** A clock whose deferred callbacks the test runs itself. */
-class HandClock implements Clock {
+class SteppedClock implements Clock {
   turns: (() => void)[] = []
 
   now = (): number => 0
@@ -165,7 +165,7 @@ describe('range commands that yield at random points', () => {
   async function check(seed: number, withCompaction: boolean): Promise<number> {
     const random = new Random(seed)
     const commands = new Commands(random)
-    const clock = new HandClock()
+    const clock = new SteppedClock()
     const longCommands: LongCommands = { keys: random.below(4), stepKeys: 1 + random.below(4), isTurnOver: () => random.below(3) > 0 }
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ clock, longCommands, backend })
@@ -233,10 +233,10 @@ describe('a delete of very many keys', () => {
 
   function filled(backend = new MemoryBackend()): {
     readonly machine: KvStateMachine
-    readonly clock: HandClock
+    readonly clock: SteppedClock
     entry(command: Command): AppliedCommand
   } {
-    const clock = new HandClock()
+    const clock = new SteppedClock()
     const machine = new KvStateMachine({ clock, backend, longCommands: { isTurnOver: () => true } })
     let index = 0
     const entry = (command: Command): AppliedCommand => ({
@@ -341,7 +341,7 @@ describe('the expiry of very many sessions', () => {
   const ANSWERS = 100
 
   it('spans many iterations before the triggering command, while readers see the previous state', async () => {
-    const clock = new HandClock()
+    const clock = new SteppedClock()
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ clock, longCommands: { isTurnOver: () => true }, backend })
     const reference = new KvStateMachine()

@@ -14,7 +14,7 @@ async function snapshotOf(machine: KvStateMachine): Promise<string> {
   return all
 }
 
-async function* pieces(text: string): AsyncGenerator<Uint8Array> {
+async function* chunksOf(text: string): AsyncGenerator<Uint8Array> {
   yield Uint8Array.from(text, (character) => character.charCodeAt(0))
 }
 
@@ -97,7 +97,7 @@ describe('a state machine on a persistent backend', () => {
         command: encodeCommand({ type: 'openSession', ttlMs: 9, clientNonce: bytes('0123456789abcdef') }),
       },
     ])
-    await first.restore(pieces(await snapshotOf(source)))
+    await first.restore(chunksOf(await snapshotOf(source)))
     const again = new KvStateMachine({ backend })
     expect((await snapshotOf(again)) === (await snapshotOf(source))).toBe(true)
     const batch = clients.batch()
@@ -111,11 +111,11 @@ describe('a state machine on a persistent backend', () => {
     const before = await snapshotOf(machine)
     await machine.durable?.flush(asIndex(50))
     expect(machine.durable?.appliedIndex).toBe(50)
-    const reference = async (index: number): Promise<void> => machine.restore(machine.durable?.reference(asIndex(index)) ?? pieces(''))
+    const reference = async (index: number): Promise<void> => machine.restore(machine.durable?.reference(asIndex(index)) ?? chunksOf(''))
     await reference(50)
     expect(await snapshotOf(machine)).toBe(before)
     await expect(reference(51)).rejects.toMatchObject({ code: 'CORRUPT' })
-    await expect(new KvStateMachine().restore(machine.durable?.reference(asIndex(50)) ?? pieces(''))).rejects.toMatchObject({
+    await expect(new KvStateMachine().restore(machine.durable?.reference(asIndex(50)) ?? chunksOf(''))).rejects.toMatchObject({
       code: 'CORRUPT',
     })
   })

@@ -99,14 +99,14 @@ describe('Upkeep', () => {
     expect(machine.advanceAtMs).toBe(null)
   })
 
-  /** Returns the size of each round. A round takes `wayMs`, plus `eachMs` per command. */
-  async function roundsOfEnding(leases: number, wayMs: (round: number) => number, eachMs: number): Promise<number[]> {
+  /** Returns the size of each round. A round takes `latencyMs`, plus `eachMs` per command. */
+  async function expiryRounds(leases: number, latencyMs: (round: number) => number, eachMs: number): Promise<number[]> {
     upkeep.stop()
     const rounds = new Map<number, number>()
     const propose = async (command: Uint8Array): Promise<void> => {
       const place = (rounds.get(clock.now()) ?? 0) + 1
       rounds.set(clock.now(), place)
-      await new Promise<void>((resolve) => clock.setTimer(wayMs(rounds.size) + place * eachMs, resolve))
+      await new Promise<void>((resolve) => clock.setTimer(latencyMs(rounds.size) + place * eachMs, resolve))
       apply(command)
     }
     const other = Upkeep.begin(clock, machine, { propose, role: 'leader' })
@@ -117,13 +117,13 @@ describe('Upkeep', () => {
     return [...rounds.values()]
   }
 
-  it.each([1, 200])('expires very many leases in growing rounds, when a round trip takes %i ms', async (wayMs) => {
-    const rounds = await roundsOfEnding(127 * LEASES_ENDED_PER_COMMAND, () => wayMs, 0.1)
+  it.each([1, 200])('expires very many leases in growing rounds, when a round trip takes %i ms', async (latencyMs) => {
+    const rounds = await expiryRounds(127 * LEASES_ENDED_PER_COMMAND, () => latencyMs, 0.1)
     expect(rounds).toEqual([1, 2, 4, 8, 16, 32, 32, 32])
   })
 
   it('keeps rounds of expensive commands small, even if the first round was slow', async () => {
-    const rounds = await roundsOfEnding(21 * LEASES_ENDED_PER_COMMAND, (round) => (round === 1 ? 500 : 1), 6)
+    const rounds = await expiryRounds(21 * LEASES_ENDED_PER_COMMAND, (round) => (round === 1 ? 500 : 1), 6)
     expect(rounds).toEqual([1, 2, 4, 2, 4, 2, 4, 2])
   })
 

@@ -99,7 +99,7 @@ export class Upkeep {
     cluster: UpkeepCluster | null = null,
   ): Upkeep {
     const upkeep = new Upkeep(clock, machine, replica, quotaBytes, cluster)
-    upkeep.#again(TICK_MS)
+    upkeep.#schedulePoll(TICK_MS)
     return upkeep
   }
 
@@ -109,13 +109,13 @@ export class Upkeep {
     this.#timer?.cancel()
   }
 
-  #again(delayMs: number, round = FIRST_ROUND): void {
-    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#orStop(() => this.#poll(round)))
+  #schedulePoll(delayMs: number, round = FIRST_ROUND): void {
+    if (!this.#stopped) this.#timer = this.#clock.setTimer(delayMs, () => this.#runOrStop(() => this.#poll(round)))
   }
 
-  #orStop(look: () => void): void {
+  #runOrStop(step: () => void): void {
     try {
-      look()
+      step()
     } catch {
       // The store is unreadable. Its owner stops the member and reports the error.
       this.stop()
@@ -130,7 +130,7 @@ export class Upkeep {
     const alarm = this.#alarmDue(leads)
     if (alarm !== null) return this.#execute(alarm)
     const waitMs = leads ? this.#waitMs() : TICK_MS
-    if (waitMs > 0) return this.#again(waitMs)
+    if (waitMs > 0) return this.#schedulePoll(waitMs)
     this.#propose({ type: 'advance' }, round)
   }
 
@@ -157,7 +157,7 @@ export class Upkeep {
   }
 
   #execute(alarm: AlarmCommand): void {
-    const again = (): void => this.#again(TICK_MS)
+    const again = (): void => this.#schedulePoll(TICK_MS)
     this.#cluster?.execute(alarm).then(again, again)
   }
 
@@ -165,17 +165,17 @@ export class Upkeep {
     const startMs = this.#clock.now()
     const propose = (): Promise<unknown> => this.#replica.propose(encodeCommand(command), { timeoutMs: TIMEOUT_MS })
     Promise.all(Array.from({ length: round.commands }, propose)).then(
-      () => this.#orStop(() => this.#continueAfter(round, this.#clock.now() - startMs)),
+      () => this.#runOrStop(() => this.#continueAfter(round, this.#clock.now() - startMs)),
       (error: unknown) => {
-        if (!(error instanceof BalsaError && error.code === 'STOPPED')) this.#again(TICK_MS)
+        if (!(error instanceof BalsaError && error.code === 'STOPPED')) this.#schedulePoll(TICK_MS)
       },
     )
   }
 
   /** If work remains, pauses for as long as the round took, which leaves half of the time to clients. */
   #continueAfter(round: Round, tookMs: number): void {
-    if (this.#waitMs() === 0) this.#again(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
-    else this.#again(BUSY_TICK_MS)
+    if (this.#waitMs() === 0) this.#schedulePoll(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
+    else this.#schedulePoll(BUSY_TICK_MS)
   }
 
   /** Returns the delay before the next check, or 0 if an `advance` is due now. */

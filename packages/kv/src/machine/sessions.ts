@@ -128,10 +128,10 @@ export class SessionTable {
     return timeMs - this.#sweptMs >= SWEEP_INTERVAL_MS
   }
 
-  /** Whether advancing to `timeMs` would sweep more than `most` sessions and results. */
-  endsMoreThan(most: number, timeMs: number): boolean {
-    if (!this.sweepsAt(timeMs) || this.#sessions.size + this.#results <= most) return false
-    let left = most
+  /** Whether advancing to `timeMs` would sweep more than `limit` sessions and results. */
+  endsMoreThan(limit: number, timeMs: number): boolean {
+    if (!this.sweepsAt(timeMs) || this.#sessions.size + this.#results <= limit) return false
+    let left = limit
     for (const session of this.#sessions.values()) {
       if (isExpired(session, timeMs)) left -= 1 + session.results.size
       if (left < 0) return true
@@ -141,16 +141,16 @@ export class SessionTable {
 
   /** Advances cluster time. Every command does this first. */
   advance(timeMs: number): void {
-    if (this.#moveOn(timeMs)) toEnd(this.#sweep(Number.POSITIVE_INFINITY))
+    if (this.#advanceTime(timeMs)) toEnd(this.#sweep(Number.POSITIVE_INFINITY))
   }
 
   /** Like `advance`, but yields every `stepEntries` sessions and results. Only `takeChanges` may be called between steps. */
   *advanceInSteps(timeMs: number, stepEntries: number): Steps<void> {
-    if (this.#moveOn(timeMs)) yield* this.#sweep(stepEntries)
+    if (this.#advanceTime(timeMs)) yield* this.#sweep(stepEntries)
   }
 
   /** Returns whether a sweep is due. */
-  #moveOn(timeMs: number): boolean {
+  #advanceTime(timeMs: number): boolean {
     if (timeMs <= this.#timeMs) return false
     this.#timeMs = timeMs
     return this.sweepsAt(timeMs)
@@ -220,9 +220,9 @@ export class SessionTable {
       this.#countByUser = new Map()
       for (const { user } of this.#sessions.values()) this.#count(user, 1)
     }
-    let most = 0
-    for (const count of this.#countByUser.values()) most = Math.max(most, count)
-    for (const session of this.#sessions.values()) if (this.#countByUser.get(session.user) === most) return this.#remove(session)
+    let limit = 0
+    for (const count of this.#countByUser.values()) limit = Math.max(limit, count)
+    for (const session of this.#sessions.values()) if (this.#countByUser.get(session.user) === limit) return this.#remove(session)
   }
 
   #count(user: string, change: 1 | -1): void {
@@ -260,10 +260,10 @@ export class SessionTable {
    * Evicts the longest idle other session that holds at least its share of all results. Only a later write acknowledges results, so clients
    * that go idle after a burst, or never acknowledge, would otherwise block all writers.
    */
-  #evictForResults(asking: OwnedSession): boolean {
+  #evictForResults(requester: OwnedSession): boolean {
     const share = this.#limits.results / this.#limits.sessions
     for (const session of this.#sessions.values()) {
-      if (session === asking || session.results.size < share) continue
+      if (session === requester || session.results.size < share) continue
       this.#remove(session)
       return true
     }

@@ -52,13 +52,13 @@ describe('readInSlices', () => {
       setTimer: (ms, run) => clock.setTimer(ms, run),
       defer: (run) => setImmediate(run),
     })
-    let told = 0
-    const reading = readInSlices(backend, pacing, (reader) => valuesOf(reader, KEYS.length), { cancelled: null, working: () => told++ })
+    let reported = 0
+    const reading = readInSlices(backend, pacing, (reader) => valuesOf(reader, KEYS.length), { cancelled: null, working: () => reported++ })
     backend.write(2, (batch) => {
       for (const key of KEYS) batch.put('current', key, new Uint8Array([2]))
     })
     expect(await reading).toEqual([1, 1, 1, 1])
-    expect(told).toBe(2)
+    expect(reported).toBe(2)
     expect(backend.snapshots).toBe(1)
     expect(backend.get('current', 'd')).toEqual(new Uint8Array([2]))
   })

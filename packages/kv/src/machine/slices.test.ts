@@ -75,10 +75,10 @@ it('hundreds of simultaneous reads start gradually, and all see the state at the
   const clock = new SlowClock()
   const machine = filled(clock)
   const request = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l'), limit: 1 }
-  let looked = 0
-  const visit = (entries: readonly unknown[]): void => void (looked += entries.length)
+  let visited = 0
+  const visit = (entries: readonly unknown[]): void => void (visited += entries.length)
   const answers = Array.from({ length: 300 }, () => machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY, visit }))
-  expect(looked).toBeLessThan(10)
+  expect(visited).toBeLessThan(10)
   const command = encodeCommand({ type: 'put', stamp: null, key: bytes('k0'), value: bytes('v') })
   machine.applyAtOnce([{ index: asIndex(20_001), term: asTerm(1), timeMs: 20_001, command }])
   const counts = Promise.all(answers).then((all) => new Set(all.map(({ revision }) => revision)).size)
@@ -88,5 +88,5 @@ it('hundreds of simultaneous reads start gradually, and all see the state at the
     clock.turns.shift()?.()
     for (let at = 0; at < 20; at++) await Promise.resolve()
   }
-  expect([await counts, looked]).toEqual([1, 300])
+  expect([await counts, visited]).toEqual([1, 300])
 })

@@ -56,10 +56,10 @@ const LENGTH_BYTES = 4
 const CHUNK_BYTES = 64 * 1024
 /** A block ends at this length. It is a little less than a chunk, so that typical records do not spill into a tiny second chunk. */
 const FULL_BLOCK_BYTES = 60 * 1024
-const SMALLEST_BLOCK_ROOM = 1024 * 1024
+const MIN_BLOCK_CAPACITY = 1024 * 1024
 /** An entry, or a session with its results, is never split between blocks. */
 const LARGEST_RECORD_BYTES = Math.max(MAX_TABLE_KEY_BYTES + MAX_TABLE_VALUE_BYTES, MAX_SESSION_RESULTS * MAX_KEPT_ANSWER_BYTES)
-const MAX_BLOCK_BYTES = CHUNK_BYTES + LARGEST_RECORD_BYTES + SMALLEST_BLOCK_ROOM
+const MAX_BLOCK_BYTES = CHUNK_BYTES + LARGEST_RECORD_BYTES + MIN_BLOCK_CAPACITY
 
 /** A frozen version of the whole state. */
 export interface StateCut {
@@ -282,17 +282,17 @@ const corrupt = (reason: string, cause?: unknown): BalsaError =>
 
 /** Reassembles blocks from chunks of any size. */
 class BlockReader {
-  #pieces: Uint8Array[] = []
+  #chunks: Uint8Array[] = []
   #available = 0
 
   get isEmpty(): boolean {
     return this.#available === 0
   }
 
-  push(piece: Uint8Array): void {
-    if (piece.length === 0) return
-    this.#pieces.push(piece)
-    this.#available += piece.length
+  push(chunk: Uint8Array): void {
+    if (chunk.length === 0) return
+    this.#chunks.push(chunk)
+    this.#available += chunk.length
   }
 
   next(): Uint8Array | null {
@@ -303,24 +303,24 @@ class BlockReader {
     if (this.#available < LENGTH_BYTES + length) return null
     const block = this.#first(LENGTH_BYTES + length)
     this.#available -= block.length
-    const piece = this.#pieces[0] as Uint8Array
-    if (piece.length === block.length) this.#pieces.shift()
-    else this.#pieces[0] = piece.subarray(block.length)
+    const chunk = this.#chunks[0] as Uint8Array
+    if (chunk.length === block.length) this.#chunks.shift()
+    else this.#chunks[0] = chunk.subarray(block.length)
     return block.subarray(LENGTH_BYTES)
   }
 
   /** Returns the first `count` bytes as one array. If they span chunks, it joins all of those in one copy. */
   #first(count: number): Uint8Array {
-    const first = this.#pieces[0] as Uint8Array
+    const first = this.#chunks[0] as Uint8Array
     if (first.length >= count) return first.subarray(0, count)
     let used = 0
     let bytes = 0
-    while (bytes < count) bytes += (this.#pieces[used++] as Uint8Array).length
+    while (bytes < count) bytes += (this.#chunks[used++] as Uint8Array).length
     const joined = new Uint8Array(bytes)
     let at = 0
-    for (const piece of this.#pieces.splice(0, used, joined)) {
-      joined.set(piece, at)
-      at += piece.length
+    for (const chunk of this.#chunks.splice(0, used, joined)) {
+      joined.set(chunk, at)
+      at += chunk.length
     }
     return joined.subarray(0, count)
   }

@@ -135,10 +135,10 @@ export class StoreReads {
     const knownCount = this.#pageCounts.find(at, request)
     const steps = (reader: VersionReader, hold: Hold) => {
       const expiry = includesExpired ? null : Expiry.at(reader.tables, cluster, timeMs)
-      return toItsEnd(this.#scanOf(reader, request, maxBytes, { knownCount, expiry }), hold, visit)
+      return scanToEnd(this.#scanOf(reader, request, maxBytes, { knownCount, expiry }), hold, visit)
     }
     const scan = await this.#inSlices(steps, caller)
-    if (scan?.isTooLarge === false && !includesExpired) this.#pageCounts.note(at, request, scan)
+    if (scan?.isTooLarge === false && !includesExpired) this.#pageCounts.record(at, request, scan)
     return rangeAnswer(revision, scan)
   }
 
@@ -195,7 +195,7 @@ const rangesIn = ({ compares, success, failure }: Txn): KeyRange[] => [
   }),
 ]
 
-function* toItsEnd(scan: RangeScan, hold: Hold, visit?: ScanQuery['visit']): Steps<RangeScan | null> {
+function* scanToEnd(scan: RangeScan, hold: Hold, visit?: ScanQuery['visit']): Steps<RangeScan | null> {
   for (let isOver = false; !isOver; ) {
     isOver = scan.step(SCAN_STEP_KEYS)
     visit?.(scan.takeFound())

@@ -124,10 +124,10 @@ function addedIn<Value>(
   write: (writer: ByteWriter, name: string, value: Value) => void,
 ): number {
   if (before === after) return 0
-  const [gone, come] = [new ByteWriter(), new ByteWriter()]
-  for (const [name, value] of before) if (after.get(name) !== value) write(gone, name, value)
-  for (const [name, value] of after) if (before.get(name) !== value) write(come, name, value)
-  return come.length - gone.length
+  const [removed, added] = [new ByteWriter(), new ByteWriter()]
+  for (const [name, value] of before) if (after.get(name) !== value) write(removed, name, value)
+  for (const [name, value] of after) if (before.get(name) !== value) write(added, name, value)
+  return added.length - removed.length
 }
 
 /** Throws MALFORMED for invalid bytes. */

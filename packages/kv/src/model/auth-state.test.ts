@@ -19,7 +19,7 @@ function after(...changes: readonly AuthChange[]): AuthState {
 const addUser = (user: string): AuthChange => ({ type: 'addUser', user, passwordHash: bytes(`hash of ${user}`) })
 const ROOTED: readonly AuthChange[] = [addUser('root'), { type: 'grantRole', user: 'root', role: 'root' }]
 const ENABLED: readonly AuthChange[] = [...ROOTED, { type: 'enable', secret: SECRET }]
-const PEOPLE: readonly AuthChange[] = [
+const USERS: readonly AuthChange[] = [
   addUser('ann'),
   { type: 'addRole', role: 'z' },
   { type: 'addRole', role: 'a' },
@@ -29,8 +29,8 @@ const PEOPLE: readonly AuthChange[] = [
 
 describe('users and roles', () => {
   it('increments the revision for each change, but not for a no-op', () => {
-    const state = after(...ENABLED, ...PEOPLE)
-    expect(state.revision).toBe(ENABLED.length + PEOPLE.length)
+    const state = after(...ENABLED, ...USERS)
+    expect(state.revision).toBe(ENABLED.length + USERS.length)
     expect(state.users.get('ann')?.roles).toEqual(['a', 'z'])
     expect(changed(state, { type: 'grantRole', user: 'ann', role: 'a' })).toBe(state)
     const off = after(...ENABLED, { type: 'disable' })
@@ -46,7 +46,7 @@ describe('users and roles', () => {
   })
 
   it('records the revision of a password change, which invalidates earlier tokens', () => {
-    const before = after(...PEOPLE)
+    const before = after(...USERS)
     const state = changed(before, { type: 'setPassword', user: 'ann', passwordHash: bytes('new') }) as AuthState
     expect(state.users.get('ann')).toMatchObject({ passwordHash: bytes('new'), passwordRevision: state.revision, roles: ['a', 'z'] })
   })
@@ -54,7 +54,7 @@ describe('users and roles', () => {
   it('removes a deleted role from its users, and replaces a permission for the same range', () => {
     const permission = (access: 'read' | 'write', key: string) => ({ access, key: bytes(key), rangeEnd: NONE })
     const state = after(
-      ...PEOPLE,
+      ...USERS,
       { type: 'grant', role: 'a', permission: permission('read', 'k') },
       { type: 'grant', role: 'a', permission: permission('read', 'b') },
       { type: 'grant', role: 'a', permission: permission('write', 'k') },
@@ -72,16 +72,16 @@ describe('users and roles', () => {
     [[], addUser(''), 'INVALID'],
     [[], { type: 'raiseRevision', revision: Number.MAX_SAFE_INTEGER }, 'INVALID'],
     [[], { type: 'addRole', role: '' }, 'INVALID'],
-    [PEOPLE, addUser('ann'), 'USER_EXISTS'],
+    [USERS, addUser('ann'), 'USER_EXISTS'],
     [[], { type: 'setPassword', user: 'ann', passwordHash: NONE }, 'USER_UNKNOWN'],
     [[], { type: 'deleteUser', user: 'ann' }, 'USER_UNKNOWN'],
     [[], { type: 'grantRole', user: 'ann', role: 'a' }, 'USER_UNKNOWN'],
-    [PEOPLE, { type: 'grantRole', user: 'ann', role: 'q' }, 'ROLE_UNKNOWN'],
-    [PEOPLE, { type: 'revokeRole', user: 'ann', role: 'q' }, 'NOT_GRANTED'],
-    [PEOPLE, { type: 'addRole', role: 'a' }, 'ROLE_EXISTS'],
-    [PEOPLE, { type: 'deleteRole', role: 'q' }, 'ROLE_UNKNOWN'],
-    [PEOPLE, { type: 'grant', role: 'q', permission: { access: 'read', key: NONE, rangeEnd: NONE } }, 'ROLE_UNKNOWN'],
-    [PEOPLE, { type: 'revoke', role: 'a', range: { key: bytes('k'), rangeEnd: NONE } }, 'NOT_GRANTED'],
+    [USERS, { type: 'grantRole', user: 'ann', role: 'q' }, 'ROLE_UNKNOWN'],
+    [USERS, { type: 'revokeRole', user: 'ann', role: 'q' }, 'NOT_GRANTED'],
+    [USERS, { type: 'addRole', role: 'a' }, 'ROLE_EXISTS'],
+    [USERS, { type: 'deleteRole', role: 'q' }, 'ROLE_UNKNOWN'],
+    [USERS, { type: 'grant', role: 'q', permission: { access: 'read', key: NONE, rangeEnd: NONE } }, 'ROLE_UNKNOWN'],
+    [USERS, { type: 'revoke', role: 'a', range: { key: bytes('k'), rangeEnd: NONE } }, 'NOT_GRANTED'],
     // Root cannot be locked out.
     [ENABLED, { type: 'deleteUser', user: 'root' }, 'ROOT_REQUIRED'],
     [ENABLED, { type: 'revokeRole', user: 'root', role: 'root' }, 'ROOT_REQUIRED'],
@@ -90,7 +90,7 @@ describe('users and roles', () => {
 
   it('round-trips through an encoding that does not depend on insertion order', () => {
     const permission = { access: 'readWrite', key: bytes('k'), rangeEnd: Uint8Array.of(0) } as const
-    const state = after(...ENABLED, ...PEOPLE, { type: 'grant', role: 'a', permission })
+    const state = after(...ENABLED, ...USERS, { type: 'grant', role: 'a', permission })
     expect(decodeAuth(encodeAuth(state))).toEqual(state)
     const turned = { ...state, users: new Map([...state.users].reverse()), roles: new Map([...state.roles].reverse()) }
     expect(encodeAuth(turned)).toEqual(encodeAuth(state))

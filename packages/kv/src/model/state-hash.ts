@@ -18,12 +18,12 @@ const hexOf = (word: number): string => `${HEX[word >>> 24]}${HEX[(word >>> 16) 
 
 /** Caches the last DataView. Consecutive commands share a buffer, and creating a view costs as much as hashing a hundred bytes. */
 let lastMemory: ArrayBufferLike = new ArrayBuffer(0)
-let lastWords: DataView = new DataView(lastMemory)
+let lastView: DataView = new DataView(lastMemory)
 
-function wordsOf(memory: ArrayBufferLike): DataView {
-  if (memory !== lastMemory) lastWords = new DataView(memory)
+function viewOf(memory: ArrayBufferLike): DataView {
+  if (memory !== lastMemory) lastView = new DataView(memory)
   lastMemory = memory
-  return lastWords
+  return lastView
 }
 
 export class StateHash {
@@ -82,7 +82,7 @@ export class StateHash {
     let a = this.#a
     let b = this.#b
     const whole = value.length - (value.length % 4)
-    const words = wordsOf(value.buffer)
+    const words = viewOf(value.buffer)
     const offset = value.byteOffset
     let at = 0
     for (; at < whole; at += 4) {

@@ -13,10 +13,10 @@ import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { HISTORY_KEY_BYTES, revisionOf } from './table-keys.js'
 
-/** Removes or shortens up to `most` compacted blocks, fewer if they are large. */
-export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd, most: number): void {
-  for (let at = 0, bytes = 0; at < most && bytes < SWEPT_BYTES_AT_ONCE && counters.sweepFrom !== null; at++) {
-    const block = history.notes.firstFrom(batch, counters.sweepFrom)
+/** Removes or shortens up to `limit` compacted blocks, fewer if they are large. */
+export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd, limit: number): void {
+  for (let at = 0, bytes = 0; at < limit && bytes < SWEPT_BYTES_AT_ONCE && counters.sweepFrom !== null; at++) {
+    const block = history.summaries.firstFrom(batch, counters.sweepFrom)
     // The open block holds the latest revision, and is never swept.
     if (block === undefined || block.key === history.key || revisionOf(block.key) > counters.compactedRevision) {
       counters.sweepFrom = null
@@ -25,8 +25,8 @@ export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd
     bytes += block.bytes
     if (block.lastRevision < counters.compactedRevision) {
       counters.historyBytes -= HISTORY_KEY_BYTES + block.bytes
-      history.notes.remove(batch, block)
-    } else counters.historyBytes -= history.notes.shorten(batch, block, counters.compactedRevision)
+      history.summaries.remove(batch, block)
+    } else counters.historyBytes -= history.summaries.shorten(batch, block, counters.compactedRevision)
     counters.sweepFrom = `${block.key}\0`
   }
 }

@@ -60,8 +60,8 @@ describe('a transaction', () => {
       return toEnd(planTxn(new VersionReader(tablesOf(keys)), { counters, timeMs: 0, stepKeys: 100 }, txn))
     }
     const uncounted = Math.floor(MAX_SEEN_BYTES / (COUNTED_KEY_BYTES * keys))
-    const most = uncounted + Math.floor((MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys) / (COUNTED_KEY_BYTES * keys))
-    expect([planned(most, 0), planned(most + 1, 0)]).toEqual([expect.objectContaining({ succeeded: true }), 'TOO_LARGE'])
+    const limit = uncounted + Math.floor((MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys) / (COUNTED_KEY_BYTES * keys))
+    expect([planned(limit, 0), planned(limit + 1, 0)]).toEqual([expect.objectContaining({ succeeded: true }), 'TOO_LARGE'])
     expect([planned(1, 5), planned(2, 5)]).toEqual([expect.objectContaining({ succeeded: true }), 'TOO_LARGE'])
   })
 
@@ -110,12 +110,12 @@ describe('a transaction', () => {
       }
       return toEnd(planTxn(new VersionReader(tables), { counters, timeMs: 0, stepKeys }, txn))
     }
-    const most = 1 + MAX_SEEN_BYTES / (keys * 1024 * 1024)
+    const limit = 1 + MAX_SEEN_BYTES / (keys * 1024 * 1024)
     for (const stepKeys of [1, 100]) {
-      expect(planned(most, 0, stepKeys)).toMatchObject({ succeeded: true })
-      expect(planned(most + 1, 0, stepKeys)).toBe('TOO_LARGE')
-      expect(planned(100, most - 100, stepKeys)).toMatchObject({ succeeded: true })
-      expect(planned(100, most - 99, stepKeys)).toBe('TOO_LARGE')
+      expect(planned(limit, 0, stepKeys)).toMatchObject({ succeeded: true })
+      expect(planned(limit + 1, 0, stepKeys)).toBe('TOO_LARGE')
+      expect(planned(100, limit - 100, stepKeys)).toMatchObject({ succeeded: true })
+      expect(planned(100, limit - 99, stepKeys)).toBe('TOO_LARGE')
     }
   })
 })

@@ -88,7 +88,7 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
     sortBytes: hasRule(cluster.version, 'writeBudgets') ? MAX_WRITE_SORT_BYTES : MAX_SORT_BYTES,
     deletions,
     deletedBytes:
-      hasRule(cluster.version, 'writeBudgets') && dataBytes > MAX_DELETED_BYTES && mayDeleteMuch(txn)
+      hasRule(cluster.version, 'writeBudgets') && dataBytes > MAX_DELETED_BYTES && mayDeleteRange(txn)
         ? MAX_DELETED_BYTES
         : Number.POSITIVE_INFINITY,
     readBudget,
@@ -97,7 +97,7 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
   return (yield* checkPath(reader, context, path, budget)) ?? (budget.bytes < 0 ? 'TOO_LARGE' : path)
 }
 
-const mayDeleteMuch = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn)
+const mayDeleteRange = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn)
 
 /** The remaining read budget. The transaction is refused if it falls below 0. */
 interface ReadBudget {
@@ -253,9 +253,9 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
 function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeRequest, readBudget: ReadBudget): Steps<void> {
   if (request.rangeEnd.length === 0) return
   const keyBytes = request.revision === 0 ? COUNTED_KEY_BYTES : SEEN_KEY_BYTES
-  const most = keyBytes * context.counters.keys
-  if (most <= readBudget.spareBytes) {
-    readBudget.spareBytes -= most
+  const limit = keyBytes * context.counters.keys
+  if (limit <= readBudget.spareBytes) {
+    readBudget.spareBytes -= limit
     return
   }
   const { from, to } = boundsOf(request)

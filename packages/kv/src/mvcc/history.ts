@@ -12,7 +12,7 @@ import type { ByteString } from '../backend/byte-string.js'
 import { isSharing } from '../backend/sharing-batch.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'
 import { EventFlag, HistoryBlock, KNOWN_FLAGS } from './history-block.js'
-import { HistoryNotes } from './history-notes.js'
+import { BlockSummaries } from './block-summaries.js'
 import { checkRecord, putVarint } from './record.js'
 import { HISTORY_KEY_BYTES, historyKey, placeOf, revisionOf } from './table-keys.js'
 
@@ -22,7 +22,7 @@ const MAX_BLOCK_BYTES = 4064
 const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
 /** Backend memory is requested for many blocks at once, because the backend has to track each allocation. */
-const LENT_BYTES = 64 * 1024
+const ALLOCATION_BYTES = 64 * 1024
 /** The buffer for one event passed to a sharing batch: a key, a few numbers, and at most a record without its value. */
 const eventBytes = new Uint8Array(MAX_KEY_BYTES + 256)
 
@@ -140,7 +140,7 @@ export class HistoryEnd {
   #length: number
   readonly #fullEvents: number
   /** Notes on the blocks that this object has written. */
-  readonly notes: HistoryNotes
+  readonly summaries: BlockSummaries
   #events = 0
   #isNew = false
 
@@ -150,7 +150,7 @@ export class HistoryEnd {
     const [last] = tables.page('history', { from: '', to: null, reverse: true }, 1)
     this.#bytes = last?.value ?? new Uint8Array(0)
     this.#length = this.#bytes.length
-    this.notes = new HistoryNotes(last?.key ?? '')
+    this.summaries = new BlockSummaries(last?.key ?? '')
     if (last === undefined) return
     this.#key = last.key
     const block = new HistoryBlock(last.key, last.value)
@@ -186,7 +186,7 @@ export class HistoryEnd {
     const length = varintLength(delta) + rest
     const sharing = isSharing(batch) ? batch : null
     const isShared = sharing !== null && currentBytes !== undefined
-    if (sharing === null) this.#makeRoom(batch, length)
+    if (sharing === null) this.#reserve(batch, length)
     const bytes = sharing === null ? this.#bytes : eventBytes
     let at = putVarint(bytes, sharing === null ? this.#length : 0, delta)
     at = putVarint(bytes, at, place)
@@ -199,7 +199,7 @@ export class HistoryEnd {
     this.#length += length
     this.#events += 1
     this.#isNew = sharing === null
-    this.notes.add(revision, flags, name, superseded)
+    this.summaries.add(revision, flags, name, superseded)
     return isFirst ? length + HISTORY_KEY_BYTES : length
   }
 
@@ -212,17 +212,17 @@ export class HistoryEnd {
 
   #begin(batch: WriteBatch, key: ByteString): void {
     this.flush(batch)
-    this.notes.begin(key, this.#length)
+    this.summaries.begin(key, this.#length)
     this.#key = key
     this.#bytes = this.#bytes.subarray(this.#length)
     this.#length = 0
     this.#events = 0
   }
 
-  #makeRoom(batch: WriteBatch, bytes: number): void {
+  #reserve(batch: WriteBatch, bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#bytes.length) return
-    const larger = batch.memory?.(Math.max(needed, LENT_BYTES), this.#bytes) ?? new Uint8Array(Math.max(needed, MAX_BLOCK_BYTES))
+    const larger = batch.memory?.(Math.max(needed, ALLOCATION_BYTES), this.#bytes) ?? new Uint8Array(Math.max(needed, MAX_BLOCK_BYTES))
     larger.set(this.#bytes.subarray(0, this.#length))
     this.#bytes = larger
   }

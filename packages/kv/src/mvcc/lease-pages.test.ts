@@ -99,13 +99,13 @@ describe('lease queries', () => {
 })
 
 describe('a lease with very many keys', () => {
-  const MOST = LEASE_KEYS_ENDED_PER_COMMAND
+  const LIMIT = LEASE_KEYS_ENDED_PER_COMMAND
   const advance = { type: 'advance' } as const
 
   it('expires on time, and loses a fixed number of keys with each following command', () => {
-    const machine = machineWith(3 * MOST + 10)
+    const machine = machineWith(3 * LIMIT + 10)
     machine.timeMs += 1001
-    for (const left of [2 * MOST + 10, MOST + 10, 10, 0]) {
+    for (const left of [2 * LIMIT + 10, LIMIT + 10, 10, 0]) {
       const renewed = machine.execute(left === 10 ? { type: 'leaseKeepAlive', stamp: null, lease: LEASE } : advance)
       if (left === 10) expect(renewed).toMatchObject({ ttlMs: 0 })
       expect(machine.keys).toBe(left)
@@ -116,8 +116,8 @@ describe('a lease with very many keys', () => {
   })
 
   it('is revoked in steps too, and its id is free once all keys are gone', () => {
-    const machine = machineWith(MOST + 1)
-    expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ type: 'leaseRevoked', deleted: MOST })
+    const machine = machineWith(LIMIT + 1)
+    expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ type: 'leaseRevoked', deleted: LIMIT })
     expect(machine.lease()).toBeNull()
     const put = { type: 'put', key: new Uint8Array(1), value: new Uint8Array(1), lease: LEASE, previous: false } as const
     expect(machine.execute({ type: 'txn', stamp: null, txn: { compares: [], success: [put], failure: [] } })).toMatchObject({
@@ -130,9 +130,9 @@ describe('a lease with very many keys', () => {
 
   it.each([
     ['a lock', 1, 2],
-    ['another one with many', 2 * MOST + 1, 6],
+    ['another one with many', 2 * LIMIT + 1, 6],
   ])('does not delay %s that expires after it', (_, keys, commands) => {
-    const machine = machineWith(20 * MOST)
+    const machine = machineWith(20 * LIMIT)
     machine.grant(LEASE + 1n, 1001, keys)
     machine.timeMs += 1001
     machine.execute(advance)
@@ -144,9 +144,9 @@ describe('a lease with very many keys', () => {
   })
 
   it('is deleted in one revision if it has exactly the per-command limit', () => {
-    const machine = machineWith(MOST)
+    const machine = machineWith(LIMIT)
     const before = machine.machine.revision
-    expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ deleted: MOST, revision: before + 1 })
+    expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ deleted: LIMIT, revision: before + 1 })
     expect([machine.keys, machine.machine.advanceAtMs]).toEqual([0, null])
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ code: 'LEASE_NOT_FOUND' })
   })

@@ -29,7 +29,7 @@ import {
   type Deleted,
 } from './leases.js'
 import { keyRefusal, type Txn } from '../model/txn.js'
-import { BYTES_OF_KEY } from './txn-weight.js'
+import { VALUE_BYTES_PER_UNIT } from './txn-weight.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
@@ -94,7 +94,7 @@ export function endsHeavyLeases(
     const keys = keysOfLease(tables, id, '', left + 1)
     left -= keys.length
     for (const key of keys) {
-      if (left >= 0) left -= Math.floor((key.length + (tables.get('current', key)?.length ?? 0)) / BYTES_OF_KEY)
+      if (left >= 0) left -= Math.floor((key.length + (tables.get('current', key)?.length ?? 0)) / VALUE_BYTES_PER_UNIT)
       if (left < 0) return true
     }
   }

@@ -51,13 +51,13 @@ describe('LeaseClock', () => {
 
   it('does not read the tables for every renewal', () => {
     const leases = new Leases()
-    let looked = 0
+    let visited = 0
     const tables: TableReader = {
       get: (table, key) => leases.backend.get(table, key),
       page: (table, range, limit) => leases.backend.page(table, range, limit),
-      countSome: (table, range, most) => leases.backend.countSome(table, range, most),
+      countSome: (table, range, limit) => leases.backend.countSome(table, range, limit),
       keys: (table, range, limit) => {
-        looked += 1
+        visited += 1
         return leases.backend.keys(table, range, limit)
       },
     }
@@ -66,6 +66,6 @@ describe('LeaseClock', () => {
       expect(leases.clock.hasEnded(tables, timeMs)).toBe(false)
     }
     // Each lookup reads both halves of the index.
-    expect(looked).toBeLessThan(2 * 100)
+    expect(visited).toBeLessThan(2 * 100)
   })
 })

@@ -165,16 +165,16 @@ export class LeaseClock {
   }
 }
 
-/** Up to `most` leases whose deadline has passed, earliest first. Those in key time come last: a lock must not wait for a million keys. */
-export const overdueLeases = (tables: TableReader, timeMs: number, most: number, downtimeMs = 0): bigint[] =>
-  leasesDue(tables, Number.NEGATIVE_INFINITY, timeMs, most, downtimeMs)
+/** Up to `limit` leases whose deadline has passed, earliest first. Those in key time come last: a lock must not wait for a million keys. */
+export const overdueLeases = (tables: TableReader, timeMs: number, limit: number, downtimeMs = 0): bigint[] =>
+  leasesDue(tables, Number.NEGATIVE_INFINITY, timeMs, limit, downtimeMs)
 
-/** Up to `most` leases whose deadline in cluster time is `fromMs` or later, and before `toMs`. */
-export function leasesDue(tables: TableReader, fromMs: number, toMs: number, most: number, downtimeMs: number): bigint[] {
+/** Up to `limit` leases whose deadline in cluster time is `fromMs` or later, and before `toMs`. */
+export function leasesDue(tables: TableReader, fromMs: number, toMs: number, limit: number, downtimeMs: number): bigint[] {
   const keyOf = (baseMs: number, timeMs: number): ByteString => u64Key(baseMs + Math.min(KEY_TIME - 1, Math.max(0, Math.ceil(timeMs))))
-  const keys = tables.keys('leaseDeadlines', { from: keyOf(0, fromMs), to: keyOf(0, toMs) }, most)
+  const keys = tables.keys('leaseDeadlines', { from: keyOf(0, fromMs), to: keyOf(0, toMs) }, limit)
   const inKeyTime = { from: keyOf(KEY_TIME, fromMs + downtimeMs), to: keyOf(KEY_TIME, toMs + downtimeMs) }
-  const more = keys.length < most ? tables.keys('leaseDeadlines', inKeyTime, most - keys.length) : []
+  const more = keys.length < limit ? tables.keys('leaseDeadlines', inKeyTime, limit - keys.length) : []
   return [...keys, ...more].map((key) => leaseAt(key, DEADLINE_BYTES))
 }
 

@@ -43,7 +43,7 @@ describe('the data model against the naive store', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 200, maxLength: 400, size: 'max' }), async (steps) => {
         const naive = new NaiveStore()
-        const twin = new KvStateMachine()
+        const reference = new KvStateMachine()
         let machine = new KvStateMachine()
         let timeMs = 0
         for (const [at, { command: given, request: asked, elapsedMs, event }] of steps.entries()) {
@@ -52,7 +52,7 @@ describe('the data model against the naive store', () => {
           const expected = naive.apply(at + 1, timeMs, given)
           const [answer] = machine.applyAtOnce([applied]) as [CommandResult]
           expect(answer).toEqual(expected)
-          expect(twin.apply([applied])).toEqual([expected])
+          expect(reference.apply([applied])).toEqual([expected])
           expect(machine.revision).toBe(naive.revision)
           if (event === 0) machine = await copyOf(machine)
           const found = machine.query({ type: 'range', request: asked, maxBytes: Number.POSITIVE_INFINITY })
@@ -64,8 +64,8 @@ describe('the data model against the naive store', () => {
             expect(held.map((each) => each?.remainingMs)).toEqual(living.map((each) => each && each.deadlineMs - naive.timeMs))
           }
         }
-        expect(machine.stateHash).toBe(twin.stateHash)
-        expect(await snapshotOf(machine)).toBe(await snapshotOf(twin))
+        expect(machine.stateHash).toBe(reference.stateHash)
+        expect(await snapshotOf(machine)).toBe(await snapshotOf(reference))
         done += steps.length
       }),
       { numRuns: 360, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },

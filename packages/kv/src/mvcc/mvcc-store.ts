@@ -419,14 +419,14 @@ export class StoreWrites {
    */
   #limitHistory(bytesBefore: number): void {
     const { revision, compactedRevision, historyBytes, sweepFrom, cluster } = this.#counters
-    const most =
+    const limit =
       this.#maxHistoryRevisions ?? (hasRule(cluster.version, 'historyRetention') ? Number.POSITIVE_INFINITY : MAX_HISTORY_REVISIONS)
     // This command alone exceeds the limit, so its old versions must go anyway. Compacting in shares could pass its revision before
     // watchers have read its events.
     if (historyBytes - bytesBefore > cluster.maxHistoryBytes) {
       this.#cutTo(revision)
-    } else if (revision - compactedRevision > most + most / 8) {
-      this.#compactTo(revision - most)
+    } else if (revision - compactedRevision > limit + limit / 8) {
+      this.#compactTo(revision - limit)
     } else if (historyBytes > cluster.maxHistoryBytes && sweepFrom === null && compactedRevision < revision) {
       // An eighth of the revisions may hold few of the bytes, so halves remain the fallback.
       const shares = !hasRule(cluster.version, 'historyRetention') || isOverrun(this.#counters, historyBytes) ? 2 : 8

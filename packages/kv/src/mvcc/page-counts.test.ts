@@ -16,8 +16,8 @@ const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) =>
 class Counting extends MemoryBackend {
   counted = 0
 
-  override countSome(table: Table, range: TableRange, most: number): CountedKeys {
-    const some = super.countSome(table, range, most)
+  override countSome(table: Table, range: TableRange, limit: number): CountedKeys {
+    const some = super.countSome(table, range, limit)
     this.counted += some.keys
     return some
   }

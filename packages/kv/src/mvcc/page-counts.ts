@@ -24,7 +24,7 @@ export class PageCounts {
   }
 
   /** Caches the counts from a finished scan at `revision`. */
-  note(revision: number, request: RangeRequest, scan: RangeScan): void {
+  record(revision: number, request: RangeRequest, scan: RangeScan): void {
     const { more, count } = scan.result()
     if (count === null || request.rangeEnd.length === 0 || scan.dependsOnTime) return
     const { from, to } = boundsOf(request)

@@ -66,13 +66,13 @@ describe('PlannedWrites', () => {
           const whole = { ...PLAIN_RANGE, ...EVERYTHING, ...request }
           const scan = new RangeScan(planned.untouched(reader, whole), whole, null)
           scan.run()
-          const most = planned.answerBytes(whole, scan.bytes)
+          const limit = planned.answerBytes(whole, scan.bytes)
           const result = store.run([...deleted, ...puts.map(([name, next]) => put(name, next)), range(request)])
           const answer = result.type === 'txn' ? result.responses?.at(-1) : undefined
           if (answer?.type !== 'range') throw new Error('no answer')
           const took = answer.entries.reduce((sum, entry) => sum + entry.key.length + entry.value.length + ENTRY_BYTES, 0)
-          expect(took).toBeLessThanOrEqual(most)
-          if (request.limit === 0 && request.maxModRevision === 0) expect(took).toBe(most)
+          expect(took).toBeLessThanOrEqual(limit)
+          if (request.limit === 0 && request.maxModRevision === 0) expect(took).toBe(limit)
         },
       ),
       { numRuns: 400, endOnFailure: true },

@@ -106,9 +106,9 @@ class Untouched implements TableReader {
     return keys
   }
 
-  countSome(table: Table, { from, to }: TableRange, most: number): CountedKeys {
-    const keys = this.keys(table, { from, to }, most)
-    return { keys: keys.length, rest: keys.length < most ? null : `${keys.at(-1)}\0` }
+  countSome(table: Table, { from, to }: TableRange, limit: number): CountedKeys {
+    const keys = this.keys(table, { from, to }, limit)
+    return { keys: keys.length, rest: keys.length < limit ? null : `${keys.at(-1)}\0` }
   }
 
   /** Returns the parts of the range between the gaps, in reading order. */

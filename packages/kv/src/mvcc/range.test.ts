@@ -108,7 +108,7 @@ describe('RangeScan', () => {
       )
     execute(1, 'put', 'z')
     const { revision } = store
-    const most = (asked: Partial<RangeRequest>): number => {
+    const limit = (asked: Partial<RangeRequest>): number => {
       const scan = new RangeScan(new VersionReader(counting), { ...PLAIN_RANGE, ...EVERYTHING, ...asked }, revision)
       let largest = 0
       for (let isOver = false; !isOver; largest = Math.max(largest, reads)) {
@@ -120,9 +120,9 @@ describe('RangeScan', () => {
     }
     const asked: Partial<RangeRequest>[] = [{}, { descending: true }, { countOnly: true }, { sortTarget: 'version' }]
     for (let at = 0; at < COUNT; at++) execute(2 + at, 'put', `k${at}`)
-    for (const each of asked) expect(most(each)).toBeLessThan(COUNT / 2)
+    for (const each of asked) expect(limit(each)).toBeLessThan(COUNT / 2)
     for (let at = 0; at < COUNT; at++) execute(2 + COUNT + at, 'delete', `k${at}`)
-    for (const each of asked) expect(most(each)).toBeLessThan(COUNT)
+    for (const each of asked) expect(limit(each)).toBeLessThan(COUNT)
   })
 })
 

@@ -8,7 +8,8 @@ import { CurrentWalk, PAGE_KEYS, PastWalk, SingleKey, UnexpiredWalk, type Walk }
 import { boundsOf, ENTRY_BYTES, isFiltered, type RangeRequest, type RangeResult } from '../model/key-range.js'
 
 /** Returns null if the request is for the current keys, which are faster to read. `present` is the store's revision. */
-export const revisionToScan = (asked: number, present: number): number | null => (asked === 0 || asked === present ? null : asked)
+export const revisionToScan = (requested: number, present: number): number | null =>
+  requested === 0 || requested === present ? null : requested
 
 const EMPTY = new Uint8Array(0)
 const COUNT_STEP = 4096
@@ -43,7 +44,7 @@ export class RangeScan {
   #keyBytes = 0
   #seenBytes = 0
   /** The response size of all entries that have passed the filters. */
-  #gatheredBytes = 0
+  #collectedBytes = 0
   #count = 0
   readonly #knownCount: number | null
   #more = false
@@ -127,7 +128,7 @@ export class RangeScan {
   /** Reads about `keys` keys, fewer if their values are large. Returns whether the scan is finished. */
   step(keys: number): boolean {
     for (let left = keys; left > 0 && !this.#finished; ) {
-      left -= this.#doSome(left)
+      left -= this.#advance(left)
       if (this.#reader.endsStep()) break
     }
     return this.#finished
@@ -151,19 +152,19 @@ export class RangeScan {
     return { entries: this.#entries, more: more && !countOnly, count: counted || countOnly ? this.#count : null }
   }
 
-  #doSome(most: number): number {
-    if (this.#counting) return this.#countSome(most)
+  #advance(limit: number): number {
+    if (this.#counting) return this.#countSome(limit)
     if (this.#sorted === null) return this.#takeSome()
-    if (!this.#walked && !this.#sorted.isFull) return this.#gatherSome(this.#sorted)
-    return this.#sorted.order(most) || this.#emitSome(this.#sorted, most)
+    if (!this.#walked && !this.#sorted.isFull) return this.#collectSome(this.#sorted)
+    return this.#sorted.order(limit) || this.#emitSome(this.#sorted, limit)
   }
 
-  #countSome(most: number): number {
-    const counted = this.#walk.count(Math.max(most, COUNT_STEP))
+  #countSome(limit: number): number {
+    const counted = this.#walk.count(Math.max(limit, COUNT_STEP))
     this.#count += counted ?? 0
     if (counted === null) this.#finished = true
     // Counting uses up the step, even if it covered fewer keys.
-    return most
+    return limit
   }
 
   #takeSome(): number {
@@ -210,7 +211,7 @@ export class RangeScan {
   }
 
   /** Reads the next page of a sorted scan into `sorted`. */
-  #gatherSome(sorted: SortedEntries): number {
+  #collectSome(sorted: SortedEntries): number {
     const entries = this.#walk.next()
     const { limit, keysOnly, sortTarget } = this.#request
     for (const entry of entries ?? []) {
@@ -218,19 +219,19 @@ export class RangeScan {
       this.#seenBytes += SEEN_KEY_BYTES + entry.value.length
       if (this.#filtered && !this.#passes(entry)) continue
       sorted.add(keysOnly && sortTarget !== 'value' ? withoutValue(entry) : entry)
-      this.#gatheredBytes += answerBytes(entry, keysOnly)
+      this.#collectedBytes += answerBytes(entry, keysOnly)
     }
     // Without a limit, every entry will be in the response.
-    if ((limit === 0 && this.#gatheredBytes > this.#maxBytes) || sorted.heldBytes > this.#maxHeldBytes) this.#giveUp()
+    if ((limit === 0 && this.#collectedBytes > this.#maxBytes) || sorted.heldBytes > this.#maxHeldBytes) this.#giveUp()
     this.#walked = entries === null
     return PAGE_KEYS
   }
 
   /** Moves sorted entries to the result, once all keys have been read. */
-  #emitSome({ entries }: SortedEntries, most: number): number {
+  #emitSome({ entries }: SortedEntries, limit: number): number {
     if (!this.#walked) return 1
     const from = this.#found
-    const to = Math.min(entries.length, from + most)
+    const to = Math.min(entries.length, from + limit)
     for (let at = from; at < to; at++) this.#answer(entries[at] as KeyEntry)
     if (this.#bytes > this.#maxBytes) this.#giveUp()
     if (to === entries.length) this.#finished = true

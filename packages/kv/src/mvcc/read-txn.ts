@@ -78,9 +78,9 @@ function* readPath(reading: Reading, path: Path): Steps<TxnOutcome | 'TOO_LARGE'
     const scan = new RangeScan(reader, request, revisionToScan(request.revision, revision), reading.leftBytes + 1, maxHeldBytes, {
       expiry: path.expiry,
     })
-    for (let isOver = false, told = 0; !isOver; told = scan.bytes) {
+    for (let isOver = false, reportedBytes = 0; !isOver; reportedBytes = scan.bytes) {
       isOver = scan.step(keys)
-      found(scan.bytes - told)
+      found(scan.bytes - reportedBytes)
       if (!reading.hold(reading.heapBytes + scan.heapBytes)) return 'TOO_LARGE'
       if (!isOver || responses.length % keys === keys - 1 || reader.timer.isUp()) yield
     }

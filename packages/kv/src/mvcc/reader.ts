@@ -36,19 +36,19 @@ export class VersionReader {
   current(key: ByteString): StoredRecord | undefined {
     const bytes = this.tables.get('current', key)
     if (bytes === undefined) return undefined
-    this.noteRead(bytes.length, key)
+    this.recordRead(bytes.length, key)
     return decodeRecord(bytes)
   }
 
   /** Returns up to `limit` current keys of the range, fewer for large values or a slow disk. Empty only if the range is. */
   page(range: TableRange, limit: number): readonly TableEntry[] {
     const page = this.tables.page('current', this.timer === UNTIMED ? range : { ...range, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
-    for (const { key, value } of page) this.noteRead(value.length, key)
+    for (const { key, value } of page) this.recordRead(value.length, key)
     return page
   }
 
   /** Counts a record that the caller has read directly towards this step. */
-  noteRead(bytes: number, key: ByteString): void {
+  recordRead(bytes: number, key: ByteString): void {
     this.#stepBytes += bytes + KEY_BYTE_WEIGHT * key.length
   }
 
@@ -89,7 +89,7 @@ export class VersionReader {
       invariant(event?.isOf(key) === true, 'a retained version has its event', { revision, at, place })
       const { superseded } = event
       if (superseded === undefined) return undefined
-      this.noteRead(superseded.length, key)
+      this.recordRead(superseded.length, key)
       const record = decodeRecord(superseded)
       if (record.modRevision <= revision) return record
       if (record.createRevision > revision) return undefined
@@ -123,7 +123,7 @@ export class VersionReader {
     const link = this.tables.get('chains', pastKey(key, record.chain))
     const held = link === undefined ? this.tables.get('current', key) : this.#supersededBy(keyToString(link))
     invariant(held !== undefined, 'an append chain ends with a version that holds its value')
-    this.noteRead(held.length, key)
+    this.recordRead(held.length, key)
     const holder = decodeRecord(held)
     invariant(
       holder.chain === record.chain && holder.valueBytes >= record.valueBytes,

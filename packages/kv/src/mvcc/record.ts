@@ -83,15 +83,15 @@ const LARGE_RECORD_BYTES = 1024
 let chunk = EMPTY
 let chunkUsed = 0
 
-function roomFor(bytes: number): Uint8Array {
+function allocate(bytes: number): Uint8Array {
   if (bytes > LARGE_RECORD_BYTES) return new Uint8Array(bytes)
   if (chunkUsed + bytes > chunk.length) {
     chunk = new Uint8Array(CHUNK_BYTES)
     chunkUsed = 0
   }
-  const room = chunk.subarray(chunkUsed, chunkUsed + bytes)
+  const space = chunk.subarray(chunkUsed, chunkUsed + bytes)
   chunkUsed += bytes
-  return room
+  return space
 }
 
 /**
@@ -100,7 +100,7 @@ function roomFor(bytes: number): Uint8Array {
  */
 export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Array = EMPTY, onlyFor: WriteBatch | null = null): Uint8Array {
   const length = headBytes(head) + value.length + more.length
-  const bytes = onlyFor?.scratch?.(length) ?? roomFor(length)
+  const bytes = onlyFor?.scratch?.(length) ?? allocate(length)
   const at = putHead(bytes, head, 0)
   bytes.set(value, at)
   if (more.length > 0) bytes.set(more, at + value.length)
@@ -109,7 +109,7 @@ export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Arr
 
 /** Encodes a version without its value, whose bytes a later version holds. */
 export function encodePrefix(head: RecordHead, valueBytes: number): Uint8Array {
-  const bytes = roomFor(headBytes(head) + varintLength(valueBytes))
+  const bytes = allocate(headBytes(head) + varintLength(valueBytes))
   putVarint(bytes, putHead(bytes, head, Flag.prefix), valueBytes)
   return bytes
 }

@@ -17,9 +17,9 @@ const compare = (a: KeyEntry, b: KeyEntry): number => a.version - b.version || (
 function sorted(entries: readonly KeyEntry[], limit: number, step: () => number): SortedEntries {
   const all = new SortedEntries(compare, limit)
   const order = (): void => {
-    for (let most = step(); ; most = step()) {
-      const moved = all.order(most)
-      expect(moved).toBeLessThanOrEqual(most)
+    for (let budget = step(); ; budget = step()) {
+      const moved = all.order(budget)
+      expect(moved).toBeLessThanOrEqual(budget)
       if (moved === 0) break
     }
     expect(all.isFull).toBe(false)
@@ -56,14 +56,14 @@ describe('SortedEntries', () => {
   it('holds about twice the limit, for the best and the worst input order', () => {
     for (const direction of [1, -1]) {
       const all = new SortedEntries(compare, 1000)
-      let most = 0
+      let limit = 0
       for (let at = 0; at < 50_000; at++) {
         all.add(entry(`k${at}`, 100_000 + direction * at))
-        most = Math.max(most, all.heldBytes)
+        limit = Math.max(limit, all.heldBytes)
         while (all.isFull) all.order(64)
       }
       while (all.order(64) > 0) continue
-      expect(most / (HELD_ENTRY_BYTES + 12)).toBeLessThan(2 * 1000 + 4096 + 2)
+      expect(limit / (HELD_ENTRY_BYTES + 12)).toBeLessThan(2 * 1000 + 4096 + 2)
       expect(all.entries).toHaveLength(1000)
       expect(all.entries[0]?.key).toBe(direction === 1 ? 'k0' : 'k49999')
     }
@@ -72,13 +72,13 @@ describe('SortedEntries', () => {
   it("holds about twice the result's bytes, even for a few large entries", () => {
     const value = new Uint8Array(1024 * 1024)
     const all = new SortedEntries(compare, 100)
-    let most = 0
+    let limit = 0
     for (let at = 0; at < 5000; at++) {
       all.add({ ...entry(`k${at}`, 5000 - at), value })
-      most = Math.max(most, all.heldBytes)
+      limit = Math.max(limit, all.heldBytes)
       while (all.isFull) all.order(64)
     }
-    expect(most / value.length).toBeLessThan(2 * 100 + 32 + 2)
+    expect(limit / value.length).toBeLessThan(2 * 100 + 32 + 2)
   })
 })
 

@@ -5,7 +5,7 @@ const RUN_ENTRIES = 256
 /** The same limit in bytes, because comparing two large values with a common prefix takes milliseconds. */
 const RUN_BYTES = 256 * 1024
 /** For the same reason, merging an entry counts as one move per this many bytes. */
-const BYTES_OF_MOVE = 1024
+const BYTES_PER_MOVE = 1024
 /** With a limit, entries are merged and trimmed once there are twice the limit plus this many. */
 const SLACK_ENTRIES = 4096
 /** The same slack in bytes, because a few thousand large values would take gigabytes. */
@@ -89,18 +89,18 @@ export class SortedEntries {
     this.#isFull = this.#kept >= 2 * this.#limit + SLACK_ENTRIES || this.#heldBytes >= this.#fullBytes
   }
 
-  /** Merges about `most` entries, fewer if they are large. Returns the work done, which is 0 once everything is sorted. */
-  order(most: number): number {
+  /** Merges about `limit` entries, fewer if they are large. Returns the work done, which is 0 once everything is sorted. */
+  order(limit: number): number {
     if (this.#newest.entries.length > 0) this.#endRun()
     let moved = 0
-    while (moved < most) {
+    while (moved < limit) {
       this.#merge ??= this.#beginMerge()
       if (this.#merge === null) {
         this.#isFull = false
         this.#fullBytes = Math.max(this.#fullBytes, 2 * this.#heldBytes + SLACK_BYTES)
         return moved
       }
-      moved += this.#moveSome(this.#merge, most - moved)
+      moved += this.#moveSome(this.#merge, limit - moved)
     }
     return moved
   }
@@ -133,17 +133,17 @@ export class SortedEntries {
     return { a, b, into: { entries: [], bytes: 0 }, atA: 0, atB: 0 }
   }
 
-  #moveSome(merge: Merge, most: number): number {
+  #moveSome(merge: Merge, limit: number): number {
     const { a, b, into } = merge
     const all = a.entries.length + b.entries.length
     const wanted = Math.min(all, this.#limit)
     let moved = 0
-    while (into.entries.length < wanted && moved < most) {
+    while (into.entries.length < wanted && moved < limit) {
       const entry = this.#next(merge)
       const bytes = bytesOf(entry)
       into.entries.push(entry)
       into.bytes += bytes
-      moved += Math.ceil(bytes / BYTES_OF_MOVE)
+      moved += Math.ceil(bytes / BYTES_PER_MOVE)
     }
     if (into.entries.length < wanted) return moved
     this.#merge = null

@@ -9,9 +9,9 @@ import { keyRefusal, operationsIn, type Txn, type TxnOperation, txnRefusal } fro
 import { MAX_TXN_OPERATIONS } from '../model/limits.js'
 
 /** This many bytes of values cost as much as one key. */
-export const BYTES_OF_KEY = 4096
+export const VALUE_BYTES_PER_UNIT = 4096
 /** This many bytes of a key cost as much as one more key. */
-const KEY_BYTES_OF_KEY = 256
+const KEY_BYTES_PER_UNIT = 256
 /** One value in this many is sampled, because reading all of them would be much of the transaction's cost. */
 const KEYS_PER_SAMPLE = 8
 /** Its multiples have evenly spread fractional parts, so no periodic pattern of value sizes escapes the sample. */
@@ -40,7 +40,7 @@ function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTi
     seen += 1
     if ((seen * GOLDEN_RATIO) % 1 >= 1 / KEYS_PER_SAMPLE) continue
     bytes += KEYS_PER_SAMPLE * valueLengthIn(tables, 'current', nameOf(key))
-    if (bytes > maxKeys * BYTES_OF_KEY) return true
+    if (bytes > maxKeys * VALUE_BYTES_PER_UNIT) return true
     // Only reading a value shows whether the disk has it in its cache.
     if (timer !== UNTIMED) tables.get('current', nameOf(key))
     if (timer.isUp()) return true
@@ -50,44 +50,44 @@ function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTi
 
 const nameOf = (key: ByteString | Uint8Array): ByteString => (typeof key === 'string' ? key : keyToString(key))
 
-/** Returns the keys whose values either branch may read, up to `most` per range. */
+/** Returns the keys whose values either branch may read, up to `maxKeys` per range. */
 function keysRead(
   tables: TableReader,
   txn: Txn,
-  most: number,
+  maxKeys: number,
   keys: (ByteString | Uint8Array)[] = [],
 ): readonly (ByteString | Uint8Array)[] {
   const addKey = (key: Uint8Array): void => {
     if (keyRefusal(key) === null) keys.push(key)
   }
-  const add = (range: KeyRange, limit = most, reverse = false): void => {
+  const add = (range: KeyRange, limit = maxKeys, reverse = false): void => {
     if (range.rangeEnd.length > 0) keys.push(...tables.keys('current', { ...boundsOf(range), reverse }, limit))
     else addKey(range.key)
   }
   for (const compare of txn.compares) add(compare)
   for (const operation of [...txn.success, ...txn.failure]) {
-    if (operation.type === 'txn') keysRead(tables, operation.txn, most, keys)
+    if (operation.type === 'txn') keysRead(tables, operation.txn, maxKeys, keys)
     else if (operation.type === 'delete') add(operation)
     else if (operation.type !== 'range') addKey(operation.key)
-    else if (!operation.request.countOnly) add(operation.request, readAtMost(operation.request, most), operation.request.descending)
+    else if (!operation.request.countOnly) add(operation.request, readAtMost(operation.request, maxKeys), operation.request.descending)
   }
   return keys
 }
 
-const readAtMost = (request: RangeRequest, most: number): number =>
-  request.limit > 0 && request.sortTarget === 'key' && !isFiltered(request) ? Math.min(most, request.limit) : most
+const readAtMost = (request: RangeRequest, limit: number): number =>
+  request.limit > 0 && request.sortTarget === 'key' && !isFiltered(request) ? Math.min(limit, request.limit) : limit
 
 /**
- * Estimates the keys that the ranges of both branches read or change. Stops at `most` + 1, which bounds the work. It overestimates by the
+ * Estimates the keys that the ranges of both branches read or change. Stops at `limit` + 1, which bounds the work. It overestimates by the
  * branch that is not taken, and is never much too low.
  */
-export const keysInRanges = (tables: TableReader, txn: Txn, most: number): number => most - leftOf(tables, txn, most)
+export const keysInRanges = (tables: TableReader, txn: Txn, limit: number): number => limit - leftOf(tables, txn, limit)
 
-const weightOf = (key: ByteString): number => Math.ceil(key.length / KEY_BYTES_OF_KEY)
+const weightOf = (key: ByteString): number => Math.ceil(key.length / KEY_BYTES_PER_UNIT)
 
-/** Returns `most` minus the keys in the ranges, or -1 if they are more. */
-function leftOf(tables: TableReader, { compares, success, failure }: Txn, most: number): number {
-  let left = most
+/** Returns `limit` minus the keys in the ranges, or -1 if they are more. */
+function leftOf(tables: TableReader, { compares, success, failure }: Txn, limit: number): number {
+  let left = limit
   const take = (range: KeyRange): void => {
     if (left < 0 || range.rangeEnd.length === 0) return
     const keys = countOf(tables, 'current', boundsOf(range), left + 1)

@@ -16,8 +16,8 @@ export const PAGE_KEYS = 64
 export interface Walk {
   /** Returns up to PAGE_KEYS further entries, possibly none, or null at the end. */
   next(): readonly KeyEntry[] | null
-  /** Counts about `most` further keys. Returns null at the end. */
-  count(most: number): number | null
+  /** Counts about `limit` further keys. Returns null at the end. */
+  count(limit: number): number | null
 }
 
 const entryOf = (key: ByteString, record: KeyRecord): KeyEntry => ({
@@ -81,9 +81,9 @@ export class CurrentWalk implements Walk {
   }
 
   /** Counts upwards even in a reverse walk, which is safe because `next` is never called afterwards. */
-  count(most: number): number | null {
+  count(limit: number): number | null {
     if (this.#isCounted) return null
-    const { keys, rest } = this.#reader.tables.countSome('current', this.#range(), most)
+    const { keys, rest } = this.#reader.tables.countSome('current', this.#range(), limit)
     if (rest === null) this.#isCounted = true
     else this.#from = rest
     return keys
@@ -132,7 +132,7 @@ export class PastWalk implements Walk {
     if (areAllPassed && past === undefined) return null
     const found: KeyEntry[] = []
     let mayHaveWaited = false
-    for (let looked = 0, pastBytes = 0; looked < PAGE_KEYS && pastBytes < PAGE_BYTES; looked++) {
+    for (let visited = 0, pastBytes = 0; visited < PAGE_KEYS && pastBytes < PAGE_BYTES; visited++) {
       if (mayHaveWaited && this.#reader.timer.isUp()) break
       mayHaveWaited = true
       const [living] = ahead
@@ -214,9 +214,9 @@ export class UnexpiredWalk implements Walk {
     return shown
   }
 
-  count(most: number): number | null {
+  count(limit: number): number | null {
     if (this.#isPast || this.#unchecked !== null || this.#expiry.hasBacklog) return this.next()?.length ?? null
     this.dependsOnTime ||= this.#expiry.hasExpiringKeys
-    return this.#walk.count(most)
+    return this.#walk.count(limit)
   }
 }

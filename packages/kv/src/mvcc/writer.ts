@@ -91,7 +91,7 @@ export class VersionWriter {
   append(key: ByteString, more: Uint8Array): Written {
     const stored = this.#batch.get('current', key)
     if (stored === undefined) return this.put(key, more, 0n)
-    this.reader.noteRead(stored.length, key)
+    this.reader.recordRead(stored.length, key)
     const previous = decodeRecord(stored)
     const chain = previous.chain === 0 ? previous.modRevision : previous.chain
     const head = this.#head(previous, previous.lease, chain)
@@ -186,7 +186,7 @@ export class VersionWriter {
   }
 
   #event(key: ByteString, revision: number, flags: number, superseded: Uint8Array | undefined, currentBytes?: number): void {
-    this.reader.noteRead(currentBytes ?? superseded?.length ?? 0, key)
+    this.reader.recordRead(currentBytes ?? superseded?.length ?? 0, key)
     if ((flags & EventFlag.inPast) !== 0) this.#batch.put('past', pastKey(key, revision), keyFromString(u32Key(this.#place)))
     this.#counters.historyBytes += this.#history.add(this.#batch, revision, this.#place, flags, key, superseded, currentBytes)
     this.#place += 1

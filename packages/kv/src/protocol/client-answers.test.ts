@@ -41,10 +41,10 @@ describe('client queries', () => {
 
   it('refuses a transaction whose response is one byte over the limit', async () => {
     const { outcome } = reading(0)
-    const most = MAX_TXN_ANSWER_BYTES - (outcome === null ? 0 : outcomeBytes(outcome))
+    const limit = MAX_TXN_ANSWER_BYTES - (outcome === null ? 0 : outcomeBytes(outcome))
     const answered = async (bytes: number) => await clientAnswer({ type: 'txn', answer: Promise.resolve(reading(bytes)) })
-    expect(await answered(most)).toEqual({ type: 'txn', ...reading(most) })
-    expect(await answered(most + 1)).toEqual({ type: 'txn', revision: 7, refusal: 'TOO_LARGE', outcome: null })
+    expect(await answered(limit)).toEqual({ type: 'txn', ...reading(limit) })
+    expect(await answered(limit + 1)).toEqual({ type: 'txn', revision: 7, refusal: 'TOO_LARGE', outcome: null })
   })
 
   it('rejects a response type that clients do not query', async () => {

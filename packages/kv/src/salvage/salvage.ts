@@ -60,8 +60,8 @@ export class Salvage {
     const salvage = new Salvage(source, pause)
     for (const table of TABLES) {
       for (const entry of source.scan(table)) {
-        if ('lost' in entry) salvage.#noteLoss(table, entry.lost)
-        else salvage.#note(table, entry)
+        if ('lost' in entry) salvage.#recordLoss(table, entry.lost)
+        else salvage.#inspect(table, entry)
         await pause()
       }
     }
@@ -70,12 +70,12 @@ export class Salvage {
     return salvage
   }
 
-  #noteLoss(table: Table, { from, to, keys }: LostRange): void {
+  #recordLoss(table: Table, { from, to, keys }: LostRange): void {
     this.losses.push({ table, from, to, keys })
     if (table === 'history') this.#historyFrom = null
   }
 
-  #note(table: Table, entry: TableEntry): void {
+  #inspect(table: Table, entry: TableEntry): void {
     const { key, value } = entry
     this.#last.see(table, entry)
     if (table === 'history') this.#historyFrom ??= key

@@ -45,13 +45,13 @@ const microtasks = () => new Promise((resolve) => setImmediate(resolve))
 /** Runs until idle, and returns the most events that all clients together received in one iteration. */
 async function maxPerIteration(clients: readonly Client[]): Promise<number> {
   const count = (): number => clients.reduce((sum, { revisions }) => sum + revisions.length, 0)
-  let most = 0
+  let peak = 0
   for (let before = count(); clock.pending > 0; before = count()) {
     clock.step()
     await microtasks()
-    most = Math.max(most, count() - before)
+    peak = Math.max(peak, count() - before)
   }
-  return most
+  return peak
 }
 
 beforeEach(() => {

@@ -97,11 +97,11 @@ export class WatchStreams {
     this.#isInLine = true
     void this.#connection.turns.next().then(() => {
       this.#isInLine = false
-      let room = TURN_BYTES
+      let budget = TURN_BYTES
       for (const stream of this.#stopped) {
-        if (room <= 0 || !this.#connection.writable()) break
+        if (budget <= 0 || !this.#connection.writable()) break
         this.#stopped.delete(stream)
-        room = this.#pump(stream, room)
+        budget = this.#pump(stream, budget)
       }
       this.resume()
     })
@@ -146,24 +146,24 @@ export class WatchStreams {
     this.resume()
   }
 
-  /** Sends about `most` bytes, and returns how many of them are left. */
-  #pump(stream: Stream, most: number): number {
-    let room = most
+  /** Sends about `limit` bytes, and returns how many of them are left. */
+  #pump(stream: Stream, limit: number): number {
+    let budget = limit
     while (stream.credit > 0 && stream.watcher !== null) {
-      if (room <= 0 || !this.#connection.writable()) {
+      if (budget <= 0 || !this.#connection.writable()) {
         this.#stopped.add(stream)
         break
       }
-      room -= PULL_BYTES
+      budget -= PULL_BYTES
       const delivery = this.#pull(stream, stream.watcher)
       if (delivery === null) break
       const { revision, events, bytes, passedBytes, more } = delivery
-      room -= bytes + passedBytes
+      budget -= bytes + passedBytes
       stream.credit -= bytes
       stream.sentAtMs = this.#connection.now()
       this.#connection.send({ type: 'events', id: stream.id, watched: { revision, position: stream.watcher.position, more, events } })
     }
-    return room
+    return budget
   }
 
   /** Returns null if there is nothing to send now, or the watch has ended. */

@@ -6,7 +6,7 @@ import type { WatcherState } from './watcher-state.js'
 
 const PAGE_EVENTS = 128
 /** A superseded value is read with its event. This many bytes of it count as one more event. */
-const BYTES_OF_EVENT = 1024
+const BYTES_PER_EVENT = 1024
 
 /** The readable part of the history. */
 export interface HistoryBounds {
@@ -45,7 +45,7 @@ export class HistoryPass {
     const isAhead = nextRevision > this.#revision || (nextRevision === this.#revision && this.#place === 0)
     if (this.#members.size > 0 && isAhead) this.#join(state)
     else {
-      state.standing = 'waiting'
+      state.phase = 'waiting'
       this.#waiting.add(state)
     }
   }
@@ -65,25 +65,25 @@ export class HistoryPass {
 
   /** Returns the revision below which all events have been matched for this watcher. */
   completeBelow(state: WatcherState): number {
-    return state.standing === 'behind' ? this.#revision : Number.POSITIVE_INFINITY
+    return state.phase === 'behind' ? this.#revision : Number.POSITIVE_INFINITY
   }
 
   /** Returns the revision up to which every event has been matched, or precedes the watcher's start. */
   positionOf(state: WatcherState): number {
-    return (state.standing === 'behind' ? Math.max(state.nextRevision, this.#revision) : state.nextRevision) - 1
+    return (state.phase === 'behind' ? Math.max(state.nextRevision, this.#revision) : state.nextRevision) - 1
   }
 
-  /** Matches up to `most` events, or fewer if time is up. */
-  slice(history: HistoryBounds, most: number, timer: StepTimer): SliceOutcome {
+  /** Matches up to `limit` events, or fewer if time is up. */
+  slice(history: HistoryBounds, limit: number, timer: StepTimer): SliceOutcome {
     if (this.#members.size === 0) this.#begin()
     const ready: WatcherState[] = []
     if (this.#revision < history.compactedRevision) this.#skipCompacted(history.compactedRevision, ready)
     let finished = false
     // The pass can run out of watchers early, if all of them stall.
-    for (let left = most; left > 0 && !finished && this.#members.size > 0; ) {
-      const looked = this.#page(history, Math.min(left, PAGE_EVENTS), timer)
-      finished = looked === null
-      left = timer.isUp() ? 0 : left - (looked ?? 0)
+    for (let left = limit; left > 0 && !finished && this.#members.size > 0; ) {
+      const visited = this.#page(history, Math.min(left, PAGE_EVENTS), timer)
+      finished = visited === null
+      left = timer.isUp() ? 0 : left - (visited ?? 0)
     }
     this.#collectReady(ready)
     if (!finished) return { ready, caughtUp: [] }
@@ -93,19 +93,19 @@ export class HistoryPass {
     return { ready, caughtUp }
   }
 
-  /** Returns the work done in events, which is at least `most`, or null at the end of the history. */
-  #page(history: HistoryBounds, most: number, timer: StepTimer): number | null {
-    let left = most
+  /** Returns the work done in events, which is at least `limit`, or null at the end of the history. */
+  #page(history: HistoryBounds, limit: number, timer: StepTimer): number | null {
+    let left = limit
     walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, isDeletion, supersededBytes }) => {
       if (revision > history.revision) return false
       this.#match(revision, place, name, isDeletion)
       this.#revision = revision
       this.#place = place + 1
-      left -= 1 + Math.floor(supersededBytes / BYTES_OF_EVENT)
+      left -= 1 + Math.floor(supersededBytes / BYTES_PER_EVENT)
       if (timer.isUp()) left = Math.min(left, 0)
       return left > 0
     })
-    if (left <= 0) return most - left
+    if (left <= 0) return limit - left
     this.#revision = history.revision + 1
     this.#place = 0
     return null
@@ -120,7 +120,7 @@ export class HistoryPass {
   }
 
   #join(state: WatcherState): void {
-    state.standing = 'behind'
+    state.phase = 'behind'
     this.#members.add(state)
     this.#index.add(state.bounds, state)
     // Its pending revisions are held back until the pass is past them, and it may match no further event that would wake it.
@@ -133,7 +133,7 @@ export class HistoryPass {
       this.remove(state)
       // This revision is only partly matched, and must not be delivered as if it were complete.
       if (state.nextRevision <= this.#revision) state.forgetRevision(this.#revision)
-      state.standing = 'compacted'
+      state.phase = 'compacted'
       ready.push(state)
     }
     this.#revision = compactedRevision
@@ -143,9 +143,9 @@ export class HistoryPass {
   #match(revision: number, place: number, name: string, isDelete: boolean): void {
     for (const state of this.#index.find(name)) {
       if (!state.wants(isDelete)) continue
-      if (!state.note(revision, place)) {
+      if (!state.recordMatch(revision, place)) {
         this.remove(state)
-        state.standing = 'stalled'
+        state.phase = 'stalled'
         this.#touched.add(state)
       } else if (state.pending.length > 0) this.#touched.add(state)
     }
@@ -154,7 +154,7 @@ export class HistoryPass {
   #collectReady(ready: WatcherState[]): void {
     for (const state of this.#touched) {
       const isComplete = (revision: number | undefined): boolean =>
-        state.standing !== 'behind' || revision === undefined || revision < this.#revision
+        state.phase !== 'behind' || revision === undefined || revision < this.#revision
       if (isComplete(state.pending[0]?.revision)) ready.push(state)
       // Keep it until its last revision is complete, even if the rest of that revision has no event for it.
       if (isComplete(state.pending.at(-1)?.revision)) this.#touched.delete(state)

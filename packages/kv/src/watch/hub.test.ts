@@ -192,19 +192,19 @@ describe('very many watchers of one key', () => {
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ clock })))
     const open = Array.from({ length: 200 }, () => watch({}))
     for (const { watcher } of open) expect(watcher.pull(1000)).toBeNull()
-    const told = (): number => open.reduce((sum, { calls }) => sum + calls(), 0)
+    const notified = (): number => open.reduce((sum, { calls }) => sum + calls(), 0)
     apply(put('k', '1'))
     apply(put('k', '2'))
-    expect(told()).toBeLessThan(50)
-    for (let turn = turns.shift(), before = told(); turn !== undefined; turn = turns.shift(), before = told()) {
+    expect(notified()).toBeLessThan(50)
+    for (let turn = turns.shift(), before = notified(); turn !== undefined; turn = turns.shift(), before = notified()) {
       turn()
-      expect(told() - before).toBeLessThan(50)
+      expect(notified() - before).toBeLessThan(50)
     }
     expect(open.map(({ calls }) => calls())).toEqual(open.map(() => 1))
     for (const { watcher } of open) expect(drain(watcher)).toEqual(['2 k=1', '3 k=2'])
     apply(put('k', '3'))
     for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) turn()
-    expect(told()).toBe(400)
+    expect(notified()).toBe(400)
   })
 
   it('are notified one per iteration if the value is large', () => {
@@ -213,14 +213,14 @@ describe('very many watchers of one key', () => {
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ clock })))
     const open = Array.from({ length: 20 }, () => watch({}))
     for (const { watcher } of open) expect(watcher.pull(1000)).toBeNull()
-    const told = (): number => open.reduce((sum, { calls }) => sum + calls(), 0)
+    const notified = (): number => open.reduce((sum, { calls }) => sum + calls(), 0)
     apply(put('k', 'v'.repeat(1_000_000)))
-    expect(told()).toBe(1)
-    for (let turn = turns.shift(), before = told(); turn !== undefined; turn = turns.shift(), before = told()) {
+    expect(notified()).toBe(1)
+    for (let turn = turns.shift(), before = notified(); turn !== undefined; turn = turns.shift(), before = notified()) {
       turn()
-      expect(told() - before).toBeLessThanOrEqual(1)
+      expect(notified() - before).toBeLessThanOrEqual(1)
     }
-    expect(told()).toBe(20)
+    expect(notified()).toBe(20)
   })
 
   it('count as caught up only when all have been notified', () => {
@@ -348,9 +348,9 @@ describe('a revision that is searched in several slices', () => {
     clock.advance(0)
     const seen = drain(watcher)
     expect(seen).toEqual(['12 b1=v', '...'])
-    for (let told = calls(); clock.pending > 0; told = calls()) {
+    for (let notified = calls(); clock.pending > 0; notified = calls()) {
       clock.advance(0)
-      if (calls() > told) seen.push(...drain(watcher))
+      if (calls() > notified) seen.push(...drain(watcher))
     }
     expect(seen).toEqual(['12 b1=v', '...', '12 b2=v'])
   })

@@ -142,8 +142,8 @@ export class WatchHub {
     const state = new WatcherState(boundsOf(request), next, { previous, noPut, noDelete, onReady }, this.#budget)
     this.#watchers.set(state, weight)
     this.#weight += weight
-    this.#enlist(state)
-    if (state.standing === 'compacted' && this.#defer !== null) this.#deferReady(state)
+    this.#assign(state)
+    if (state.phase === 'compacted' && this.#defer !== null) this.#deferReady(state)
     return new HubWatcher(
       state,
       (maxBytes) => this.#pull(state, maxBytes),
@@ -178,7 +178,7 @@ export class WatchHub {
     const revision = this.#source.revision()
     if (revision === this.#revision) return
     const concerned: WatcherState[] = []
-    for (const state of this.#watchers.keys()) if (state.standing === 'live' && changed.isIn(state.bounds)) concerned.push(state)
+    for (const state of this.#watchers.keys()) if (state.phase === 'live' && changed.isIn(state.bounds)) concerned.push(state)
     for (const state of concerned) {
       this.#resumeAfter(state, this.#seen(state))
       this.#live.remove(state.bounds, state)
@@ -186,8 +186,8 @@ export class WatchHub {
     this.#revision = revision
     this.#updateJournal()
     for (const state of concerned) {
-      this.#enlist(state)
-      if (state.standing === 'compacted') this.#addReady(state)
+      this.#assign(state)
+      if (state.phase === 'compacted') this.#addReady(state)
     }
     this.#catchUpAtOnce()
     this.#notifyReady()
@@ -212,8 +212,8 @@ export class WatchHub {
     this.#history.clear()
     this.#updateJournal()
     for (const state of this.#watchers.keys()) {
-      this.#enlist(state)
-      if (state.standing === 'compacted') this.#addReady(state)
+      this.#assign(state)
+      if (state.phase === 'compacted') this.#addReady(state)
     }
     this.#catchUpAtOnce()
     this.#notifyReady()
@@ -231,14 +231,14 @@ export class WatchHub {
 
   #close(state: WatcherState): void {
     this.#leave(state)
-    state.standing = 'closed'
+    state.phase = 'closed'
     state.clear()
     this.#weight -= this.#watchers.get(state) ?? 0
     this.#watchers.delete(state)
   }
 
   #leave(state: WatcherState): void {
-    if (state.standing === 'live') {
+    if (state.phase === 'live') {
       this.#live.remove(state.bounds, state)
       this.#updateJournal()
     } else this.#history.remove(state)
@@ -249,13 +249,13 @@ export class WatchHub {
   }
 
   /** Makes an unassigned watcher live, compacted or part of the history pass, according to its position. */
-  #enlist(state: WatcherState): void {
+  #assign(state: WatcherState): void {
     if (state.nextRevision > this.#revision) {
-      state.standing = 'live'
+      state.phase = 'live'
       this.#live.add(state.bounds, state)
       this.#updateJournal()
     } else if (state.nextRevision < this.#source.compactedRevision()) {
-      state.standing = 'compacted'
+      state.phase = 'compacted'
     } else {
       this.#history.add(state)
       this.#scheduleSlice()
@@ -276,10 +276,10 @@ export class WatchHub {
 
   #matchLive(state: WatcherState, { isDelete, revision, place }: SharedEvent): boolean {
     if (!state.wants(isDelete)) return false
-    const fits = state.note(revision, place)
+    const fits = state.recordMatch(revision, place)
     if (!fits) {
       this.#live.remove(state.bounds, state)
-      state.standing = 'stalled'
+      state.phase = 'stalled'
     }
     if (state.pending.length > 0) this.#addReady(state)
     return fits
@@ -310,7 +310,7 @@ export class WatchHub {
     this.#timer.start()
     const { ready, caughtUp } = this.#history.slice({ tables, compactedRevision, revision: this.#revision }, this.#sliceEvents, this.#timer)
     for (const state of caughtUp) {
-      state.standing = 'live'
+      state.phase = 'live'
       state.nextRevision = this.#revision + 1
       state.nextPlace = 0
       this.#live.add(state.bounds, state)
@@ -348,18 +348,18 @@ export class WatchHub {
   #notifySome(): void {
     this.#notifying = true
     try {
-      let told = 0
-      for (let bytes = 0; told < MAX_NOTIFIED_WATCHERS && bytes < MAX_NOTIFIED_BYTES; told++) {
-        const state = this.#ready[told]
+      let notified = 0
+      for (let bytes = 0; notified < MAX_NOTIFIED_WATCHERS && bytes < MAX_NOTIFIED_BYTES; notified++) {
+        const state = this.#ready[notified]
         if (state === undefined) break
         if (!state.queued) continue
         state.queued = false
-        if (!state.armed || state.standing === 'closed') continue
+        if (!state.armed || state.phase === 'closed') continue
         state.armed = false
         bytes += this.#bytesFor(state)
         state.onReady()
       }
-      this.#ready.splice(0, told)
+      this.#ready.splice(0, notified)
     } finally {
       this.#notifying = false
     }
@@ -380,7 +380,7 @@ export class WatchHub {
   #positionOf(state: WatcherState): number {
     const [first] = state.pending
     if (first !== undefined) return first.revision - 1
-    return state.standing === 'live' ? this.#seen(state) : this.#history.positionOf(state)
+    return state.phase === 'live' ? this.#seen(state) : this.#history.positionOf(state)
   }
 
   #pull(state: WatcherState, maxBytes: number): WatchDelivery | null {
@@ -394,7 +394,7 @@ export class WatchHub {
   }
 
   #find(state: WatcherState, maxBytes: number): WatchDelivery | null {
-    while (state.standing !== 'closed' && !this.#paused) {
+    while (state.phase !== 'closed' && !this.#paused) {
       if (this.#failure !== null) throw this.#failure
       const delivery = this.#take(state, maxBytes)
       if (delivery === 'later') {
@@ -403,12 +403,12 @@ export class WatchHub {
         break
       }
       if (delivery !== null) return delivery
-      if (state.standing === 'compacted') {
+      if (state.phase === 'compacted') {
         this.#close(state)
         return { type: 'compacted', compactedRevision: this.#source.compactedRevision() }
       }
-      if (state.standing === 'stalled') this.#enlist(state)
-      else if (state.standing === 'live' || this.#defer !== null) break
+      if (state.phase === 'stalled') this.#assign(state)
+      else if (state.phase === 'live' || this.#defer !== null) break
       else this.#slice()
     }
     return null
@@ -430,7 +430,7 @@ export class WatchHub {
         if (events.length > 0) break
         this.#leave(state)
         state.clear()
-        state.standing = 'compacted'
+        state.phase = 'compacted'
         return null
       }
       if (events.length > 0 && (taken.nextPlace !== null || bytes + taken.bytes > maxBytes)) break
@@ -451,10 +451,10 @@ export class WatchHub {
   }
 
   /**
-   * Collects the watcher's events of one revision: up to `room` bytes but at least one, or until `isEnough`. Returns null if it is
+   * Collects the watcher's events of one revision: up to `budget` bytes but at least one, or until `isEnough`. Returns null if it is
    * compacted.
    */
-  #collect(state: WatcherState, { revision, first, last }: PendingRevision, room: number, isEnough: () => boolean): Taken | null {
+  #collect(state: WatcherState, { revision, first, last }: PendingRevision, budget: number, isEnough: () => boolean): Taken | null {
     const events: StoreEvent[] = []
     let bytes = 0
     for (let place = first; place <= last; ) {
@@ -472,7 +472,7 @@ export class WatchHub {
         if (state.previous && events.length > 0 && this.#timer.isUp()) return { events, bytes, nextPlace: event.place }
         const view = event.view(state.previous)
         const size = deliveredBytes(view)
-        if (bytes + size > room && events.length > 0) return { events, bytes, nextPlace: event.place }
+        if (bytes + size > budget && events.length > 0) return { events, bytes, nextPlace: event.place }
         events.push(view)
         bytes += size
       }
@@ -497,7 +497,7 @@ class HubWatcher implements Watcher {
   }
 
   get position(): number {
-    if (this.#state.standing !== 'closed') this.#position = Math.max(this.#position, this.#positionNow())
+    if (this.#state.phase !== 'closed') this.#position = Math.max(this.#position, this.#positionNow())
     return this.#position
   }
 }

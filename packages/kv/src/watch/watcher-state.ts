@@ -16,7 +16,7 @@ export interface PendingRevision {
  * - `compacted`: its next events are gone.
  * - `closed`: ended.
  */
-export type Standing = 'live' | 'behind' | 'waiting' | 'stalled' | 'compacted' | 'closed'
+export type WatcherPhase = 'live' | 'behind' | 'waiting' | 'stalled' | 'compacted' | 'closed'
 
 /** Every watcher may have this many pending revisions. Each takes three numbers. */
 const FEW_PENDING_REVISIONS = 64
@@ -35,7 +35,7 @@ export class WatcherState {
   readonly noDelete: boolean
   readonly onReady: () => void
   readonly #budget: PendingBudget
-  standing: Standing = 'waiting'
+  phase: WatcherPhase = 'waiting'
   /** Events before this position are pending, delivered or unwanted. */
   nextRevision: number
   nextPlace = 0
@@ -69,7 +69,7 @@ export class WatcherState {
   }
 
   /** Records a matching event. Returns false if the watcher cannot have another pending revision. */
-  note(revision: number, place: number): boolean {
+  recordMatch(revision: number, place: number): boolean {
     if (revision < this.nextRevision || (revision === this.nextRevision && place < this.nextPlace)) return true
     const last = this.pending.at(-1)
     if (last?.revision === revision) last.last = place

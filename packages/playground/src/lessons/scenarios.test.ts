@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { startOf } from '../link.js'
 import type { Frame } from '../protocol.js'
-import { keysOf, open, stagesOf, statesOf, storyOf } from '../run/player.test-support.js'
+import { keysOf, open, stagesOf, statesOf, eventTexts } from '../run/player.test-support.js'
 import type { ScenarioName } from './scenarios.js'
 
 describe.each([1, 2, 3])('each lesson runs as its text describes, with seed %i', (seed) => {
@@ -43,7 +43,7 @@ describe.each([1, 2, 3])('each lesson runs as its text describes, with seed %i',
     const nextIndex = (stage: number) => Number(new Map(after(stage).members[0]?.details).get('nextIndex'))
     expect(stagesOf(after(1), 'x=5')).toEqual(['fsynced', '', '', '', ''])
     expect(after(2).members[2]).toMatchObject({ state: 'leader', term: 3 })
-    expect(storyOf(after(3))).toMatch(/the log of m1 ends at entry/)
+    expect(eventTexts(after(3))).toMatch(/the log of m1 ends at entry/)
     expect(nextIndex(3) - nextIndex(4)).toBe(4)
     expect(keysOf(after(5))).toEqual(Array(5).fill('x=1 y=4'))
   })
@@ -60,7 +60,7 @@ describe.each([1, 2, 3])('each lesson runs as its text describes, with seed %i',
   it('snapshot', async () => {
     const after = await play('snapshot')
     expect(stagesOf(after(2), 'x=2')).toEqual([...Array(4).fill('snapshotted'), ''])
-    expect(storyOf(after(3)).match(/m5 receives \d+ bytes of the snapshot/g)?.length).toBeGreaterThan(1)
+    expect(eventTexts(after(3)).match(/m5 receives \d+ bytes of the snapshot/g)?.length).toBeGreaterThan(1)
     expect(stagesOf(after(4), 'x=2')[4]).toBe('snapshotted')
     expect(keysOf(after(4))).toEqual(Array(5).fill('x=2 y=2 z=3'))
   })

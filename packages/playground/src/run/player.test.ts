@@ -4,7 +4,7 @@ import { type Action, CLIENTS, LIMITS, MEMBER_ACTIONS } from '../actions.js'
 import { append, get, on, partition, put } from '../lessons/script.js'
 import { formatLink, parseLink, startOf } from '../link.js'
 import type { Frame } from '../protocol.js'
-import { keysOf, open, stagesOf, statesOf, storyOf } from './player.test-support.js'
+import { keysOf, open, stagesOf, statesOf, eventTexts } from './player.test-support.js'
 
 /** m1 leads, and every member has x=1. */
 const settled = () => open(startOf('retry'))
@@ -39,7 +39,7 @@ it('a paused leader is replaced, and follows when it resumes', async () => {
 it('a member repairs its corrupted log', async () => {
   const { act, pass } = await settled()
   await act(on(3, 'corrupt'))
-  expect(storyOf(await pass(100))).toMatch(/m3 begins a repair/)
+  expect(eventTexts(await pass(100))).toMatch(/m3 begins a repair/)
   const frame = await pass(3000)
   expect([keysOf(frame), frame.findings]).toEqual([Array(5).fill('x=1'), []])
 })

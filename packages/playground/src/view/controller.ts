@@ -126,7 +126,7 @@ export class Controller {
     const command = request?.command
     if (frame === null && command?.type === 'open' && command.link !== FIRST_PAGE) return this.#refuseLink(problem)
     const isPlayback = command?.type === 'play'
-    if (problem !== null || (isPlayback && frame !== null && this.#deservesPause(frame))) this.isPlaying = false
+    if (problem !== null || (isPlayback && frame !== null && this.#shouldPause(frame))) this.isPlaying = false
     this.problem = problem ?? this.problem
     this.frame = frame ?? this.frame
     if (this.isPlaying && isPlayback) return
@@ -136,7 +136,7 @@ export class Controller {
     this.#render()
   }
 
-  #deservesPause({ guide, findings }: Frame): boolean {
+  #shouldPause({ guide, findings }: Frame): boolean {
     const hasJustFinished = guide.state === 'finished' && this.frame?.guide.state !== 'finished'
     return guide.state === 'waiting' || hasJustFinished || findings.length !== this.frame?.findings.length
   }

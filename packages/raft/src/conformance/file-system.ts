@@ -31,7 +31,7 @@ function pattern(length: number, seed = 1): Uint8Array {
   return bytes
 }
 
-async function demandFailure(work: () => unknown, what: string, path: string): Promise<void> {
+async function assertFails(work: () => unknown, what: string, path: string): Promise<void> {
   try {
     await work()
   } catch (error) {
@@ -138,22 +138,22 @@ const checks: Readonly<Record<string, Check>> = {
   'create fails when the name is taken; read and readwrite fail when it is not': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1))
     const missing = `${fixture.directory}/missing`
-    await demandFailure(() => fixture.fileSystem.open(path, 'create'), 'create of an existing file', path)
-    await demandFailure(() => fixture.fileSystem.open(missing, 'read'), 'read of a missing file', missing)
-    await demandFailure(() => fixture.fileSystem.open(missing, 'readwrite'), 'readwrite of a missing file', missing)
+    await assertFails(() => fixture.fileSystem.open(path, 'create'), 'create of an existing file', path)
+    await assertFails(() => fixture.fileSystem.open(missing, 'read'), 'read of a missing file', missing)
+    await assertFails(() => fixture.fileSystem.open(missing, 'readwrite'), 'readwrite of a missing file', missing)
     demandBytes(await contents(fixture, path), bytesOf(1), 'the existing file')
   },
   'a directory is not a file, and a file in a missing directory cannot be made': async (fixture) => {
     const path = `${fixture.directory}/sub`
     await fixture.fileSystem.makeDirectory(path)
-    await demandFailure(() => fixture.fileSystem.open(path, 'read'), 'open of a directory', path)
-    const nowhere = `${fixture.directory}/nowhere/file`
-    await demandFailure(() => fixture.fileSystem.open(nowhere, 'create'), 'create in a missing directory', nowhere)
-    await demandFailure(() => fixture.fileSystem.list(`${fixture.directory}/nowhere`), 'list of a missing directory', 'nowhere')
+    await assertFails(() => fixture.fileSystem.open(path, 'read'), 'open of a directory', path)
+    const missingPath = `${fixture.directory}/nowhere/file`
+    await assertFails(() => fixture.fileSystem.open(missingPath, 'create'), 'create in a missing directory', missingPath)
+    await assertFails(() => fixture.fileSystem.list(`${fixture.directory}/nowhere`), 'list of a missing directory', 'nowhere')
   },
   'a handle for reading does not write': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1))
-    await withFile(fixture, path, 'read', (handle) => demandFailure(() => handle.write(0, bytesOf(2)), 'write', path))
+    await withFile(fixture, path, 'read', (handle) => assertFails(() => handle.write(0, bytesOf(2)), 'write', path))
     demandBytes(await contents(fixture, path), bytesOf(1), 'the file')
   },
   'a closed handle does nothing more; closing twice is no error': async (fixture) => {
@@ -161,9 +161,9 @@ const checks: Readonly<Record<string, Check>> = {
     const handle = await fixture.fileSystem.open(path, 'readwrite')
     await handle.close()
     await handle.close()
-    await demandFailure(() => handle.write(0, bytesOf(2)), 'write', path)
-    await demandFailure(() => handle.read(0, 1), 'read', path)
-    await demandFailure(() => handle.datasync(), 'datasync', path)
+    await assertFails(() => handle.write(0, bytesOf(2)), 'write', path)
+    await assertFails(() => handle.read(0, 1), 'read', path)
+    await assertFails(() => handle.datasync(), 'datasync', path)
   },
   'list gives sorted names, exists tells, remove removes': async (fixture) => {
     const { fileSystem, directory } = fixture
@@ -174,7 +174,7 @@ const checks: Readonly<Record<string, Check>> = {
     demand((await fileSystem.list(directory)).join() === 'a,c', 'one less')
     demand(!(await fileSystem.exists(`${directory}/b`)) && (await fileSystem.exists(`${directory}/c`)), 'exists')
     demand((await fileSystem.exists(directory)) && !(await fileSystem.exists(`${directory}/no/where`)), 'exists of directories')
-    await demandFailure(() => fileSystem.remove(`${directory}/b`), 'remove of a missing file', 'b')
+    await assertFails(() => fileSystem.remove(`${directory}/b`), 'remove of a missing file', 'b')
   },
   'rename replaces what had the name': async (fixture) => {
     const from = await create(fixture, 'from', bytesOf(1))
@@ -182,7 +182,7 @@ const checks: Readonly<Record<string, Check>> = {
     await fixture.fileSystem.rename(from, to)
     demandBytes(await contents(fixture, to), bytesOf(1), 'the renamed file')
     demand((await fixture.fileSystem.list(fixture.directory)).join() === 'to', 'one name is left')
-    await demandFailure(() => fixture.fileSystem.rename(from, to), 'rename of a missing file', from)
+    await assertFails(() => fixture.fileSystem.rename(from, to), 'rename of a missing file', from)
   },
   'an open file can be used after its name is gone or another': async (fixture) => {
     const { fileSystem } = fixture
@@ -231,7 +231,7 @@ const powerChecks: Readonly<Record<string, Check>> = {
     await handle.truncate(2)
     fixture.losePower?.()
     demandBytes(await contents(fixture, path), bytesOf(9, 2, 3), 'after the loss of power')
-    await demandFailure(() => handle.read(0, 1), 'use of a handle of the former life', path)
+    await assertFails(() => handle.read(0, 1), 'use of a handle of the former life', path)
   },
   'names survive a loss of power only when the directory was synced': async (fixture) => {
     const { fileSystem, directory } = fixture

@@ -95,12 +95,12 @@ describe('the suite catches', () => {
   })
 
   it('a machine that modifies its commands, even if they are Buffers', async () => {
-    class Scribbling extends WordList {
+    class MutatesCommands extends WordList {
       override apply(batch: readonly AppliedCommand[]): readonly number[] {
         return batch.map(({ command }) => this.words.push(textOf(command.fill(87, 0, 1))))
       }
     }
     const asBuffer = (command: Uint8Array): Uint8Array => Buffer.from(command)
-    expect(await failed(() => new Scribbling(), asBuffer)).toEqual(['commands are not changed'])
+    expect(await failed(() => new MutatesCommands(), asBuffer)).toEqual(['commands are not changed'])
   })
 })

@@ -81,14 +81,14 @@ class Bench<Result, Query, Answer> {
     return this.fixture.equal === undefined ? sameValue(a, b) : this.fixture.equal(a, b)
   }
 
-  demandSameResults(actual: readonly Result[], expected: readonly Result[], what: string): void {
+  assertSameResults(actual: readonly Result[], expected: readonly Result[], what: string): void {
     demand(actual.length === expected.length, `${what}: ${actual.length} results instead of ${expected.length}`)
     for (const [position, result] of actual.entries()) {
       demand(this.same(result, expected[position] as Result), `${what}: the result of command ${position} differs`)
     }
   }
 
-  demandSameState(actual: StateMachine<Result, Query, Answer>, expected: StateMachine<Result, Query, Answer>, what: string): void {
+  assertSameState(actual: StateMachine<Result, Query, Answer>, expected: StateMachine<Result, Query, Answer>, what: string): void {
     for (const [position, query] of this.fixture.queries.entries()) {
       demand(this.same(actual.query(query), expected.query(query)), `${what}: query ${position} gives another answer`)
     }
@@ -136,8 +136,8 @@ async function fixtureSees<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
 async function appliesDeterministically<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const [first, second] = [await bench.machine(), await bench.machine()]
   const expected = await bench.apply(first, 0, bench.commands.length)
-  bench.demandSameResults(await bench.apply(second, 0, bench.commands.length), expected, 'a second machine')
-  bench.demandSameState(second, first, 'a second machine')
+  bench.assertSameResults(await bench.apply(second, 0, bench.commands.length), expected, 'a second machine')
+  bench.assertSameState(second, first, 'a second machine')
 }
 
 async function ignoresBatches<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
@@ -145,12 +145,12 @@ async function ignoresBatches<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const expected = await bench.apply(reference, 0, bench.commands.length, 1)
   for (const batch of [2, 3, bench.commands.length]) {
     const machine = await bench.machine()
-    bench.demandSameResults(await bench.apply(machine, 0, bench.commands.length, batch), expected, `batches of ${batch}`)
-    bench.demandSameState(machine, reference, `batches of ${batch}`)
+    bench.assertSameResults(await bench.apply(machine, 0, bench.commands.length, batch), expected, `batches of ${batch}`)
+    bench.assertSameState(machine, reference, `batches of ${batch}`)
   }
 }
 
-async function leavesCommandsAlone<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
+async function doesNotMutateCommands<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   await bench.at(bench.commands.length)
   for (const [position, { command }] of bench.commands.entries()) {
     demand(
@@ -165,14 +165,14 @@ async function snapshotEqualsReplay<R, Q, A>(bench: Bench<R, Q, A>): Promise<voi
   for (const count of [1, half, commands.length]) {
     const original = await bench.at(count)
     const copy = await bench.restored(await chunksOf(original.snapshot()))
-    bench.demandSameState(copy, original, `a copy after ${count} commands`)
+    bench.assertSameState(copy, original, `a copy after ${count} commands`)
     const expected = await bench.apply(original, count, commands.length)
-    bench.demandSameResults(await bench.apply(copy, count, commands.length), expected, `after a copy at ${count}`)
-    bench.demandSameState(copy, original, `a copy at ${count}, after the rest`)
+    bench.assertSameResults(await bench.apply(copy, count, commands.length), expected, `after a copy at ${count}`)
+    bench.assertSameState(copy, original, `a copy at ${count}, after the rest`)
   }
 }
 
-async function snapshotIsACut<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
+async function snapshotIsFrozen<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const { half, commands } = bench
   const machine = await bench.at(half)
   const chunks = machine.snapshot()[Symbol.asyncIterator]()
@@ -184,8 +184,8 @@ async function snapshotIsACut<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
     taken.push(copyOf(result.value))
     next = chunks.next()
   }
-  bench.demandSameState(await bench.restored(taken), await bench.at(half), 'a snapshot that was read while more was applied')
-  bench.demandSameState(machine, await bench.at(commands.length), 'the machine itself, after a snapshot')
+  bench.assertSameState(await bench.restored(taken), await bench.at(half), 'a snapshot that was read while more was applied')
+  bench.assertSameState(machine, await bench.at(commands.length), 'the machine itself, after a snapshot')
 }
 
 async function snapshotsOverlap<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
@@ -197,11 +197,11 @@ async function snapshotsOverlap<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const late = await chunksOf(machine.snapshot())
   const taken: Uint8Array[] = []
   for (let result = await first; result.done !== true; result = await early.next()) taken.push(copyOf(result.value))
-  bench.demandSameState(await bench.restored(taken), await bench.at(half), 'the earlier of two snapshots')
-  bench.demandSameState(await bench.restored(late), machine, 'the later of two snapshots')
+  bench.assertSameState(await bench.restored(taken), await bench.at(half), 'the earlier of two snapshots')
+  bench.assertSameState(await bench.restored(late), machine, 'the later of two snapshots')
 }
 
-async function snapshotMayBeLeft<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
+async function snapshotMayBeAbandoned<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const { half, commands } = bench
   const machine = await bench.at(half)
   const chunks = machine.snapshot()[Symbol.asyncIterator]()
@@ -209,7 +209,7 @@ async function snapshotMayBeLeft<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> 
   await chunks.return?.()
   await bench.apply(machine, half, commands.length)
   const copy = await bench.restored(await chunksOf(machine.snapshot()))
-  bench.demandSameState(copy, await bench.at(commands.length), 'after a snapshot that was left in the middle')
+  bench.assertSameState(copy, await bench.at(commands.length), 'after a snapshot that was left in the middle')
 }
 
 async function restoreReplaces<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
@@ -217,36 +217,36 @@ async function restoreReplaces<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const older = await bench.at(half)
   const machine = await bench.at(commands.length)
   await machine.restore(older.snapshot())
-  bench.demandSameState(machine, older, 'a machine that held more before')
+  bench.assertSameState(machine, older, 'a machine that held more before')
   const expected = await bench.apply(older, half, commands.length)
-  bench.demandSameResults(await bench.apply(machine, half, commands.length), expected, 'a machine that held more before')
+  bench.assertSameResults(await bench.apply(machine, half, commands.length), expected, 'a machine that held more before')
 }
 
 async function emptyResets<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const machine = await bench.at(bench.half)
   await machine.restore(stream([]))
   const fresh = await bench.machine()
-  bench.demandSameState(machine, fresh, 'after an empty snapshot')
+  bench.assertSameState(machine, fresh, 'after an empty snapshot')
   const expected = await bench.apply(fresh, 0, bench.commands.length)
-  bench.demandSameResults(await bench.apply(machine, 0, bench.commands.length), expected, 'after an empty snapshot')
+  bench.assertSameResults(await bench.apply(machine, 0, bench.commands.length), expected, 'after an empty snapshot')
 }
 
-async function emptyStateTravels<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
+async function emptyStateRoundTrips<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const fresh = await bench.machine()
   const machine = await bench.at(bench.half)
   await machine.restore(fresh.snapshot())
-  bench.demandSameState(machine, fresh, 'the snapshot of a fresh machine')
+  bench.assertSameState(machine, fresh, 'the snapshot of a fresh machine')
 }
 
-async function ignoresChunkBorders<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
+async function ignoresChunkBoundaries<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const original = await bench.at(bench.commands.length)
   const chunks = await chunksOf(original.snapshot())
   for (const size of [1, 7, Number.MAX_SAFE_INTEGER]) {
-    bench.demandSameState(await bench.restored(cutInto(chunks, size)), original, `chunks of ${size} bytes`)
+    bench.assertSameState(await bench.restored(cutInto(chunks, size)), original, `chunks of ${size} bytes`)
   }
 }
 
-async function failsWithItsInput<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
+async function failsWhenInputFails<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const chunks = await chunksOf((await bench.at(bench.half)).snapshot())
   async function* broken(): AsyncGenerator<Uint8Array> {
     yield* chunks.slice(0, -1)
@@ -268,16 +268,16 @@ export function stateMachineConformance<Result, Query, Answer>(
     ['the queries of the fixture see what its commands do', fixtureSees],
     ['equal commands give equal results and equal state', appliesDeterministically],
     ['how commands are cut into batches makes no difference', ignoresBatches],
-    ['commands are not changed', leavesCommandsAlone],
+    ['commands are not changed', doesNotMutateCommands],
     ['a snapshot and the log behind it equal the whole log', snapshotEqualsReplay],
-    ['a snapshot is the state at one moment, also when it is read while more is applied', snapshotIsACut],
+    ['a snapshot is the state at one moment, also when it is read while more is applied', snapshotIsFrozen],
     ['two snapshots may be under way', snapshotsOverlap],
-    ['a snapshot may be left in the middle', snapshotMayBeLeft],
+    ['a snapshot may be left in the middle', snapshotMayBeAbandoned],
     ['restore replaces the whole state', restoreReplaces],
     ['an empty snapshot resets', emptyResets],
-    ['the empty state survives a snapshot', emptyStateTravels],
-    ['how a snapshot is cut into chunks makes no difference', ignoresChunkBorders],
-    ['restore fails when its input fails', failsWithItsInput],
+    ['the empty state survives a snapshot', emptyStateRoundTrips],
+    ['how a snapshot is cut into chunks makes no difference', ignoresChunkBoundaries],
+    ['restore fails when its input fails', failsWhenInputFails],
   ]
   return cases.map(([name, check]) => ({
     name,

@@ -94,7 +94,7 @@ async function usesEveryLane(fixture: TransportFixture): Promise<void> {
   }
 }
 
-async function ownsItsBytes(fixture: TransportFixture): Promise<void> {
+async function copiesSentBytes(fixture: TransportFixture): Promise<void> {
   const { a, second } = await pair(fixture)
   const kept = numbered(5, 100)
   a.send(two, 'append', kept)
@@ -205,7 +205,7 @@ const CASES: readonly (readonly [string, (fixture: TransportFixture) => Promise<
   ['delivers whole messages in the order of their lane', deliversInOrder],
   ['delivers messages of every size, empty and big ones too', deliversEverySize],
   ['carries every lane, each in order', usesEveryLane],
-  ['gives the receiver bytes of its own', ownsItsBytes],
+  ['gives the receiver bytes of its own', copiesSentBytes],
   ['drops messages to unknown peers and to itself silently', dropsUnknownPeers],
   ['never throws for a peer that cannot be reached', toleratesDeadPeers],
   ['never throws for an address that makes no sense', ignoresBadAddresses],

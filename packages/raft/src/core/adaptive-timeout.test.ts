@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { asMemberId } from '../types.js'
-import { ackFrom, appendFrom, heartbeatAnswer, heartbeatFrom, LoneCore, voteRequest } from './lone-core.test-support.js'
+import { ackFrom, appendFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, voteRequest } from './isolated-core.test-support.js'
 import { AdaptiveTimeout } from './adaptive-timeout.js'
 
 const TIMEOUT_MS = 250
@@ -30,73 +30,73 @@ describe('AdaptiveTimeout', () => {
 
 describe('with a round trip longer than the election timeout', () => {
   it('a leader waits for the first responses, and tolerates similar gaps later', () => {
-    const lone = new LoneCore().lead()
+    const node = new IsolatedCore().lead()
     const respondedMs = 600
-    for (let ms = 0; ms < respondedMs; ms += 50) lone.tick(50)
-    expect(lone.core.role).toBe('leader')
-    for (const id of [2, 3]) lone.receive(heartbeatAnswer(id, 1))
-    for (let ms = 0; ms < 950; ms += 50) lone.tick(50)
-    expect(lone.core.role).toBe('leader')
-    lone.tick(50)
-    expect(lone.core.role).toBe('follower')
+    for (let ms = 0; ms < respondedMs; ms += 50) node.tick(50)
+    expect(node.core.role).toBe('leader')
+    for (const id of [2, 3]) node.receive(heartbeatAnswer(id, 1))
+    for (let ms = 0; ms < 950; ms += 50) node.tick(50)
+    expect(node.core.role).toBe('leader')
+    node.tick(50)
+    expect(node.core.role).toBe('follower')
   })
 })
 
 describe('a leadership transfer', () => {
   it('gets two round trips when latency is high', () => {
-    const lone = new LoneCore().lead()
-    lone.tick(300)
-    for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 1))
-    lone.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
-    lone.tick(300)
-    lone.receive(heartbeatAnswer(3, 1))
-    lone.tick(299)
-    expect(lone.transfers).toEqual([])
-    lone.tick(1)
-    expect(lone.transfers).toMatchObject([{ refused: 'TRANSFER_FAILED' }])
+    const node = new IsolatedCore().lead()
+    node.tick(300)
+    for (const id of [2, 3]) node.receive(ackFrom(id, 1, 1))
+    node.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
+    node.tick(300)
+    node.receive(heartbeatAnswer(3, 1))
+    node.tick(299)
+    expect(node.transfers).toEqual([])
+    node.tick(1)
+    expect(node.transfers).toMatchObject([{ refused: 'TRANSFER_FAILED' }])
   })
 })
 
 describe('with packet loss', () => {
-  const follower = (): LoneCore => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(2, 1))
-    lone.tick(300)
-    lone.receive(heartbeatFrom(2, 1))
-    return lone
+  const follower = (): IsolatedCore => {
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(2, 1))
+    node.tick(300)
+    node.receive(heartbeatFrom(2, 1))
+    return node
   }
 
   it('a follower that has seen a long gap waits longer before it campaigns', () => {
-    const lone = follower()
-    lone.tick(899)
-    expect(lone.core.role).toBe('follower')
-    lone.tick(1)
-    expect(lone.core.role).toBe('preCandidate')
+    const node = follower()
+    node.tick(899)
+    expect(node.core.role).toBe('follower')
+    node.tick(1)
+    expect(node.core.role).toBe('preCandidate')
   })
 
   it('a follower still grants pre-votes after the normal timeout', () => {
-    const lone = follower()
-    lone.nowMs += TIMEOUT_MS
-    lone.outbox()
-    lone.receive(voteRequest(3, 2, { preVote: true }))
-    expect(lone.outbox()).toMatchObject([{ granted: true }])
+    const node = follower()
+    node.nowMs += TIMEOUT_MS
+    node.outbox()
+    node.receive(voteRequest(3, 2, { preVote: true }))
+    expect(node.outbox()).toMatchObject([{ granted: true }])
   })
 
   it('time without a leader does not lengthen the timeout', () => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(2, 1))
-    lone.tick(300)
-    lone.receive(appendFrom(3, 2))
-    lone.tick(375)
-    expect(lone.core.role).toBe('preCandidate')
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(2, 1))
+    node.tick(300)
+    node.receive(appendFrom(3, 2))
+    node.tick(375)
+    expect(node.core.role).toBe('preCandidate')
   })
 
   it('a pause of a leader does not lengthen its timeout as a follower', () => {
-    const lone = new LoneCore().lead()
-    lone.nowMs += 900
-    lone.receive(heartbeatAnswer(2, 1))
-    lone.receive(appendFrom(3, 2))
-    lone.tick(375)
-    expect(lone.core.role).toBe('preCandidate')
+    const node = new IsolatedCore().lead()
+    node.nowMs += 900
+    node.receive(heartbeatAnswer(2, 1))
+    node.receive(appendFrom(3, 2))
+    node.tick(375)
+    expect(node.core.role).toBe('preCandidate')
   })
 })

@@ -4,8 +4,8 @@ import { asMemberId } from '../types.js'
 import type { MembershipChange } from './membership-change.js'
 
 /** The limit on members in one run, including removed ones. */
-const MOST_MEMBERS = 11
-const MOST_AT_ONCE = 7
+const MAX_MEMBERS = 11
+const MAX_CLUSTER_SIZE = 7
 
 export const memberOf = (id: number, address = `n${id}`): Member => ({ id: asMemberId(id), address, clientAddress: '', name: `n${id}` })
 
@@ -46,7 +46,7 @@ export class Operator {
   }
 
   #addition(now: Configuration, taken: Set<number>): MembershipChange | null {
-    if (now.members.length >= MOST_AT_ONCE) return null
+    if (now.members.length >= MAX_CLUSTER_SIZE) return null
     const id = this.#spare(now, taken, this.#random.bool(0.3))
     if (id === null) return null
     return { type: 'add', member: memberOf(id), promote: this.#random.bool(0.8), witness: this.#isWitness.get(id) === true }
@@ -63,7 +63,7 @@ export class Operator {
     const used = (id: number): boolean =>
       taken.has(id) || now.removed.includes(asMemberId(id)) || now.members.some((member) => member.id === id)
     const waiting = [...this.#isWitness].find(([id, kind]) => kind === witness && !used(id))?.[0]
-    if (waiting === undefined && this.#size() >= MOST_MEMBERS) return null
+    if (waiting === undefined && this.#size() >= MAX_MEMBERS) return null
     const id = waiting ?? this.#size() + 1
     taken.add(id)
     if (waiting === undefined) {

@@ -23,7 +23,7 @@ export interface Profile {
   /** Relative speed of the disks. */
   readonly diskPace: number
   /** Probability of a time jump that can exceed the election timeout. */
-  readonly leaps: number
+  readonly timeJumps: number
 }
 
 export const profileOf = (random: SeededRandom): Profile => {
@@ -41,7 +41,7 @@ export const profileOf = (random: SeededRandom): Profile => {
     reordering: random.pick([0, 0.2, 1]),
     batching: random.pick([0, 0.3]),
     diskPace: random.pick([0.3, 1, 4]),
-    leaps: random.pick([0.02, 0.1, 0.2]),
+    timeJumps: random.pick([0.02, 0.1, 0.2]),
     options: {
       preVote: protectedElections || random.bool(),
       checkQuorum: protectedElections || random.bool(),

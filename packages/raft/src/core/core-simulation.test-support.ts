@@ -65,8 +65,8 @@ export class Simulation {
     this.profile = profileOf(this.random)
     const { voters, learners, spares } = this.profile
     const ids = Array.from({ length: voters + learners + spares }, (_, i) => i + 1)
-    const founding = configurationOf(ids.slice(0, voters), ids.slice(voters, voters + learners))
-    for (const id of ids) this.#create(id, id <= voters + learners ? founding : emptyConfiguration)
+    const initial = configurationOf(ids.slice(0, voters), ids.slice(voters, voters + learners))
+    for (const id of ids) this.#create(id, id <= voters + learners ? initial : emptyConfiguration)
     this.#operator = new Operator(
       this.random,
       () => this.nodes.length,
@@ -98,7 +98,7 @@ export class Simulation {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1)
   }
 
-  #note(text: string): void {
+  #trace(text: string): void {
     this.trace.push(text)
     if (this.trace.length > 400) this.trace.splice(0, 200)
   }
@@ -113,7 +113,7 @@ export class Simulation {
     node.core = new RaftCore(options, node.disk.recover(), this.#clock(node))
     node.applied = node.core.appliedIndex
     this.invariants.afterRestart(node)
-    this.#note(`${node.id} starts in term ${node.core.term}, log ${node.core.firstIndex}..${node.core.lastIndex}`)
+    this.#trace(`${node.id} starts in term ${node.core.term}, log ${node.core.firstIndex}..${node.core.lastIndex}`)
   }
 
   #crash(node: Node): void {
@@ -131,7 +131,7 @@ export class Simulation {
     node.ledTerm = null
     node.untaken = false
     if (this.random.bool(0.3)) node.partial = null
-    this.#note(`${node.id} crashes, ${steps} steps of its writes survive`)
+    this.#trace(`${node.id} crashes, ${steps} steps of its writes survive`)
   }
 
   #step(node: Node, input: Input | 'campaign'): void {
@@ -172,7 +172,7 @@ export class Simulation {
     for (const chunk of effects.snapshotChunks) this.#later(node, () => this.#storeChunk(node, chunk), true)
     this.#network.push(...effects.messages)
     for (const event of effects.events) {
-      this.#note(`${node.id} ${event.type === 'role' ? `${event.role} t${event.term}: ${event.reason}` : JSON.stringify(event)}`)
+      this.#trace(`${node.id} ${event.type === 'role' ? `${event.role} t${event.term}: ${event.reason}` : JSON.stringify(event)}`)
       if (event.type === 'truncated') this.count('truncation')
       if (event.type === 'configuration' && node.core?.isWitness === true) this.count('witness')
     }
@@ -359,7 +359,7 @@ export class Simulation {
     const changes = this.#operator.changes(now)
     const ref = ++this.#refs
     node.changes.add(ref)
-    this.#note(`${node.id} is asked to ${JSON.stringify(changes)}`)
+    this.#trace(`${node.id} is asked to ${JSON.stringify(changes)}`)
     this.#step(node, { type: 'change', ref, changes, force: this.random.bool(0.3) })
   }
 
@@ -420,20 +420,20 @@ export class Simulation {
     const { random } = this
     const node = random.pick(this.nodes)
     if (node.untaken && random.bool()) this.#take(node)
-    const dice = random.next() * 100
-    if (dice < 34) for (let more = random.int(6); more >= 0; more--) this.#deliver()
-    else if (dice < 38 + 5 * this.profile.diskPace) this.#completeWrite(this.#among(({ disk }) => disk.pending.length > 0) ?? node)
-    else if (dice < 68) this.#doWork(this.#among(({ work }) => work.length > 0) ?? node)
-    else if (dice < 73) this.#apply(node)
-    else if (dice < 79) this.#passTime(random.int(random.bool(this.profile.leaps) ? 400 : 15))
-    else if (dice < 84) this.#round()
-    else if (dice < 91) this.#propose(this.#leader() ?? node)
-    else if (dice < 93.5) this.#read(random.bool() ? node : (this.#leader() ?? node))
-    else if (dice < 94) this.#transfer(this.#leader() ?? node)
-    else if (dice < 96) this.#takeSnapshot(node)
-    else if (dice < 97.5) this.#reinject()
-    else if (dice < 98.5) this.#configurationOrCampaign(node)
-    else if (dice < 99) this.#partition()
+    const roll = random.next() * 100
+    if (roll < 34) for (let more = random.int(6); more >= 0; more--) this.#deliver()
+    else if (roll < 38 + 5 * this.profile.diskPace) this.#completeWrite(this.#among(({ disk }) => disk.pending.length > 0) ?? node)
+    else if (roll < 68) this.#doWork(this.#among(({ work }) => work.length > 0) ?? node)
+    else if (roll < 73) this.#apply(node)
+    else if (roll < 79) this.#passTime(random.int(random.bool(this.profile.timeJumps) ? 400 : 15))
+    else if (roll < 84) this.#round()
+    else if (roll < 91) this.#propose(this.#leader() ?? node)
+    else if (roll < 93.5) this.#read(random.bool() ? node : (this.#leader() ?? node))
+    else if (roll < 94) this.#transfer(this.#leader() ?? node)
+    else if (roll < 96) this.#takeSnapshot(node)
+    else if (roll < 97.5) this.#reinject()
+    else if (roll < 98.5) this.#configurationOrCampaign(node)
+    else if (roll < 99) this.#partition()
     else if (node.core === null) this.#start(node)
     else if (random.bool(0.25)) this.#crash(node)
   }
@@ -571,8 +571,8 @@ export function runSeed(seed: number, steps: number): Simulation {
     simulation.heal()
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error)
-    const story = simulation.trace.slice(-40).join('\n  ')
-    throw new Error(`seed ${seed}: ${text}\nprofile ${JSON.stringify(simulation.profile)}\nlast events\n  ${story}`, { cause: error })
+    const recentTrace = simulation.trace.slice(-40).join('\n  ')
+    throw new Error(`seed ${seed}: ${text}\nprofile ${JSON.stringify(simulation.profile)}\nlast events\n  ${recentTrace}`, { cause: error })
   }
   return simulation
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { asIndex } from '../types.js'
-import { LoneCore } from './lone-core.test-support.js'
+import { IsolatedCore } from './isolated-core.test-support.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
 describe('a cluster of cores', () => {
@@ -36,12 +36,12 @@ describe('a cluster of cores', () => {
 
   it('a single member elects itself immediately, or after aloneAfterMs if that is set', () => {
     const configuration = configurationOf([1])
-    const lone = new LoneCore({ configuration, aloneAfterMs: 3000 })
-    expect([new LoneCore({ configuration }).core.deadlineMs(), lone.core.deadlineMs()]).toEqual([0, 3000])
-    lone.tick(2999)
-    expect(lone.core.role).toBe('follower')
-    lone.tick(1)
-    expect(lone.core.role).toBe('leader')
+    const node = new IsolatedCore({ configuration, aloneAfterMs: 3000 })
+    expect([new IsolatedCore({ configuration }).core.deadlineMs(), node.core.deadlineMs()]).toEqual([0, 3000])
+    node.tick(2999)
+    expect(node.core.role).toBe('follower')
+    node.tick(1)
+    expect(node.core.role).toBe('leader')
   })
 
   it('a restarted cluster recovers what was committed', () => {

@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest'
 import { asMemberId, asTerm, type Configuration } from '../types.js'
-import { ackFrom, LoneCore } from './lone-core.test-support.js'
+import { ackFrom, IsolatedCore } from './isolated-core.test-support.js'
 import { configurationOf } from './test-cluster.test-support.js'
 
 /** Member 1 leads, and every peer has acknowledged and committed its first entry. */
-function leader(configuration: Configuration = configurationOf([1, 2, 3]), term = 1): LoneCore {
-  const lone = new LoneCore({ configuration, term: term - 1, commitNotifyMs: 5 }).lead()
-  for (const { id } of configuration.members.slice(1)) lone.receive(ackFrom(id, term, 1))
-  lone.tick(5)
-  return lone
+function leader(configuration: Configuration = configurationOf([1, 2, 3]), term = 1): IsolatedCore {
+  const node = new IsolatedCore({ configuration, term: term - 1, commitNotifyMs: 5 }).lead()
+  for (const { id } of configuration.members.slice(1)) node.receive(ackFrom(id, term, 1))
+  node.tick(5)
+  return node
 }
 
 /** The messages that the leader sends because of a ReadIndex request. */
-function ask(lone: LoneCore, from: number, term = 1) {
-  lone.outbox()
-  lone.receive({ type: 'readIndexRequest', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), request: 7 })
-  return lone.outbox()
+function ask(node: IsolatedCore, from: number, term = 1) {
+  node.outbox()
+  node.receive({ type: 'readIndexRequest', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), request: 7 })
+  return node.outbox()
 }
 
 describe('a ReadIndex request', () => {
@@ -31,8 +31,8 @@ describe('a ReadIndex request', () => {
   })
 
   it('waits until the leader has committed an entry of its term', () => {
-    const lone = new LoneCore().lead()
-    expect(ask(lone, 3)).toEqual([])
+    const node = new IsolatedCore().lead()
+    expect(ask(node, 3)).toEqual([])
   })
 
   it('from an earlier term is refused', () => {
@@ -40,24 +40,24 @@ describe('a ReadIndex request', () => {
   })
 
   it('is refused by a member that is in the same term but does not lead', () => {
-    expect(ask(new LoneCore({ term: 1 }), 3)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
+    expect(ask(new IsolatedCore({ term: 1 }), 3)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
   it('does not confirm the pending reads of other members', () => {
-    const lone = leader(configurationOf([1, 2, 3], [4]))
-    ask(lone, 4)
-    expect(ask(lone, 3)).toMatchObject([{ type: 'readIndexResponse', to: 3 }])
+    const node = leader(configurationOf([1, 2, 3], [4]))
+    ask(node, 4)
+    expect(ask(node, 3)).toMatchObject([{ type: 'readIndexResponse', to: 3 }])
   })
 
   it('makes the leader send the commit index that the read needs', () => {
-    const lone = leader()
-    lone.propose('x')
-    lone.receive(ackFrom(2, 1, 2))
-    expect(ask(lone, 2)).toMatchObject([
+    const node = leader()
+    node.propose('x')
+    node.receive(ackFrom(2, 1, 2))
+    expect(ask(node, 2)).toMatchObject([
       { type: 'readIndexResponse', index: 2 },
       { type: 'heartbeat', to: 2, commit: 2 },
     ])
-    expect(ask(lone, 3)).toMatchObject([
+    expect(ask(node, 3)).toMatchObject([
       { type: 'appendEntries', to: 3, leaderCommit: 2 },
       { type: 'readIndexResponse', index: 2 },
     ])

@@ -1,7 +1,7 @@
 /** A broken connection to the leader triggers an early pre-vote, which does not disturb a live leader. */
 import { describe, expect, it } from 'vitest'
 import { asMemberId } from '../types.js'
-import { heartbeatFrom, LoneCore, voteRequest } from './lone-core.test-support.js'
+import { heartbeatFrom, IsolatedCore, voteRequest } from './isolated-core.test-support.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
 const lost = (peer: number) => ({ type: 'peerLost', peer: asMemberId(peer) }) as const
@@ -46,83 +46,83 @@ describe('a lost connection to the leader', () => {
   })
 
   it('is forgotten when a heartbeat arrives', () => {
-    const lone = new LoneCore({ term: 1 })
-    lone.receive(heartbeatFrom(2, 1))
-    lone.step(lost(2))
-    lone.nowMs += 5
-    lone.receive(heartbeatFrom(2, 1))
-    lone.outbox()
-    lone.tick(240)
-    expect(lone.sentTypes()).toEqual([])
-    lone.receive(voteRequest(3, 2))
-    expect(lone.sentTypes(), 'its promise holds again').toEqual([])
+    const node = new IsolatedCore({ term: 1 })
+    node.receive(heartbeatFrom(2, 1))
+    node.step(lost(2))
+    node.nowMs += 5
+    node.receive(heartbeatFrom(2, 1))
+    node.outbox()
+    node.tick(240)
+    expect(node.sentTypes()).toEqual([])
+    node.receive(voteRequest(3, 2))
+    expect(node.sentTypes(), 'its promise holds again').toEqual([])
   })
 
   it('causes no vote and no campaign until the lease has expired', () => {
-    const lone = new LoneCore({ term: 1, ...leases })
-    lone.nowMs = 300
-    lone.receive(heartbeatFrom(2, 1))
-    lone.step(lost(2))
-    lone.outbox()
-    lone.tick(249)
-    lone.receive(voteRequest(3, 2))
-    expect(lone.sentTypes()).toEqual([])
-    lone.tick(1 + 100)
-    expect(lone.sentTypes()).toEqual(['requestVote', 'requestVote'])
+    const node = new IsolatedCore({ term: 1, ...leases })
+    node.nowMs = 300
+    node.receive(heartbeatFrom(2, 1))
+    node.step(lost(2))
+    node.outbox()
+    node.tick(249)
+    node.receive(voteRequest(3, 2))
+    expect(node.sentTypes()).toEqual([])
+    node.tick(1 + 100)
+    expect(node.sentTypes()).toEqual(['requestVote', 'requestVote'])
   })
 
   it.each([{ preVote: false }, { checkQuorum: false }])('is ignored with %j, where a false alarm would depose a live leader', (options) => {
-    const lone = new LoneCore({ term: 1, ...options })
-    lone.receive(heartbeatFrom(2, 1))
-    lone.step(lost(2))
-    lone.outbox()
-    lone.tick(240)
-    expect(lone.sentTypes()).toEqual([])
+    const node = new IsolatedCore({ term: 1, ...options })
+    node.receive(heartbeatFrom(2, 1))
+    node.step(lost(2))
+    node.outbox()
+    node.tick(240)
+    expect(node.sentTypes()).toEqual([])
   })
 
   it('is not assumed when the connection to another peer breaks', () => {
-    const lone = new LoneCore({ term: 1 })
-    lone.receive(heartbeatFrom(2, 1))
-    lone.step(lost(3))
-    lone.outbox()
-    lone.tick(240)
-    expect(lone.sentTypes()).toEqual([])
+    const node = new IsolatedCore({ term: 1 })
+    node.receive(heartbeatFrom(2, 1))
+    node.step(lost(3))
+    node.outbox()
+    node.tick(240)
+    expect(node.sentTypes()).toEqual([])
   })
 })
 
 describe('after a pre-vote request from a member that lacks entries', () => {
   /** Returns a follower of member 2 with two entries, whose election timeout is 375 ms away. */
-  const follower = (options = {}): LoneCore => {
-    const lone = new LoneCore({ log: [1, 1], heartbeatIntervalMs: 50, ...options })
-    lone.receive(heartbeatFrom(2, 1))
-    lone.outbox()
-    return lone
+  const follower = (options = {}): IsolatedCore => {
+    const node = new IsolatedCore({ log: [1, 1], heartbeatIntervalMs: 50, ...options })
+    node.receive(heartbeatFrom(2, 1))
+    node.outbox()
+    return node
   }
   const lacking = voteRequest(3, 2, { preVote: true, last: [1, 1] })
 
   it('a member that has the entries campaigns within a heartbeat interval', () => {
-    const lone = follower()
-    lone.nowMs += 260
-    lone.receive(lacking)
-    expect(lone.last('requestVoteResponse').granted).toBe(false)
-    expect(lone.core.deadlineMs() - lone.nowMs).toBe(25)
-    lone.tick(25)
-    expect(lone.core.role).toBe('preCandidate')
+    const node = follower()
+    node.nowMs += 260
+    node.receive(lacking)
+    expect(node.last('requestVoteResponse').granted).toBe(false)
+    expect(node.core.deadlineMs() - node.nowMs).toBe(25)
+    node.tick(25)
+    expect(node.core.role).toBe('preCandidate')
   })
 
   it.each([{}, { checkQuorum: false }])('a member that still hears its leader does not campaign early (%j)', (options) => {
-    const lone = follower(options)
-    lone.nowMs += 240
-    lone.receive(lacking)
-    expect(lone.core.deadlineMs()).toBe(375)
+    const node = follower(options)
+    node.nowMs += 240
+    node.receive(lacking)
+    expect(node.core.deadlineMs()).toBe(375)
   })
 
   it('a member does not campaign early if the candidate is up to date after all', () => {
-    const lone = follower()
-    lone.nowMs += 260
-    lone.receive(voteRequest(3, 2, { preVote: true, last: [2, 1] }))
-    expect(lone.last('requestVoteResponse').granted).toBe(true)
-    expect(lone.core.deadlineMs()).toBe(375)
+    const node = follower()
+    node.nowMs += 260
+    node.receive(voteRequest(3, 2, { preVote: true, last: [2, 1] }))
+    expect(node.last('requestVoteResponse').granted).toBe(true)
+    expect(node.core.deadlineMs()).toBe(375)
   })
 })
 
@@ -134,16 +134,16 @@ describe('a member that never campaigns', () => {
     ['a learner', { ...four, voters: ids, learners: [asMemberId(1)] }],
     ['a witness', { ...four, witnesses: [asMemberId(1)] }],
   ])('%s forgets a silent leader, and requests no votes', (_who, configuration) => {
-    const lone = new LoneCore({ term: 1, configuration, electionTimeoutMs: 250 })
-    lone.receive(heartbeatFrom(2, 1))
-    lone.outbox()
-    lone.tick(249)
-    expect(lone.core.leaderId).toBe(2)
-    lone.tick(251)
-    expect(lone.core.leaderId).toBe(null)
-    expect(lone.core.deadlineMs(), 'there is nothing more to wait for').toBe(Infinity)
-    expect(lone.sentTypes()).toEqual([])
-    lone.receive(heartbeatFrom(2, 1))
-    expect(lone.core.leaderId).toBe(2)
+    const node = new IsolatedCore({ term: 1, configuration, electionTimeoutMs: 250 })
+    node.receive(heartbeatFrom(2, 1))
+    node.outbox()
+    node.tick(249)
+    expect(node.core.leaderId).toBe(2)
+    node.tick(251)
+    expect(node.core.leaderId).toBe(null)
+    expect(node.core.deadlineMs(), 'there is nothing more to wait for').toBe(Infinity)
+    expect(node.sentTypes()).toEqual([])
+    node.receive(heartbeatFrom(2, 1))
+    expect(node.core.leaderId).toBe(2)
   })
 })

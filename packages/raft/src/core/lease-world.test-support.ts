@@ -14,7 +14,7 @@ interface Node {
   restartAtMs: number
 }
 
-interface Underway {
+interface InFlight {
   readonly message: Message
   readonly atMs: number
 }
@@ -33,7 +33,7 @@ export class LeaseWorld {
   readonly #nodes: Node[] = []
   readonly #voters: number
   readonly #latencyMs: number
-  #network: Underway[] = []
+  #network: InFlight[] = []
   readonly #blocked = new Set<string>()
   #blockedUntilMs = 0
   #nowMs = 1000
@@ -193,18 +193,18 @@ export class LeaseWorld {
     if (!full || this.#random.bool(0.3)) return
     this.#count('cut off')
     // Adds what could elect another leader during the lease: late transfer messages, and restarts that erase the voters' promises.
-    this.#network = this.#network.map((underway) => {
-      const { type } = underway.message
-      return type === 'timeoutNow' || type === 'requestVote' ? { ...underway, atMs: this.#nowMs + this.#random.int(40) } : underway
+    this.#network = this.#network.map((packet) => {
+      const { type } = packet.message
+      return type === 'timeoutNow' || type === 'requestVote' ? { ...packet, atMs: this.#nowMs + this.#random.int(40) } : packet
     })
     if (this.#random.bool()) for (const node of this.#nodes) if (node !== leader && node.id !== id) this.#restart(node)
   }
 
   #block(leader: Node, id: number): void {
     this.#blockedUntilMs = Math.max(this.#blockedUntilMs, this.#nowMs + 100 + this.#random.int(600))
-    const way = this.#random.int(3)
-    if (way !== 0) this.#blocked.add(`${leader.id}>${id}`)
-    if (way !== 1) this.#blocked.add(`${id}>${leader.id}`)
+    const kind = this.#random.int(3)
+    if (kind !== 0) this.#blocked.add(`${leader.id}>${id}`)
+    if (kind !== 1) this.#blocked.add(`${id}>${leader.id}`)
   }
 
   #restart(node: Node): void {

@@ -191,9 +191,9 @@ const isMajority = (subset: readonly MemberId[], of: readonly MemberId[]): boole
 function quorumsOverlap(a: Configuration, b: Configuration): boolean {
   const isQuorum = (subset: readonly MemberId[], of: Configuration): boolean =>
     isMajority(subset, of.voters) && isMajority(subset, of.votersOutgoing)
-  const everybody = [...new Set([...a.voters, ...a.votersOutgoing, ...b.voters, ...b.votersOutgoing])]
-  return subsets(everybody).every((subset) => {
-    const rest = everybody.filter((one) => !subset.includes(one))
+  const allIds = [...new Set([...a.voters, ...a.votersOutgoing, ...b.voters, ...b.votersOutgoing])]
+  return subsets(allIds).every((subset) => {
+    const rest = allIds.filter((one) => !subset.includes(one))
     return !(isQuorum(subset, a) && isQuorum(rest, b))
   })
 }

@@ -6,11 +6,11 @@ import {
   appendFrom,
   heartbeatAnswer,
   heartbeatFrom,
-  LoneCore,
+  IsolatedCore,
   snapshotOf,
   voteFrom,
   voteRequest,
-} from './lone-core.test-support.js'
+} from './isolated-core.test-support.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
 const plain = { preVote: false, checkQuorum: false } as const
@@ -24,128 +24,128 @@ describe('5.1 terms', () => {
     ['a refused vote', voteFrom(2, 7, { granted: false })],
     ['a refused pre-vote', voteFrom(2, 7, { granted: false, preVote: true })],
   ])('%s of a later term makes a leader a follower of that term', (_name, message) => {
-    const lone = new LoneCore(plain).lead()
-    lone.receive(message)
-    expect([lone.core.role, lone.core.term]).toEqual(['follower', 7])
-    expect(lone.disk.hardState.term).toBe(7)
+    const node = new IsolatedCore(plain).lead()
+    node.receive(message)
+    expect([node.core.role, node.core.term]).toEqual(['follower', 7])
+    expect(node.disk.hardState.term).toBe(7)
   })
 
   it('a request of an earlier term gets the current term in response, and changes nothing', () => {
-    const lone = new LoneCore({ ...plain, log: [5, 5] })
+    const node = new IsolatedCore({ ...plain, log: [5, 5] })
     for (const message of [appendFrom(2, 4, { prev: [1, 5], terms: [4] }), heartbeatFrom(2, 4), voteRequest(2, 4, { last: [9, 4] })]) {
-      lone.receive(message)
-      expect(lone.outbox()).toMatchObject([{ to: 2, term: 5 }])
+      node.receive(message)
+      expect(node.outbox()).toMatchObject([{ to: 2, term: 5 }])
     }
-    expect([lone.core.term, lone.core.leaderId, lone.core.votedFor, lone.terms()]).toEqual([5, null, null, [5, 5]])
+    expect([node.core.term, node.core.leaderId, node.core.votedFor, node.terms()]).toEqual([5, null, null, [5, 5]])
   })
 
   it('the current term is never taken from a log entry', () => {
-    const lone = new LoneCore({ ...plain, term: 6, log: [1, 2] })
-    lone.receive(appendFrom(2, 6, { prev: [1, 1], terms: [3] }))
-    expect([lone.core.term, lone.disk.hardState.term]).toEqual([6, 6])
+    const node = new IsolatedCore({ ...plain, term: 6, log: [1, 2] })
+    node.receive(appendFrom(2, 6, { prev: [1, 1], terms: [3] }))
+    expect([node.core.term, node.disk.hardState.term]).toEqual([6, 6])
   })
 
   it('a response carries the term that the request has raised', () => {
-    const lone = new LoneCore({ ...plain, log: [1] })
-    lone.receive(voteRequest(2, 9, { last: [0, 0] }))
-    expect(lone.outbox()).toMatchObject([{ type: 'requestVoteResponse', term: 9, granted: false }])
+    const node = new IsolatedCore({ ...plain, log: [1] })
+    node.receive(voteRequest(2, 9, { last: [0, 0] }))
+    expect(node.outbox()).toMatchObject([{ type: 'requestVoteResponse', term: 9, granted: false }])
   })
 
   it('no message of a new term is sent before the term is durable', () => {
-    const lone = new LoneCore(plain)
-    lone.diskHeld = true
-    lone.receive(heartbeatFrom(2, 3))
-    expect(lone.sent).toEqual([])
-    lone.flush()
-    expect(lone.outbox()).toMatchObject([{ type: 'heartbeatResponse', term: 3 }])
+    const node = new IsolatedCore(plain)
+    node.diskHeld = true
+    node.receive(heartbeatFrom(2, 3))
+    expect(node.sent).toEqual([])
+    node.flush()
+    expect(node.outbox()).toMatchObject([{ type: 'heartbeatResponse', term: 3 }])
   })
 })
 
 describe('5.2 leader election', () => {
   it('a member starts as a follower and stays one while it hears a leader', () => {
-    const lone = new LoneCore(plain)
+    const node = new IsolatedCore(plain)
     for (let i = 0; i < 20; i++) {
-      lone.receive(heartbeatFrom(2, 1))
-      lone.tick(100)
+      node.receive(heartbeatFrom(2, 1))
+      node.tick(100)
     }
-    expect([lone.core.role, lone.core.term]).toEqual(['follower', 1])
+    expect([node.core.role, node.core.term]).toEqual(['follower', 1])
   })
 
   it('after an election timeout a follower becomes a candidate of the next term, and votes for itself', () => {
-    const lone = new LoneCore(plain)
-    lone.tick(374)
-    expect(lone.core.role).toBe('follower')
-    lone.tick(2)
-    expect([lone.core.role, lone.core.term, lone.core.votedFor]).toEqual(['candidate', 1, 1])
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore(plain)
+    node.tick(374)
+    expect(node.core.role).toBe('follower')
+    node.tick(2)
+    expect([node.core.role, node.core.term, node.core.votedFor]).toEqual(['candidate', 1, 1])
+    expect(node.outbox()).toMatchObject([
       { type: 'requestVote', to: 2, term: 1 },
       { type: 'requestVote', to: 3, term: 1 },
     ])
   })
 
   it('a candidate leads with the votes of a majority, including its own', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
-    lone.tick(1000)
-    lone.receive(voteFrom(2, 1))
-    expect(lone.core.role).toBe('candidate')
-    lone.receive(voteFrom(3, 1))
-    expect(lone.core.role).toBe('leader')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
+    node.tick(1000)
+    node.receive(voteFrom(2, 1))
+    expect(node.core.role).toBe('candidate')
+    node.receive(voteFrom(3, 1))
+    expect(node.core.role).toBe('leader')
   })
 
   it('half of an even number is not a majority', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4]) })
-    lone.tick(1000)
-    lone.receive(voteFrom(2, 1))
-    expect(lone.core.role).toBe('candidate')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3, 4]) })
+    node.tick(1000)
+    node.receive(voteFrom(2, 1))
+    expect(node.core.role).toBe('candidate')
   })
 
   it('a duplicate vote counts once', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
-    lone.tick(1000)
-    for (let i = 0; i < 4; i++) lone.receive(voteFrom(2, 1))
-    expect(lone.core.role).toBe('candidate')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
+    node.tick(1000)
+    for (let i = 0; i < 4; i++) node.receive(voteFrom(2, 1))
+    expect(node.core.role).toBe('candidate')
   })
 
   it('votes of non-members and learners are not counted', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3], [4]) })
-    lone.tick(1000)
-    for (const stranger of [4, 5, 6]) lone.receive(voteFrom(stranger, 1))
-    expect(lone.core.role).toBe('candidate')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3], [4]) })
+    node.tick(1000)
+    for (const nonMember of [4, 5, 6]) node.receive(voteFrom(nonMember, 1))
+    expect(node.core.role).toBe('candidate')
   })
 
   it('votes of an earlier term are not counted', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
-    lone.tick(1000)
-    lone.tick(1000)
-    expect(lone.core.term).toBe(2)
-    for (const voter of [2, 3, 4]) lone.receive(voteFrom(voter, 1))
-    expect(lone.core.role).toBe('candidate')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) })
+    node.tick(1000)
+    node.tick(1000)
+    expect(node.core.term).toBe(2)
+    for (const voter of [2, 3, 4]) node.receive(voteFrom(voter, 1))
+    expect(node.core.role).toBe('candidate')
   })
 
   it('a candidate counts its own vote only when it is durable', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1]) })
-    lone.diskHeld = true
-    lone.tick(0)
-    expect(lone.core.role).toBe('candidate')
-    lone.flush()
-    expect(lone.core.role).toBe('leader')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1]) })
+    node.diskHeld = true
+    node.tick(0)
+    expect(node.core.role).toBe('candidate')
+    node.flush()
+    expect(node.core.role).toBe('leader')
   })
 
   it('a candidate sends nothing before its vote is durable, so a crash leaves no trace of it', () => {
-    const lone = new LoneCore(plain)
-    lone.diskHeld = true
-    lone.tick(1000)
-    expect(lone.sent).toEqual([])
-    lone.crash()
-    expect([lone.core.term, lone.core.votedFor]).toEqual([0, null])
+    const node = new IsolatedCore(plain)
+    node.diskHeld = true
+    node.tick(1000)
+    expect(node.sent).toEqual([])
+    node.crash()
+    expect([node.core.term, node.core.votedFor]).toEqual([0, null])
   })
 
   it('a member votes for the first candidate of a term only, and repeats that vote on request', () => {
-    const lone = new LoneCore(plain)
-    lone.receive(voteRequest(2, 1))
-    lone.receive(voteRequest(3, 1))
-    lone.receive(voteRequest(2, 1))
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore(plain)
+    node.receive(voteRequest(2, 1))
+    node.receive(voteRequest(3, 1))
+    node.receive(voteRequest(2, 1))
+    expect(node.outbox()).toMatchObject([
       { to: 2, granted: true },
       { to: 3, granted: false },
       { to: 2, granted: true },
@@ -153,50 +153,50 @@ describe('5.2 leader election', () => {
   })
 
   it('the vote survives a restart', () => {
-    const lone = new LoneCore(plain)
-    lone.receive(voteRequest(2, 1))
-    lone.crash()
-    lone.receive(voteRequest(3, 1))
-    expect(lone.outbox()).toMatchObject([{ granted: false }])
+    const node = new IsolatedCore(plain)
+    node.receive(voteRequest(2, 1))
+    node.crash()
+    node.receive(voteRequest(3, 1))
+    expect(node.outbox()).toMatchObject([{ granted: false }])
   })
 
   it('a vote is sent only when it is durable', () => {
     // The term is already durable, so only the vote needs a write.
-    const lone = new LoneCore({ ...plain, term: 1 })
-    lone.diskHeld = true
-    lone.receive(voteRequest(2, 1))
-    expect(lone.sent).toEqual([])
-    lone.flush()
-    expect(lone.disk.hardState).toEqual({ term: 1, votedFor: 2 })
-    expect(lone.outbox()).toMatchObject([{ granted: true }])
+    const node = new IsolatedCore({ ...plain, term: 1 })
+    node.diskHeld = true
+    node.receive(voteRequest(2, 1))
+    expect(node.sent).toEqual([])
+    node.flush()
+    expect(node.disk.hardState).toEqual({ term: 1, votedFor: 2 })
+    expect(node.outbox()).toMatchObject([{ granted: true }])
   })
 
   it('a vote is not sent if the term has changed by the time it is durable', () => {
-    const lone = new LoneCore(plain)
-    lone.diskHeld = true
-    lone.receive(voteRequest(2, 1))
-    lone.receive(heartbeatFrom(3, 2))
-    lone.flush()
-    expect(lone.sentTypes()).toEqual(['heartbeatResponse'])
+    const node = new IsolatedCore(plain)
+    node.diskHeld = true
+    node.receive(voteRequest(2, 1))
+    node.receive(heartbeatFrom(3, 2))
+    node.flush()
+    expect(node.sentTypes()).toEqual(['heartbeatResponse'])
   })
 
   it('a leader that steps down keeps its vote, and does not vote again in that term', () => {
-    const lone = new LoneCore({ preVote: false }).lead()
-    lone.tick(1000)
-    expect([lone.core.role, lone.core.term, lone.core.votedFor]).toEqual(['follower', 1, 1])
-    lone.outbox()
-    lone.receive(voteRequest(2, 1, { last: [9, 1] }))
-    expect(lone.outbox()).toMatchObject([{ granted: false }])
+    const node = new IsolatedCore({ preVote: false }).lead()
+    node.tick(1000)
+    expect([node.core.role, node.core.term, node.core.votedFor]).toEqual(['follower', 1, 1])
+    node.outbox()
+    node.receive(voteRequest(2, 1, { last: [9, 1] }))
+    expect(node.outbox()).toMatchObject([{ granted: false }])
   })
 
   it('adopting a later term does not use up the vote', () => {
-    const lone = new LoneCore({ ...plain, log: [3] })
-    lone.receive(voteRequest(2, 4, { last: [0, 0] }))
-    expect([lone.core.term, lone.core.votedFor]).toEqual([4, null])
-    lone.outbox()
-    lone.receive(voteRequest(2, 4, { last: [0, 0] }))
-    lone.receive(voteRequest(3, 4, { last: [1, 3] }))
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore({ ...plain, log: [3] })
+    node.receive(voteRequest(2, 4, { last: [0, 0] }))
+    expect([node.core.term, node.core.votedFor]).toEqual([4, null])
+    node.outbox()
+    node.receive(voteRequest(2, 4, { last: [0, 0] }))
+    node.receive(voteRequest(3, 4, { last: [1, 3] }))
+    expect(node.outbox()).toMatchObject([
       { to: 2, granted: false },
       { to: 3, granted: true },
     ])
@@ -204,40 +204,40 @@ describe('5.2 leader election', () => {
 
   it('a candidate that hears the leader of its term becomes its follower', () => {
     for (const message of [appendFrom(2, 1), heartbeatFrom(2, 1)]) {
-      const lone = new LoneCore(plain)
-      lone.tick(1000)
-      lone.receive(message)
-      expect([lone.core.role, lone.core.leaderId, lone.core.term]).toEqual(['follower', 2, 1])
+      const node = new IsolatedCore(plain)
+      node.tick(1000)
+      node.receive(message)
+      expect([node.core.role, node.core.leaderId, node.core.term]).toEqual(['follower', 2, 1])
     }
   })
 
   it('a candidate ignores a leader of an earlier term', () => {
-    const lone = new LoneCore({ ...plain, term: 5 })
-    lone.tick(1000)
-    lone.receive(appendFrom(2, 5))
-    expect([lone.core.role, lone.core.term]).toEqual(['candidate', 6])
+    const node = new IsolatedCore({ ...plain, term: 5 })
+    node.tick(1000)
+    node.receive(appendFrom(2, 5))
+    expect([node.core.role, node.core.term]).toEqual(['candidate', 6])
   })
 
   it('an election without a winner is followed by another one, in a new term', () => {
-    const lone = new LoneCore(plain)
-    for (let i = 0; i < 3; i++) lone.tick(1000)
-    expect([lone.core.role, lone.core.term]).toEqual(['candidate', 3])
+    const node = new IsolatedCore(plain)
+    for (let i = 0; i < 3; i++) node.tick(1000)
+    expect([node.core.role, node.core.term]).toEqual(['candidate', 3])
   })
 
   it('a new leader sends appends immediately, which prevents another election', () => {
-    const lone = new LoneCore(plain)
-    lone.tick(1000)
-    lone.outbox()
-    lone.receive(voteFrom(2, 1))
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore(plain)
+    node.tick(1000)
+    node.outbox()
+    node.receive(voteFrom(2, 1))
+    expect(node.outbox()).toMatchObject([
       { type: 'appendEntries', to: 2 },
       { type: 'appendEntries', to: 3 },
     ])
   })
 
   it('a leader stops with an error if it sees another leader of its term', () => {
-    const lone = new LoneCore(plain).lead()
-    expect(() => lone.receive(heartbeatFrom(2, 1))).toThrow(/one leader per term/)
+    const node = new IsolatedCore(plain).lead()
+    expect(() => node.receive(heartbeatFrom(2, 1))).toThrow(/one leader per term/)
   })
 
   it('election timeouts differ from member to member and from one election to the next', () => {
@@ -253,13 +253,13 @@ describe('5.2 leader election', () => {
 })
 
 describe('5.2 the election timer is reset only by', () => {
-  const deadlineAfter = (message: Parameters<LoneCore['receive']>[0]): boolean => {
-    const lone = new LoneCore({ ...plain, term: 3, log: [3] })
-    lone.receive(heartbeatFrom(2, 3))
-    lone.nowMs += 200
-    const before = lone.core.deadlineMs()
-    lone.receive(message)
-    return lone.core.deadlineMs() > before
+  const deadlineAfter = (message: Parameters<IsolatedCore['receive']>[0]): boolean => {
+    const node = new IsolatedCore({ ...plain, term: 3, log: [3] })
+    node.receive(heartbeatFrom(2, 3))
+    node.nowMs += 200
+    const before = node.core.deadlineMs()
+    node.receive(message)
+    return node.core.deadlineMs() > before
   }
 
   it.each([
@@ -286,21 +286,21 @@ describe('5.4.1 the election restriction', () => {
     [[], [0, 0], true],
   ] as const)('a member with the log %j votes for a candidate whose log ends at %j: %s', (log, last, granted) => {
     for (const preVote of [false, true]) {
-      const lone = new LoneCore({ ...plain, log })
-      lone.receive(voteRequest(2, 9, { last, preVote }))
-      expect(lone.outbox()).toMatchObject([{ granted }])
+      const node = new IsolatedCore({ ...plain, log })
+      node.receive(voteRequest(2, 9, { last, preVote }))
+      expect(node.outbox()).toMatchObject([{ granted }])
     }
   })
 
   it('uses the last index and term of the snapshot when the log is empty', () => {
-    const lone = new LoneCore({ ...plain, log: [1, 2, 2] })
-    lone.receive(heartbeatFrom(2, 2, 3))
-    lone.step({ type: 'snapshotTaken', meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
-    expect([lone.core.firstIndex, lone.core.lastIndex, lone.core.lastTerm]).toEqual([4, 3, 2])
-    lone.outbox()
-    lone.receive(voteRequest(2, 9, { last: [2, 2] }))
-    lone.receive(voteRequest(3, 9, { last: [3, 2] }))
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore({ ...plain, log: [1, 2, 2] })
+    node.receive(heartbeatFrom(2, 2, 3))
+    node.step({ type: 'snapshotTaken', meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
+    expect([node.core.firstIndex, node.core.lastIndex, node.core.lastTerm]).toEqual([4, 3, 2])
+    node.outbox()
+    node.receive(voteRequest(2, 9, { last: [2, 2] }))
+    node.receive(voteRequest(3, 9, { last: [3, 2] }))
+    expect(node.outbox()).toMatchObject([
       { to: 2, granted: false },
       { to: 3, granted: true },
     ])
@@ -309,62 +309,62 @@ describe('5.4.1 the election restriction', () => {
 
 describe('thesis 9.6 pre-vote', () => {
   it('raises no term, writes nothing, and starts a real election only with a majority', () => {
-    const lone = new LoneCore()
-    lone.diskHeld = true
-    lone.tick(1000)
-    expect([lone.core.role, lone.core.term, lone.disk.pending.length]).toEqual(['preCandidate', 0, 0])
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore()
+    node.diskHeld = true
+    node.tick(1000)
+    expect([node.core.role, node.core.term, node.disk.pending.length]).toEqual(['preCandidate', 0, 0])
+    expect(node.outbox()).toMatchObject([
       { preVote: true, term: 1, to: 2 },
       { preVote: true, term: 1, to: 3 },
     ])
-    lone.receive(voteFrom(2, 1, { preVote: true }))
-    expect([lone.core.role, lone.core.term]).toEqual(['candidate', 1])
+    node.receive(voteFrom(2, 1, { preVote: true }))
+    expect([node.core.role, node.core.term]).toEqual(['candidate', 1])
   })
 
   it('does not count granted pre-votes as votes', () => {
-    const lone = new LoneCore({ configuration: configurationOf([1, 2, 3, 4, 5]) })
-    lone.tick(1000)
-    for (const id of [2, 3]) lone.receive(voteFrom(id, 1, { preVote: true }))
-    expect(lone.core.role).toBe('candidate')
-    for (const id of [4, 5]) lone.receive(voteFrom(id, 1, { preVote: true }))
-    expect(lone.core.role).toBe('candidate')
+    const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3, 4, 5]) })
+    node.tick(1000)
+    for (const id of [2, 3]) node.receive(voteFrom(id, 1, { preVote: true }))
+    expect(node.core.role).toBe('candidate')
+    for (const id of [4, 5]) node.receive(voteFrom(id, 1, { preVote: true }))
+    expect(node.core.role).toBe('candidate')
   })
 
   it('can be granted to two candidates, and changes neither term nor vote', () => {
-    const lone = new LoneCore()
-    lone.receive(voteRequest(2, 1, { preVote: true }))
-    lone.receive(voteRequest(3, 1, { preVote: true }))
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore()
+    node.receive(voteRequest(2, 1, { preVote: true }))
+    node.receive(voteRequest(3, 1, { preVote: true }))
+    expect(node.outbox()).toMatchObject([
       { to: 2, granted: true, term: 1 },
       { to: 3, granted: true, term: 1 },
     ])
-    expect([lone.core.term, lone.core.votedFor, lone.core.role]).toEqual([0, null, 'follower'])
+    expect([node.core.term, node.core.votedFor, node.core.role]).toEqual([0, null, 'follower'])
   })
 
   it('tells a pre-candidate with an old term the current one, so that it does not retry forever', () => {
-    const lone = new LoneCore({ term: 8 })
-    lone.receive(voteRequest(2, 3, { preVote: true }))
-    lone.receive(voteRequest(3, 8, { preVote: true }))
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore({ term: 8 })
+    node.receive(voteRequest(2, 3, { preVote: true }))
+    node.receive(voteRequest(3, 8, { preVote: true }))
+    expect(node.outbox()).toMatchObject([
       { to: 2, granted: false, term: 8 },
       { to: 3, granted: false, term: 8 },
     ])
   })
 
   it('moves the pre-candidate to the later term of a rejection', () => {
-    const lone = new LoneCore()
-    lone.tick(1000)
-    lone.receive(voteFrom(2, 8, { preVote: true, granted: false }))
-    expect([lone.core.role, lone.core.term]).toEqual(['follower', 8])
+    const node = new IsolatedCore()
+    node.tick(1000)
+    node.receive(voteFrom(2, 8, { preVote: true, granted: false }))
+    expect([node.core.role, node.core.term]).toEqual(['follower', 8])
   })
 
   it('is granted by a pre-candidate, which has forgotten its leader', () => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(3, 1))
-    lone.tick(1000)
-    lone.outbox()
-    lone.receive(voteRequest(2, 2, { preVote: true }))
-    expect(lone.outbox()).toMatchObject([{ granted: true }])
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(3, 1))
+    node.tick(1000)
+    node.outbox()
+    node.receive(voteRequest(2, 2, { preVote: true }))
+    expect(node.outbox()).toMatchObject([{ granted: true }])
   })
 
   it('two of three members elect a leader again after the third is gone', () => {
@@ -385,60 +385,60 @@ describe('thesis 9.6 pre-vote', () => {
 
 describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
   it('a leader that hears no majority for an election timeout steps down', () => {
-    const lone = new LoneCore({ configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
+    const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
     for (let i = 0; i < 10; i++) {
-      lone.tick(100)
-      lone.receive(heartbeatAnswer(2, 1))
+      node.tick(100)
+      node.receive(heartbeatAnswer(2, 1))
     }
-    expect(lone.core.role).toBe('follower')
+    expect(node.core.role).toBe('follower')
   })
 
   it('a leader that hears a majority stays', () => {
-    const lone = new LoneCore({ configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
+    const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
     for (let i = 0; i < 50; i++) {
-      lone.tick(100)
-      for (const id of [2, 3]) lone.receive(heartbeatAnswer(id, 1))
+      node.tick(100)
+      for (const id of [2, 3]) node.receive(heartbeatAnswer(id, 1))
     }
-    expect(lone.core.role).toBe('leader')
+    expect(node.core.role).toBe('leader')
   })
 
   it('responses of learners and non-members do not count towards check-quorum', () => {
-    const lone = new LoneCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
+    const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
     for (let i = 0; i < 10; i++) {
-      lone.tick(100)
-      for (const id of [4, 5]) lone.receive(heartbeatAnswer(id, 1))
+      node.tick(100)
+      for (const id of [4, 5]) node.receive(heartbeatAnswer(id, 1))
     }
-    expect(lone.core.role).toBe('follower')
+    expect(node.core.role).toBe('follower')
   })
 
   it('a follower that hears its leader does not answer a candidate of a later term, and refuses a pre-vote', () => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(2, 1))
-    lone.outbox()
-    lone.nowMs += 249
-    lone.receive(voteRequest(3, 5, { last: [9, 9] }))
-    expect([lone.outbox(), lone.core.term]).toEqual([[], 1])
-    lone.receive(voteRequest(3, 5, { last: [9, 9], preVote: true }))
-    expect(lone.outbox()).toMatchObject([{ granted: false }])
-    lone.nowMs += 1
-    lone.receive(voteRequest(3, 5, { last: [9, 9] }))
-    expect(lone.outbox()).toMatchObject([{ granted: true, term: 5 }])
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(2, 1))
+    node.outbox()
+    node.nowMs += 249
+    node.receive(voteRequest(3, 5, { last: [9, 9] }))
+    expect([node.outbox(), node.core.term]).toEqual([[], 1])
+    node.receive(voteRequest(3, 5, { last: [9, 9], preVote: true }))
+    expect(node.outbox()).toMatchObject([{ granted: false }])
+    node.nowMs += 1
+    node.receive(voteRequest(3, 5, { last: [9, 9] }))
+    expect(node.outbox()).toMatchObject([{ granted: true, term: 5 }])
   })
 
   it('a leader ignores a vote request of a later term, but steps down for a response of that term', () => {
-    const lone = new LoneCore().lead()
-    lone.receive(voteRequest(3, 5, { last: [9, 9] }))
-    expect([lone.core.role, lone.core.term, lone.sent]).toEqual(['leader', 1, []])
-    lone.receive(heartbeatAnswer(3, 5))
-    expect([lone.core.role, lone.core.term]).toEqual(['follower', 5])
+    const node = new IsolatedCore().lead()
+    node.receive(voteRequest(3, 5, { last: [9, 9] }))
+    expect([node.core.role, node.core.term, node.sent]).toEqual(['leader', 1, []])
+    node.receive(heartbeatAnswer(3, 5))
+    expect([node.core.role, node.core.term]).toEqual(['follower', 5])
   })
 
   it('stickiness does not apply to the target of a transfer', () => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(2, 1))
-    lone.outbox()
-    lone.receive(voteRequest(3, 2, { transfer: 9 }))
-    expect(lone.outbox()).toMatchObject([{ granted: true }])
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(2, 1))
+    node.outbox()
+    node.receive(voteRequest(3, 2, { transfer: 9 }))
+    expect(node.outbox()).toMatchObject([{ granted: true }])
   })
 })
 
@@ -447,58 +447,58 @@ describe('thesis 3.10 leadership transfer', () => {
     ({ type: 'timeoutNow', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), untilRound }) as const
 
   it('the target campaigns immediately, without a pre-vote, and marks its requests as a transfer', () => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(2, 1))
-    lone.outbox()
-    lone.receive(timeoutNow(2, 1))
-    expect([lone.core.role, lone.core.term]).toEqual(['candidate', 2])
-    expect(lone.outbox()).toMatchObject([
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(2, 1))
+    node.outbox()
+    node.receive(timeoutNow(2, 1))
+    expect([node.core.role, node.core.term]).toEqual(['candidate', 2])
+    expect(node.outbox()).toMatchObject([
       { preVote: false, transfer: 9 },
       { preVote: false, transfer: 9 },
     ])
   })
 
   it('TimeoutNow is ignored by a learner, and from any sender but the current leader', () => {
-    const lone = new LoneCore()
-    lone.receive(heartbeatFrom(2, 2))
-    lone.receive(timeoutNow(2, 1))
-    lone.receive(timeoutNow(3, 2))
-    expect(lone.core.role).toBe('follower')
-    const learner = new LoneCore({ configuration: configurationOf([2, 3], [1]) })
+    const node = new IsolatedCore()
+    node.receive(heartbeatFrom(2, 2))
+    node.receive(timeoutNow(2, 1))
+    node.receive(timeoutNow(3, 2))
+    expect(node.core.role).toBe('follower')
+    const learner = new IsolatedCore({ configuration: configurationOf([2, 3], [1]) })
     learner.receive(heartbeatFrom(2, 2))
     learner.receive(timeoutNow(2, 2))
     expect(learner.core.role).toBe('follower')
   })
 
   it('the leader refuses proposals during a transfer, and gives up after an election timeout', () => {
-    const lone = new LoneCore({ checkQuorum: false }).lead()
-    lone.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
-    lone.propose('x')
-    expect(lone.proposals).toMatchObject([{ refused: 'TRANSFER_IN_PROGRESS' }])
-    lone.tick(250)
-    expect(lone.transfers).toMatchObject([{ ref: 1, refused: 'TRANSFER_FAILED' }])
-    lone.propose('y')
-    expect(lone.proposals[1]).toMatchObject({ index: 2 })
+    const node = new IsolatedCore({ checkQuorum: false }).lead()
+    node.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
+    node.propose('x')
+    expect(node.proposals).toMatchObject([{ refused: 'TRANSFER_IN_PROGRESS' }])
+    node.tick(250)
+    expect(node.transfers).toMatchObject([{ ref: 1, refused: 'TRANSFER_FAILED' }])
+    node.propose('y')
+    expect(node.proposals[1]).toMatchObject({ index: 2 })
   })
 
   it('the leader sends TimeoutNow only when the target has the whole log', () => {
-    const lone = new LoneCore().lead()
-    lone.propose('x')
-    lone.receive(ackFrom(2, 1, 1))
-    lone.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
-    expect(lone.sentTypes()).not.toContain('timeoutNow')
-    lone.receive(ackFrom(2, 1, 2))
-    expect(lone.last('timeoutNow')).toMatchObject({ to: 2, term: 1 })
+    const node = new IsolatedCore().lead()
+    node.propose('x')
+    node.receive(ackFrom(2, 1, 1))
+    node.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
+    expect(node.sentTypes()).not.toContain('timeoutNow')
+    node.receive(ackFrom(2, 1, 2))
+    expect(node.last('timeoutNow')).toMatchObject({ to: 2, term: 1 })
   })
 
   it('allows one transfer at a time, only to a voter, and completes a transfer to the leader itself immediately', () => {
-    const lone = new LoneCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
-    lone.step({ type: 'transfer', ref: 1, target: asMemberId(1) })
-    lone.step({ type: 'transfer', ref: 2, target: asMemberId(4) })
-    lone.step({ type: 'transfer', ref: 3, target: asMemberId(9) })
-    lone.step({ type: 'transfer', ref: 4, target: asMemberId(2) })
-    lone.step({ type: 'transfer', ref: 5, target: asMemberId(3) })
-    expect(lone.transfers).toMatchObject([
+    const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
+    node.step({ type: 'transfer', ref: 1, target: asMemberId(1) })
+    node.step({ type: 'transfer', ref: 2, target: asMemberId(4) })
+    node.step({ type: 'transfer', ref: 3, target: asMemberId(9) })
+    node.step({ type: 'transfer', ref: 4, target: asMemberId(2) })
+    node.step({ type: 'transfer', ref: 5, target: asMemberId(3) })
+    expect(node.transfers).toMatchObject([
       { target: 1 },
       { refused: 'INVALID' },
       { refused: 'INVALID' },
@@ -511,10 +511,10 @@ describe('thesis 3.10 leadership transfer', () => {
       [2, { target: 2 }],
       [3, { refused: 'TRANSFER_FAILED' }],
     ] as const) {
-      const lone = new LoneCore().lead()
-      lone.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
-      lone.receive(heartbeatFrom(winner, 2))
-      expect(lone.transfers).toMatchObject([outcome])
+      const node = new IsolatedCore().lead()
+      node.step({ type: 'transfer', ref: 1, target: asMemberId(2) })
+      node.receive(heartbeatFrom(winner, 2))
+      expect(node.transfers).toMatchObject([outcome])
     }
   })
 })

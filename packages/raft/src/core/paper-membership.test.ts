@@ -9,11 +9,11 @@ import {
   command,
   heartbeatAnswer,
   heartbeatFrom,
-  LoneCore,
+  IsolatedCore,
   snapshotOf,
   voteFrom,
   voteRequest,
-} from './lone-core.test-support.js'
+} from './isolated-core.test-support.js'
 import { DEFAULT_ELECTION_TIMEOUT_MS } from './options.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
@@ -32,90 +32,90 @@ const configurationEntry = (index: number, term: number, configuration: Configur
 })
 
 let refs = 1000
-const configure = (lone: LoneCore, configuration: Configuration): void => {
+const configure = (node: IsolatedCore, configuration: Configuration): void => {
   const proposal = { ref: ++refs, type: EntryType.configuration, payload: encodeConfiguration(configuration) }
-  lone.step({ type: 'propose', proposals: [proposal] })
+  node.step({ type: 'propose', proposals: [proposal] })
 }
 
 /** Returns the leader of term 1, with its no-op committed. */
-const settledLeader = (voters: readonly number[] = [1, 2, 3], learners: readonly number[] = []): LoneCore => {
-  const lone = new LoneCore({ ...plain, configuration: configurationOf(voters, learners) }).lead()
-  for (const id of voters.slice(1)) lone.receive(ackFrom(id, 1, 1))
-  lone.outbox()
-  return lone
+const settledLeader = (voters: readonly number[] = [1, 2, 3], learners: readonly number[] = []): IsolatedCore => {
+  const node = new IsolatedCore({ ...plain, configuration: configurationOf(voters, learners) }).lead()
+  for (const id of voters.slice(1)) node.receive(ackFrom(id, 1, 1))
+  node.outbox()
+  return node
 }
 
 describe('6 and thesis 4.1 configurations', () => {
   it('take effect, with their quorum, as soon as their entry is appended', () => {
-    const lone = settledLeader()
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    expect(lone.core.configuration.voters).toEqual([1, 2, 3, 4])
-    expect(lone.core.peers().map(({ id }) => id)).toEqual([2, 3, 4])
+    const node = settledLeader()
+    configure(node, configurationOf([1, 2, 3, 4]))
+    expect(node.core.configuration.voters).toEqual([1, 2, 3, 4])
+    expect(node.core.peers().map(({ id }) => id)).toEqual([2, 3, 4])
     // Two of three are no longer enough.
-    lone.receive(ackFrom(2, 1, 2))
-    expect(lone.core.commitIndex).toBe(1)
-    lone.receive(ackFrom(4, 1, 2))
-    expect(lone.core.commitIndex).toBe(2)
+    node.receive(ackFrom(2, 1, 2))
+    expect(node.core.commitIndex).toBe(1)
+    node.receive(ackFrom(4, 1, 2))
+    expect(node.core.commitIndex).toBe(2)
   })
 
   it('are reverted when their entry is truncated', () => {
-    const lone = new LoneCore({ ...plain, log: [1] })
-    lone.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))] }))
-    expect(lone.core.configuration.voters).toHaveLength(4)
-    lone.receive(appendFrom(3, 3, { prev: [1, 1], terms: [3] }))
-    expect(lone.core.configuration.voters).toHaveLength(3)
+    const node = new IsolatedCore({ ...plain, log: [1] })
+    node.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))] }))
+    expect(node.core.configuration.voters).toHaveLength(4)
+    node.receive(appendFrom(3, 3, { prev: [1, 1], terms: [3] }))
+    expect(node.core.configuration.voters).toHaveLength(3)
   })
 
   it('survive a restart, in the log and in the snapshot', () => {
-    const lone = new LoneCore({ ...plain, log: [1] })
-    lone.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))], commit: 2 }))
-    lone.crash()
-    expect(lone.core.configuration.voters).toHaveLength(4)
-    const meta = snapshotOf(2, 2, lone.core.configurationAt(asIndex(2)))
-    lone.receive(heartbeatFrom(2, 2, 2))
-    lone.disk.writeSnapshot(meta)
-    lone.step({ type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(3) })
-    lone.crash()
-    expect([lone.core.firstIndex, lone.core.configuration.voters.length]).toEqual([3, 4])
+    const node = new IsolatedCore({ ...plain, log: [1] })
+    node.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))], commit: 2 }))
+    node.crash()
+    expect(node.core.configuration.voters).toHaveLength(4)
+    const meta = snapshotOf(2, 2, node.core.configurationAt(asIndex(2)))
+    node.receive(heartbeatFrom(2, 2, 2))
+    node.disk.writeSnapshot(meta)
+    node.step({ type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(3) })
+    node.crash()
+    expect([node.core.firstIndex, node.core.configuration.voters.length]).toEqual([3, 4])
   })
 
   it('are looked up by index, so a snapshot never gets a newer one', () => {
-    const lone = settledLeader()
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    expect(lone.core.configurationAt(asIndex(1)).voters).toEqual([1, 2, 3])
-    expect(lone.core.configurationAt(asIndex(2)).voters).toEqual([1, 2, 3, 4])
+    const node = settledLeader()
+    configure(node, configurationOf([1, 2, 3, 4]))
+    expect(node.core.configurationAt(asIndex(1)).voters).toEqual([1, 2, 3])
+    expect(node.core.configurationAt(asIndex(2)).voters).toEqual([1, 2, 3, 4])
   })
 
   it('change one at a time', () => {
-    const lone = settledLeader()
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    configure(lone, configurationOf([1, 2, 3, 4, 5]))
-    expect(lone.proposals).toMatchObject([{ index: 2 }, { refused: 'INVALID' }])
-    for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 2))
-    configure(lone, configurationOf([1, 2, 3, 4, 5]))
-    expect(lone.proposals[2]).toMatchObject({ index: 3 })
+    const node = settledLeader()
+    configure(node, configurationOf([1, 2, 3, 4]))
+    configure(node, configurationOf([1, 2, 3, 4, 5]))
+    expect(node.proposals).toMatchObject([{ index: 2 }, { refused: 'INVALID' }])
+    for (const id of [2, 3]) node.receive(ackFrom(id, 1, 2))
+    configure(node, configurationOf([1, 2, 3, 4, 5]))
+    expect(node.proposals[2]).toMatchObject({ index: 3 })
   })
 
   it('change one at a time even within one batch of proposals', () => {
-    const lone = settledLeader()
+    const node = settledLeader()
     const payload = encodeConfiguration(configurationOf([1, 2, 3, 4]))
-    lone.step({ type: 'propose', proposals: [1, 2].map((ref) => ({ ref, type: EntryType.configuration, payload })) })
-    expect(lone.proposals.map((outcome) => 'index' in outcome)).toEqual([false, true])
+    node.step({ type: 'propose', proposals: [1, 2].map((ref) => ({ ref, type: EntryType.configuration, payload })) })
+    expect(node.proposals.map((outcome) => 'index' in outcome)).toEqual([false, true])
   })
 
   it('do not change before the leader has committed an entry of its term', () => {
-    const lone = new LoneCore(plain).lead()
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    expect(lone.proposals).toMatchObject([{ refused: 'INVALID' }])
-    lone.receive(ackFrom(2, 1, 1))
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    expect(lone.proposals[1]).toMatchObject({ index: 2 })
+    const node = new IsolatedCore(plain).lead()
+    configure(node, configurationOf([1, 2, 3, 4]))
+    expect(node.proposals).toMatchObject([{ refused: 'INVALID' }])
+    node.receive(ackFrom(2, 1, 1))
+    configure(node, configurationOf([1, 2, 3, 4]))
+    expect(node.proposals[1]).toMatchObject({ index: 2 })
   })
 
   it('leave the progress of the remaining peers unchanged', () => {
-    const lone = settledLeader()
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    expect(lone.core.peers()).toMatchObject([
+    const node = settledLeader()
+    configure(node, configurationOf([1, 2, 3, 4]))
+    expect(node.core.peers()).toMatchObject([
       { id: 2, matchIndex: 1, state: 'replicate' },
       { id: 3, matchIndex: 1, state: 'replicate' },
       { id: 4, matchIndex: 0, state: 'probe' },
@@ -123,242 +123,242 @@ describe('6 and thesis 4.1 configurations', () => {
   })
 
   it('exclude removed members from the quorum', () => {
-    const lone = settledLeader([1, 2, 3, 4, 5])
-    configure(lone, configurationOf([1, 2, 3, 4]))
-    for (let i = 0; i < 3; i++) lone.receive(ackFrom(5, 1, 2))
-    lone.receive(ackFrom(2, 1, 2))
-    expect(lone.core.commitIndex).toBe(1)
-    lone.receive(ackFrom(3, 1, 2))
-    expect(lone.core.commitIndex).toBe(2)
+    const node = settledLeader([1, 2, 3, 4, 5])
+    configure(node, configurationOf([1, 2, 3, 4]))
+    for (let i = 0; i < 3; i++) node.receive(ackFrom(5, 1, 2))
+    node.receive(ackFrom(2, 1, 2))
+    expect(node.core.commitIndex).toBe(1)
+    node.receive(ackFrom(3, 1, 2))
+    expect(node.core.commitIndex).toBe(2)
   })
 })
 
 describe('6 joint consensus', () => {
   it('commits only with a majority of each half', () => {
-    const lone = settledLeader()
-    configure(lone, joint([1, 4, 5], [1, 2, 3]))
-    lone.receive(ackFrom(2, 1, 2))
-    lone.receive(ackFrom(3, 1, 2))
-    expect(lone.core.commitIndex).toBe(1)
-    lone.receive(ackFrom(4, 1, 2))
-    expect(lone.core.commitIndex).toBe(2)
+    const node = settledLeader()
+    configure(node, joint([1, 4, 5], [1, 2, 3]))
+    node.receive(ackFrom(2, 1, 2))
+    node.receive(ackFrom(3, 1, 2))
+    expect(node.core.commitIndex).toBe(1)
+    node.receive(ackFrom(4, 1, 2))
+    expect(node.core.commitIndex).toBe(2)
   })
 
   it('elects with a majority of each half', () => {
-    const lone = new LoneCore({ ...plain, configuration: joint([1, 4, 5], [1, 2, 3]) })
-    lone.tick(1000)
-    expect(lone.outbox().map(({ to }) => to)).toEqual([2, 3, 4, 5])
-    for (const id of [4, 5]) lone.receive(voteFrom(id, 1))
-    expect(lone.core.role).toBe('candidate')
-    lone.receive(voteFrom(2, 1))
-    expect(lone.core.role).toBe('leader')
+    const node = new IsolatedCore({ ...plain, configuration: joint([1, 4, 5], [1, 2, 3]) })
+    node.tick(1000)
+    expect(node.outbox().map(({ to }) => to)).toEqual([2, 3, 4, 5])
+    for (const id of [4, 5]) node.receive(voteFrom(id, 1))
+    expect(node.core.role).toBe('candidate')
+    node.receive(voteFrom(2, 1))
+    expect(node.core.role).toBe('leader')
   })
 
   it('is left by the leader as soon as it is committed', () => {
-    const lone = settledLeader()
-    configure(lone, joint([1, 2, 4], [1, 2, 3]))
-    for (const id of [2, 4]) lone.receive(ackFrom(id, 1, 2))
-    expect(lone.core.configuration).toMatchObject({ voters: [1, 2, 4], votersOutgoing: [] })
-    expect(lone.core.lastIndex).toBe(3)
-    expect(lone.core.peers().map(({ id }) => id)).toEqual([2, 4])
+    const node = settledLeader()
+    configure(node, joint([1, 2, 4], [1, 2, 3]))
+    for (const id of [2, 4]) node.receive(ackFrom(id, 1, 2))
+    expect(node.core.configuration).toMatchObject({ voters: [1, 2, 4], votersOutgoing: [] })
+    expect(node.core.lastIndex).toBe(3)
+    expect(node.core.peers().map(({ id }) => id)).toEqual([2, 4])
   })
 
   it('is completed by the next leader if the first one fails', () => {
-    const lone = new LoneCore({ ...plain, log: [1] })
-    lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, joint([1, 4], [1, 2]))] }))
-    lone.lead()
-    for (const id of [2, 4]) lone.receive(ackFrom(id, 2, 3))
-    expect(lone.core.configuration).toMatchObject({ voters: [1, 4], votersOutgoing: [] })
+    const node = new IsolatedCore({ ...plain, log: [1] })
+    node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, joint([1, 4], [1, 2]))] }))
+    node.lead()
+    for (const id of [2, 4]) node.receive(ackFrom(id, 2, 3))
+    expect(node.core.configuration).toMatchObject({ voters: [1, 4], votersOutgoing: [] })
   })
 })
 
 describe('thesis 4.2.1 learners', () => {
   it('receive the log', () => {
-    const lone = settledLeader([1, 2], [3])
-    lone.propose('x')
-    lone.receive(heartbeatAnswer(3, 1))
-    expect(lone.sent.some(({ type, to }) => type === 'appendEntries' && to === 3)).toBe(true)
+    const node = settledLeader([1, 2], [3])
+    node.propose('x')
+    node.receive(heartbeatAnswer(3, 1))
+    expect(node.sent.some(({ type, to }) => type === 'appendEntries' && to === 3)).toBe(true)
   })
 
   it('never campaign', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
-    lone.tick(10_000)
-    expect([lone.core.role, lone.core.term, lone.core.deadlineMs()]).toEqual(['follower', 0, Infinity])
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
+    node.tick(10_000)
+    expect([node.core.role, node.core.term, node.core.deadlineMs()]).toEqual(['follower', 0, Infinity])
   })
 
   it('grant votes, because they may have been promoted without knowing it', () => {
     for (const configuration of [configurationOf([2, 3], [1]), configurationOf([2, 3])]) {
-      const lone = new LoneCore({ ...plain, configuration })
-      lone.receive(voteRequest(2, 1))
-      expect(lone.last('requestVoteResponse').granted).toBe(true)
+      const node = new IsolatedCore({ ...plain, configuration })
+      node.receive(voteRequest(2, 1))
+      expect(node.last('requestVoteResponse').granted).toBe(true)
     }
   })
 
   it('retry an unanswered ReadIndex request after a timeout, without spinning', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
-    lone.receive(heartbeatFrom(2, 1))
-    lone.step({ type: 'read', ref: 1 })
-    lone.outbox()
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
+    node.receive(heartbeatFrom(2, 1))
+    node.step({ type: 'read', ref: 1 })
+    node.outbox()
     for (let i = 0; i < 5; i++) {
-      lone.tick(DEFAULT_ELECTION_TIMEOUT_MS / 2)
-      lone.receive(heartbeatFrom(2, 1))
-      expect(lone.outbox(), 'it is early').toMatchObject([{ type: 'heartbeatResponse' }])
-      lone.tick(DEFAULT_ELECTION_TIMEOUT_MS / 2)
-      expect(lone.outbox()).toMatchObject([{ type: 'readIndexRequest', to: 2 }])
-      expect(lone.core.deadlineMs()).toBeGreaterThan(lone.nowMs)
+      node.tick(DEFAULT_ELECTION_TIMEOUT_MS / 2)
+      node.receive(heartbeatFrom(2, 1))
+      expect(node.outbox(), 'it is early').toMatchObject([{ type: 'heartbeatResponse' }])
+      node.tick(DEFAULT_ELECTION_TIMEOUT_MS / 2)
+      expect(node.outbox()).toMatchObject([{ type: 'readIndexRequest', to: 2 }])
+      expect(node.core.deadlineMs()).toBeGreaterThan(node.nowMs)
     }
   })
 })
 
 describe('thesis 4.2.2 removing the leader', () => {
   it('the leader does not count itself in a configuration that excludes it', () => {
-    const lone = settledLeader()
-    configure(lone, configurationOf([2, 3]))
-    lone.receive(ackFrom(2, 1, 2))
-    expect(lone.core.commitIndex).toBe(1)
-    lone.receive(ackFrom(3, 1, 2))
-    expect(lone.core.commitIndex).toBe(2)
+    const node = settledLeader()
+    configure(node, configurationOf([2, 3]))
+    node.receive(ackFrom(2, 1, 2))
+    expect(node.core.commitIndex).toBe(1)
+    node.receive(ackFrom(3, 1, 2))
+    expect(node.core.commitIndex).toBe(2)
   })
 
   it('the leader steps down once its removal commits, and sends the commit index to its peers', () => {
-    const lone = settledLeader()
-    configure(lone, configurationOf([2, 3]))
-    expect(lone.core.role).toBe('leader')
-    lone.outbox()
-    for (const id of [2, 3]) lone.receive(ackFrom(id, 1, 2))
-    expect(lone.core.role).toBe('follower')
-    expect(lone.outbox().filter(({ type }) => type === 'heartbeat')).toMatchObject([
+    const node = settledLeader()
+    configure(node, configurationOf([2, 3]))
+    expect(node.core.role).toBe('leader')
+    node.outbox()
+    for (const id of [2, 3]) node.receive(ackFrom(id, 1, 2))
+    expect(node.core.role).toBe('follower')
+    expect(node.outbox().filter(({ type }) => type === 'heartbeat')).toMatchObject([
       { to: 2, commit: 2 },
       { to: 3, commit: 2 },
     ])
-    lone.tick(10_000)
-    expect(lone.core.role).toBe('follower')
+    node.tick(10_000)
+    expect(node.core.role).toBe('follower')
   })
 
   it('a voter that an uncommitted configuration leaves out still campaigns, without counting itself', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
-    lone.receive(heartbeatFrom(2, 1, 1))
-    lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))] }))
-    lone.tick(1000)
-    expect(lone.core.role).toBe('candidate')
-    lone.receive(voteFrom(2, 2))
-    expect(lone.core.role).toBe('candidate')
-    lone.receive(voteFrom(3, 2))
-    expect(lone.core.role).toBe('leader')
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
+    node.receive(heartbeatFrom(2, 1, 1))
+    node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))] }))
+    node.tick(1000)
+    expect(node.core.role).toBe('candidate')
+    node.receive(voteFrom(2, 2))
+    expect(node.core.role).toBe('candidate')
+    node.receive(voteFrom(3, 2))
+    expect(node.core.role).toBe('leader')
   })
 
   it('a removed voter also campaigns after a restart loses its commit index, because the remaining voter needs its log', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([2], [1]) })
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([2], [1]) })
     const steps = [joint([1, 2], [2]), configurationOf([1, 2]), joint([2], [1, 2]), configurationOf([2])]
-    lone.receive(appendFrom(2, 1, { entries: steps.map((step, at) => configurationEntry(at + 1, 1, step)), commit: 3 }))
-    lone.crash()
-    lone.tick(1000)
-    expect([lone.core.commitIndex, lone.core.role]).toEqual([0, 'candidate'])
+    node.receive(appendFrom(2, 1, { entries: steps.map((step, at) => configurationEntry(at + 1, 1, step)), commit: 3 }))
+    node.crash()
+    node.tick(1000)
+    expect([node.core.commitIndex, node.core.role]).toEqual([0, 'candidate'])
   })
 
   it('a voter whose removal is committed does not campaign', () => {
-    const lone = new LoneCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
-    lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))], commit: 2 }))
-    lone.tick(10_000)
-    expect([lone.core.role, lone.core.deadlineMs()]).toEqual(['follower', Infinity])
+    const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
+    node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))], commit: 2 }))
+    node.tick(10_000)
+    expect([node.core.role, node.core.deadlineMs()]).toEqual(['follower', Infinity])
   })
 })
 
 describe('8 and thesis 6.4 reads', () => {
-  const read = (lone: LoneCore): number => {
-    lone.step({ type: 'read', ref: ++refs })
+  const read = (node: IsolatedCore): number => {
+    node.step({ type: 'read', ref: ++refs })
     return refs
   }
 
   it('need responses from a majority to a round that began after them', () => {
-    const lone = settledLeader([1, 2, 3, 4, 5])
-    const ref = read(lone)
-    lone.receive(heartbeatAnswer(2, 1, 1))
-    expect(lone.reads).toEqual([])
-    lone.receive(heartbeatAnswer(2, 1, 1))
-    expect(lone.reads).toEqual([])
-    lone.receive(heartbeatAnswer(3, 1, 1))
-    expect(lone.reads).toEqual([{ ref, index: 1 }])
+    const node = settledLeader([1, 2, 3, 4, 5])
+    const ref = read(node)
+    node.receive(heartbeatAnswer(2, 1, 1))
+    expect(node.reads).toEqual([])
+    node.receive(heartbeatAnswer(2, 1, 1))
+    expect(node.reads).toEqual([])
+    node.receive(heartbeatAnswer(3, 1, 1))
+    expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
   it('are also confirmed by an append that carries the round', () => {
-    const lone = settledLeader()
-    const ref = read(lone)
-    lone.propose('x')
-    expect(lone.last('appendEntries').round).toBe(1)
-    lone.receive(ackFrom(2, 1, 2, 1))
-    expect(lone.reads).toEqual([{ ref, index: 1 }])
+    const node = settledLeader()
+    const ref = read(node)
+    node.propose('x')
+    expect(node.last('appendEntries').round).toBe(1)
+    node.receive(ackFrom(2, 1, 2, 1))
+    expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
   it('are not confirmed by responses to an earlier or unknown round', () => {
-    const lone = settledLeader()
-    read(lone)
-    lone.receive(heartbeatAnswer(2, 1, 1))
-    lone.reads = []
-    const ref = read(lone)
-    lone.receive(heartbeatAnswer(3, 1, 1))
-    lone.receive(heartbeatAnswer(3, 1, 0))
-    lone.receive(heartbeatAnswer(3, 1, 99))
-    expect(lone.reads).toEqual([])
-    lone.receive(heartbeatAnswer(3, 1, 2))
-    expect(lone.reads).toEqual([{ ref, index: 1 }])
+    const node = settledLeader()
+    read(node)
+    node.receive(heartbeatAnswer(2, 1, 1))
+    node.reads = []
+    const ref = read(node)
+    node.receive(heartbeatAnswer(3, 1, 1))
+    node.receive(heartbeatAnswer(3, 1, 0))
+    node.receive(heartbeatAnswer(3, 1, 99))
+    expect(node.reads).toEqual([])
+    node.receive(heartbeatAnswer(3, 1, 2))
+    expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
   it('wait until an entry of the leader’s term is committed', () => {
-    const lone = new LoneCore({ ...plain, log: [1, 1] }).lead()
-    const ref = read(lone)
-    expect(lone.sentTypes()).toEqual([])
-    lone.receive(ackFrom(2, 2, 3))
-    lone.receive(heartbeatAnswer(2, 2, 1))
-    expect(lone.reads).toEqual([{ ref, index: 3 }])
+    const node = new IsolatedCore({ ...plain, log: [1, 1] }).lead()
+    const ref = read(node)
+    expect(node.sentTypes()).toEqual([])
+    node.receive(ackFrom(2, 2, 3))
+    node.receive(heartbeatAnswer(2, 2, 1))
+    expect(node.reads).toEqual([{ ref, index: 3 }])
   })
 
   it('that arrive during a round share the next round and its index', () => {
-    const lone = settledLeader()
-    const first = read(lone)
-    lone.propose('x')
-    lone.receive(ackFrom(2, 1, 2))
-    const later = [read(lone), read(lone)]
-    lone.receive(heartbeatAnswer(3, 1, 1))
-    expect(lone.reads).toEqual([{ ref: first, index: 1 }])
-    lone.receive(heartbeatAnswer(3, 1, 2))
-    expect(lone.reads.slice(1)).toEqual(later.map((ref) => ({ ref, index: 2 })))
+    const node = settledLeader()
+    const first = read(node)
+    node.propose('x')
+    node.receive(ackFrom(2, 1, 2))
+    const later = [read(node), read(node)]
+    node.receive(heartbeatAnswer(3, 1, 1))
+    expect(node.reads).toEqual([{ ref: first, index: 1 }])
+    node.receive(heartbeatAnswer(3, 1, 2))
+    expect(node.reads.slice(1)).toEqual(later.map((ref) => ({ ref, index: 2 })))
   })
 
   it('are refused when leadership ends', () => {
-    const lone = settledLeader()
-    const ref = read(lone)
-    lone.receive(heartbeatFrom(3, 2))
-    expect(lone.reads).toMatchObject([{ ref, refused: 'NOT_LEADER' }])
+    const node = settledLeader()
+    const ref = read(node)
+    node.receive(heartbeatFrom(3, 2))
+    expect(node.reads).toMatchObject([{ ref, refused: 'NOT_LEADER' }])
   })
 
   it('are not confirmed by learners or non-members', () => {
-    const lone = settledLeader([1, 2, 3], [4])
-    read(lone)
-    for (const id of [4, 9]) lone.receive(heartbeatAnswer(id, 1, 1))
-    expect(lone.reads).toEqual([])
+    const node = settledLeader([1, 2, 3], [4])
+    read(node)
+    for (const id of [4, 9]) node.receive(heartbeatAnswer(id, 1, 1))
+    expect(node.reads).toEqual([])
   })
 
   it('are limited in number', () => {
-    const lone = new LoneCore({ ...plain, maxPendingReads: 2 }).lead()
-    for (let i = 0; i < 3; i++) read(lone)
-    expect(lone.reads).toMatchObject([{ refused: 'OVERLOADED' }])
+    const node = new IsolatedCore({ ...plain, maxPendingReads: 2 }).lead()
+    for (let i = 0; i < 3; i++) read(node)
+    expect(node.reads).toMatchObject([{ refused: 'OVERLOADED' }])
   })
 
   it('complete when the configuration shrinks so that the responses form a quorum', () => {
-    const lone = settledLeader([1, 2, 3, 4])
-    const ref = read(lone)
-    lone.receive(heartbeatAnswer(2, 1, 1))
-    expect(lone.reads).toEqual([])
-    configure(lone, configurationOf([1, 2, 3]))
-    expect(lone.reads).toEqual([{ ref, index: 1 }])
+    const node = settledLeader([1, 2, 3, 4])
+    const ref = read(node)
+    node.receive(heartbeatAnswer(2, 1, 1))
+    expect(node.reads).toEqual([])
+    configure(node, configurationOf([1, 2, 3]))
+    expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
   it('on a follower accept only the response of the leader to the pending request', () => {
-    const lone = new LoneCore(plain)
-    lone.receive(heartbeatFrom(2, 2))
-    const ref = read(lone)
-    const { request } = lone.last('readIndexRequest')
+    const node = new IsolatedCore(plain)
+    node.receive(heartbeatFrom(2, 2))
+    const ref = read(node)
+    const { request } = node.last('readIndexRequest')
     const answer = (from: number, term: number, number: number, index: number) =>
       ({
         type: 'readIndexResponse',
@@ -368,13 +368,13 @@ describe('8 and thesis 6.4 reads', () => {
         request: number,
         index: asIndex(index),
       }) as const
-    lone.receive(answer(3, 2, request, 7))
-    lone.receive(answer(2, 1, request, 7))
-    lone.receive(answer(2, 2, request - 1, 7))
-    expect(lone.reads).toEqual([])
-    lone.receive(answer(2, 2, request, 8))
-    lone.receive(answer(2, 2, request, 9))
-    expect(lone.reads).toEqual([{ ref, index: 8 }])
+    node.receive(answer(3, 2, request, 7))
+    node.receive(answer(2, 1, request, 7))
+    node.receive(answer(2, 2, request - 1, 7))
+    expect(node.reads).toEqual([])
+    node.receive(answer(2, 2, request, 8))
+    node.receive(answer(2, 2, request, 9))
+    expect(node.reads).toEqual([{ ref, index: 8 }])
   })
 
   it('on a follower use different request numbers after a restart', () => {
@@ -395,8 +395,8 @@ describe('8 and thesis 6.4 reads', () => {
   })
 
   it('on a follower without a leader are refused immediately', () => {
-    const lone = new LoneCore(plain)
-    const ref = read(lone)
-    expect(lone.reads).toEqual([{ ref, refused: 'NO_LEADER', leaderId: null }])
+    const node = new IsolatedCore(plain)
+    const ref = read(node)
+    expect(node.reads).toEqual([{ ref, refused: 'NO_LEADER', leaderId: null }])
   })
 })

@@ -15,13 +15,13 @@ const isMajority = (subset: readonly MemberId[], ids: readonly MemberId[]): bool
 const isQuorum = (subset: readonly MemberId[], { voters, votersOutgoing }: Configuration): boolean =>
   [voters, votersOutgoing].every((half) => half.length === 0 || isMajority(subset, half))
 
-const everybody = [1, 2, 3, 4, 5, 6, 7].map(asMemberId)
+const allIds = [1, 2, 3, 4, 5, 6, 7].map(asMemberId)
 
 const configurations = fc
   .record({
-    voters: fc.subarray(everybody),
-    outgoing: fc.oneof(fc.constant<MemberId[]>([]), fc.subarray(everybody)),
-    learners: fc.subarray(everybody),
+    voters: fc.subarray(allIds),
+    outgoing: fc.oneof(fc.constant<MemberId[]>([]), fc.subarray(allIds)),
+    learners: fc.subarray(allIds),
   })
   .map(({ voters, outgoing, learners }): Configuration => ({ ...foundingConfiguration([]), voters, votersOutgoing: outgoing, learners }))
 
@@ -33,11 +33,11 @@ describe('quorumValue', () => {
     fc.assert(
       fc.property(configurations, valuesOfAll, (configuration, values) => {
         const valueOf = (id: MemberId): number => values[id - 1] ?? 0
-        const quorums = subsets(everybody).filter((subset) => isQuorum(subset, configuration))
-        const nobodyVotes = configuration.voters.length + configuration.votersOutgoing.length === 0
+        const quorums = subsets(allIds).filter((subset) => isQuorum(subset, configuration))
+        const hasNoVoters = configuration.voters.length + configuration.votersOutgoing.length === 0
         const voting = (subset: readonly MemberId[]): readonly MemberId[] => subset.filter((id) => isVoter(configuration, id))
         const best = Math.max(...quorums.map((subset) => Math.min(...voting(subset).map(valueOf))))
-        expect(quorumValue(configuration, valueOf)).toBe(nobodyVotes ? Infinity : best)
+        expect(quorumValue(configuration, valueOf)).toBe(hasNoVoters ? Infinity : best)
       }),
       { numRuns: 500 },
     )
@@ -55,9 +55,9 @@ describe('quorumValue', () => {
 
   it('never falls when a value rises', () => {
     fc.assert(
-      fc.property(configurations, valuesOfAll, fc.constantFrom(...everybody), (configuration, values, riser) => {
+      fc.property(configurations, valuesOfAll, fc.constantFrom(...allIds), (configuration, values, raised) => {
         const before = quorumValue(configuration, (id) => values[id - 1] ?? 0)
-        const after = quorumValue(configuration, (id) => (values[id - 1] ?? 0) + (id === riser ? 5 : 0))
+        const after = quorumValue(configuration, (id) => (values[id - 1] ?? 0) + (id === raised ? 5 : 0))
         expect(after).toBeGreaterThanOrEqual(before)
       }),
     )
@@ -81,7 +81,7 @@ describe('majorityValue', () => {
   it('is Infinity without members', () => expect(majorityValue([], () => 0)).toBe(Infinity))
 
   it('accepts -Infinity for members that have never responded', () => {
-    expect(majorityValue(everybody.slice(0, 3), (id) => (id === 1 ? 7 : -Infinity))).toBe(-Infinity)
+    expect(majorityValue(allIds.slice(0, 3), (id) => (id === 1 ? 7 : -Infinity))).toBe(-Infinity)
   })
 })
 
@@ -94,8 +94,8 @@ describe('voteResult', () => {
         (configuration, given) => {
           const votes = new Map<MemberId, boolean>()
           for (const [position, vote] of given.entries()) if (vote !== null) votes.set(asMemberId(position + 1), vote)
-          const granted = everybody.filter((id) => votes.get(id) === true)
-          const possible = everybody.filter((id) => votes.get(id) !== false)
+          const granted = allIds.filter((id) => votes.get(id) === true)
+          const possible = allIds.filter((id) => votes.get(id) !== false)
           const expected = isQuorum(granted, configuration) ? 'won' : isQuorum(possible, configuration) ? 'pending' : 'lost'
           expect(voteResult(configuration, votes)).toBe(expected)
         },

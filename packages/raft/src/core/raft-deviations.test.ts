@@ -1,7 +1,7 @@
 /** One test for each section of docs/raft-deviations.md that concerns the core. */
 import { describe, expect, it } from 'vitest'
 import { asIndex, asMemberId, asTerm } from '../types.js'
-import { appendFrom, command, heartbeatFrom, LoneCore, snapshotOf } from './lone-core.test-support.js'
+import { appendFrom, command, heartbeatFrom, IsolatedCore, snapshotOf } from './isolated-core.test-support.js'
 import type { AppendEntries, AppendEntriesResponse, Message } from './messages.js'
 import { TestCluster } from './test-cluster.test-support.js'
 
@@ -87,9 +87,9 @@ describe('appends are pipelined', () => {
     cluster.elect(1)
     cluster.settle()
     proposeMany(cluster, 1, 10)
-    const underWay = appendsTo(cluster, 2)
-    expect(underWay).toHaveLength(4)
-    cluster.queue = [...underWay].reverse().flatMap((message) => [message, message])
+    const inFlight = appendsTo(cluster, 2)
+    expect(inFlight).toHaveLength(4)
+    cluster.queue = [...inFlight].reverse().flatMap((message) => [message, message])
     for (let i = 0; i < 20; i++) {
       cluster.settle()
       cluster.advance(100)
@@ -186,14 +186,14 @@ describe('entries carry cluster time', () => {
   })
 
   it.each(['entries', 'a snapshot'])('ignores the time of an entry that %s replaced', (by) => {
-    const lone = new LoneCore({ log: [1] })
-    lone.receive(appendFrom(2, 1, { prev: [1, 1], entries: [{ ...command(2, 1), timeMs: 60_000 }] }))
-    if (by === 'entries') lone.receive(appendFrom(3, 2, { prev: [1, 1], entries: [{ ...command(2, 2), timeMs: 7 }] }))
+    const node = new IsolatedCore({ log: [1] })
+    node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [{ ...command(2, 1), timeMs: 60_000 }] }))
+    if (by === 'entries') node.receive(appendFrom(3, 2, { prev: [1, 1], entries: [{ ...command(2, 2), timeMs: 7 }] }))
     else {
-      lone.receive(heartbeatFrom(3, 2))
-      lone.step({ type: 'snapshotReceived', meta: { ...snapshotOf(2, 2), timeMs: 7 } })
+      node.receive(heartbeatFrom(3, 2))
+      node.step({ type: 'snapshotReceived', meta: { ...snapshotOf(2, 2), timeMs: 7 } })
     }
-    lone.lead()
-    expect(lone.disk.entries.at(-1)).toMatchObject({ index: 3, timeMs: 7 })
+    node.lead()
+    expect(node.disk.entries.at(-1)).toMatchObject({ index: 3, timeMs: 7 })
   })
 })

@@ -104,10 +104,10 @@ describe('reads on a follower', () => {
             }
             expect(reads.retryAtMs(retryAfterMs), 'a question is asked anew later, not at once').toBeGreaterThan(nowMs)
           } else if (step.kind === 'answer') {
-            const question = asked[step.pick]
-            const answered = question === undefined ? null : reads.answered(question.request)
+            const readRequest = asked[step.pick]
+            const answered = readRequest === undefined ? null : reads.answered(readRequest.request)
             for (const ref of answered?.refs ?? []) {
-              expect(ref).toBeLessThanOrEqual(question?.arrived ?? 0)
+              expect(ref).toBeLessThanOrEqual(readRequest?.arrived ?? 0)
               expect(open.delete(ref), 'answered once').toBe(true)
             }
           } else {

@@ -1,19 +1,19 @@
 /** Votes wait for a disk write, which can take longer than an election timeout. Elections must still finish. */
 import { describe, expect, it } from 'vitest'
-import { LoneCore, voteFrom, voteRequest } from './lone-core.test-support.js'
+import { IsolatedCore, voteFrom, voteRequest } from './isolated-core.test-support.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
 /** Longer than any randomized election timeout. */
 const LONG_MS = 600
 
 /** Returns a candidate of term 1 that has received no vote yet. */
-function candidate(size: number): LoneCore {
-  const lone = new LoneCore({ configuration: configurationOf(Array.from({ length: size }, (_, at) => at + 1)) })
-  lone.core.campaign(0)
-  lone.take()
-  for (let id = 2; lone.core.role === 'preCandidate'; id++) lone.receive(voteFrom(id, 1, { preVote: true }))
-  lone.outbox()
-  return lone
+function candidate(size: number): IsolatedCore {
+  const node = new IsolatedCore({ configuration: configurationOf(Array.from({ length: size }, (_, at) => at + 1)) })
+  node.core.campaign(0)
+  node.take()
+  for (let id = 2; node.core.role === 'preCandidate'; id++) node.receive(voteFrom(id, 1, { preVote: true }))
+  node.outbox()
+  return node
 }
 
 describe('an election on slow disks', () => {
@@ -29,40 +29,40 @@ describe('an election on slow disks', () => {
   })
 
   it('a single member waits for its own vote without starting another election', () => {
-    const lone = new LoneCore({ configuration: configurationOf([1]) })
-    lone.diskHeld = true
-    for (let times = 0; times < 10; times++) lone.tick(LONG_MS)
-    expect([lone.core.role, lone.core.term]).toEqual(['candidate', 1])
-    lone.flush()
-    expect([lone.core.role, lone.core.term]).toEqual(['leader', 1])
+    const node = new IsolatedCore({ configuration: configurationOf([1]) })
+    node.diskHeld = true
+    for (let times = 0; times < 10; times++) node.tick(LONG_MS)
+    expect([node.core.role, node.core.term]).toEqual(['candidate', 1])
+    node.flush()
+    expect([node.core.role, node.core.term]).toEqual(['leader', 1])
   })
 
   it('a candidate asks silent voters again in the same term, and counts a late vote', () => {
-    const lone = candidate(3)
-    lone.tick(LONG_MS)
-    expect(lone.outbox().map(({ type, to, term }) => [type, to, term])).toEqual([
+    const node = candidate(3)
+    node.tick(LONG_MS)
+    expect(node.outbox().map(({ type, to, term }) => [type, to, term])).toEqual([
       ['requestVote', 2, 1],
       ['requestVote', 3, 1],
     ])
-    lone.receive(voteFrom(3, 1))
-    expect([lone.core.role, lone.core.term]).toEqual(['leader', 1])
+    node.receive(voteFrom(3, 1))
+    expect([node.core.role, node.core.term]).toEqual(['leader', 1])
   })
 
   it('a candidate starts a new election after a rejection, because the vote may be split', () => {
-    const lone = candidate(5)
-    lone.receive(voteFrom(2, 1, { granted: false }))
-    lone.tick(LONG_MS)
-    expect(lone.core.role).toBe('preCandidate')
+    const node = candidate(5)
+    node.receive(voteFrom(2, 1, { granted: false }))
+    node.tick(LONG_MS)
+    expect(node.core.role).toBe('preCandidate')
   })
 
   it('a write that took an hour, as on a suspended machine, does not delay the next election that long', () => {
-    const lone = candidate(3)
-    lone.diskHeld = true
-    lone.receive(voteRequest(2, 2))
-    lone.nowMs += 3_600_000
-    lone.flush()
-    lone.receive(voteRequest(2, 2))
-    lone.tick(20 * 250)
-    expect(lone.core.role).toBe('preCandidate')
+    const node = candidate(3)
+    node.diskHeld = true
+    node.receive(voteRequest(2, 2))
+    node.nowMs += 3_600_000
+    node.flush()
+    node.receive(voteRequest(2, 2))
+    node.tick(20 * 250)
+    expect(node.core.role).toBe('preCandidate')
   })
 })

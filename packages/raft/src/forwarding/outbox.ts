@@ -115,7 +115,7 @@ export class ForwardOutbox<Result> {
     this.#giveUpAtMs = Infinity
     const commands = nowMs >= this.#resendAtMs ? this.#takeOverdue(nowMs) : []
     for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
-      if (next.stage === 'queued' && !this.#hasRoomFor(next.payload)) break
+      if (next.stage === 'queued' && !this.#fitsWindow(next.payload)) break
       this.#dequeue()
       if (next.stage === 'done') continue
       this.#markSent(next, nowMs)
@@ -217,7 +217,7 @@ export class ForwardOutbox<Result> {
     for (const command of this.#sent.values()) this.fail(command, isAbsent(command.sequence, command.payload) ? refusal : unknown)
   }
 
-  #hasRoomFor({ length }: Uint8Array): boolean {
+  #fitsWindow({ length }: Uint8Array): boolean {
     if (this.#sent.size === 0) return true
     const fits = this.#sent.size < MAX_UNACKNOWLEDGED && this.#sentBytes + length <= MAX_UNACKNOWLEDGED_BYTES
     return fits && this.#nextSequence - this.#floor < MAX_SEQUENCE_SPAN

@@ -74,7 +74,7 @@ describe('LogState and PositionIndex', () => {
               const entry = entryOf(from + at, term, 10)
               naive.put(entry)
               state.append(entry)
-              positions.note(entry.index, 1 + Math.floor(file.length / 30), file.length * 50)
+              positions.record(entry.index, 1 + Math.floor(file.length / 30), file.length * 50)
               file.push(entry)
             }
           }

@@ -18,7 +18,7 @@ export class PositionIndex {
   #lastIndex = 0
 
   /** Called for every entry record in the order of the log. */
-  note(index: number, segment: number, offset: number): void {
+  record(index: number, segment: number, offset: number): void {
     let newest = this.#checkpoints.at(-1)
     const continues = index === this.#lastIndex + 1
     if (!continues) {

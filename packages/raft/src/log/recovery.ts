@@ -222,7 +222,7 @@ class Recovery {
     if (entry.type === EntryType.configuration) this.#configurations.push({ index, configuration: configurationAt(entry.payload, where()) })
     state.append(entry)
     state.evict(this.#options.cacheBytes, Number.POSITIVE_INFINITY)
-    this.#positions.note(index, segment, offset)
+    this.#positions.record(index, segment, offset)
   }
 
   #applyHardState(next: HardState, where: string): void {

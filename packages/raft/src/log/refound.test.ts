@@ -180,7 +180,7 @@ describe('a fault at each storage operation while forcing a new cluster', () => 
     await refound(run)
     points.push(run.fork())
     const random = new SeededRandom(SEED)
-    let [old, young] = [0, 0]
+    let [old, recent] = [0, 0]
     for (const [number, disk] of points.entries()) {
       disk.crash(mode, random)
       const { identity } = await survey(disk)
@@ -190,7 +190,7 @@ describe('a fault at each storage operation while forcing a new cluster', () => 
           expect(await recoveredState(await openStorage(disk.fork(), OPTIONS))).toEqual(wanted)
           // A second attempt succeeds, whatever the first one left.
           await refound(disk)
-        } else young += 1
+        } else recent += 1
         const storage = await openNew(disk)
         const found = await recoveredState(storage)
         expect({ ...found, entries: found.entries.length }).toEqual({ ...wanted, entries: wanted.entries.length })
@@ -203,7 +203,7 @@ describe('a fault at each storage operation while forcing a new cluster', () => 
       }
     }
     expect(old).toBeGreaterThan(40)
-    expect(young).toBeGreaterThan(0)
+    expect(recent).toBeGreaterThan(0)
   })
 
   it('leaves a usable store after an I/O error', async () => {

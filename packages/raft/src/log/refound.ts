@@ -97,8 +97,10 @@ async function copyLog(options: RefoundOptions, old: ReadStore, home: string): P
   )
   try {
     for await (const entry of withCommands(entriesAfter(options, old, head.lastIndex), head, options.commands ?? [])) {
-      const room = writer.addEntry(entry.type === EntryType.configuration ? { ...entry, type: EntryType.noop, payload: NOTHING } : entry)
-      if (room !== null) await room
+      const flushing = writer.addEntry(
+        entry.type === EntryType.configuration ? { ...entry, type: EntryType.noop, payload: NOTHING } : entry,
+      )
+      if (flushing !== null) await flushing
     }
     await writer.flush()
     writer.mark()

@@ -171,11 +171,11 @@ export class SegmentWriter {
     }
     writer.mark()
     await syncOrFail(writer.#requireActive().handle)
-    writer.#noteDurable()
+    writer.#recordDurable()
     return writer
   }
 
-  #noteDurable(): void {
+  #recordDurable(): void {
     this.durable.term = this.#tail.hardState.term
     this.durable.sequence = this.#nextSequence
     this.durable.lastTerm = this.#tail.lastTerm
@@ -252,7 +252,7 @@ export class SegmentWriter {
     if (record.type === 'hardState') this.#tail.hardState = record.hardState
     if (record.type !== 'entry') return
     const { index, term, timeMs } = record.entry
-    this.positions.note(index, segment, offset)
+    this.positions.record(index, segment, offset)
     this.#tail.lastIndex = index
     this.#tail.lastTerm = term
     this.#tail.timeMs = timeMs
@@ -290,7 +290,7 @@ export class SegmentWriter {
       this.#nextBatch += 1
       this.#nextSequence = this.#encoder.nextSequence
       this.#encoder.begin(this.#nextSequence)
-      this.#noteDurable()
+      this.#recordDurable()
       if (active.offset * 2 > active.info.capacity) this.#options.spares.prepare()
     })
   }
@@ -346,7 +346,7 @@ export class SegmentWriter {
     this.#nextSequence = again?.nextSequence ?? encoder.nextSequence
     for (const { record, offset } of again?.places ?? []) this.#count(record, segment, offset)
     this.#encoder.begin(this.#nextSequence)
-    this.#noteDurable()
+    this.#recordDurable()
     // Reopened, so that errors report the new file name.
     this.#active = { info, handle: await fileSystem.open(this.#path(info), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
   }
@@ -374,7 +374,7 @@ export class SegmentWriter {
       const oldest = this.#segments[0]
       if (oldest === undefined || oldest.number >= keepFrom) break
       this.#segments.shift()
-      const reusable = oldest.readers === 0 && oldest.capacity === segmentBytes && retired.length < spares.room
+      const reusable = oldest.readers === 0 && oldest.capacity === segmentBytes && retired.length < spares.freeSlots
       if (reusable) retired.push(await spares.retire(this.#path(oldest)))
       else await fileSystem.remove(this.#path(oldest))
     }

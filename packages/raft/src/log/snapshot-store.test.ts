@@ -183,14 +183,14 @@ function fail(): never {
 }
 
 describe('received snapshots', () => {
-  const pieces = (file: Uint8Array, size: number): [number, Uint8Array][] =>
+  const chunksOfFile = (file: Uint8Array, size: number): [number, Uint8Array][] =>
     Array.from({ length: Math.ceil(file.length / size) }, (_, at) => [at * size, file.subarray(at * size, (at + 1) * size)])
 
   it('resume after duplicates, gaps and a restart, and are installed only by persist', async () => {
     const disk = new MemoryFileSystem()
     let storage = await openStorage(disk)
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
-    const [first, second, third, ...rest] = pieces(file, 600)
+    const [first, second, third, ...rest] = chunksOfFile(file, 600)
     if (first === undefined || second === undefined || third === undefined) throw new Error('the file is too short')
     expect(await storage.snapshots.receive(meta, ...first, false)).toBe(600)
     expect(await storage.snapshots.receive(meta, ...first, false)).toBe(600)

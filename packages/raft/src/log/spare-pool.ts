@@ -36,7 +36,7 @@ export class SparePool {
   }
 
   /** How many more files the pool would keep. */
-  get room(): number {
+  get freeSlots(): number {
     return Math.max(0, MAX_SPARES - this.#ready.length)
   }
 

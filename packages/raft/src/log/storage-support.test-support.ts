@@ -79,9 +79,9 @@ export async function stateOf(storage: Storage, meta: SnapshotMeta): Promise<Uin
 export async function allEntries(storage: Storage, first: number, last: number, maxBytes = 500): Promise<Entry[]> {
   const entries: Entry[] = []
   for (let next = first; next <= last; next = first + entries.length) {
-    const piece = await storage.readEntries(asIndex(next), asIndex(last), maxBytes)
-    if (piece.length === 0) throw new Error(`entry ${next} cannot be read`)
-    entries.push(...piece)
+    const batch = await storage.readEntries(asIndex(next), asIndex(last), maxBytes)
+    if (batch.length === 0) throw new Error(`entry ${next} cannot be read`)
+    entries.push(...batch)
   }
   return entries
 }

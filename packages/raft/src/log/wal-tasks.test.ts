@@ -23,10 +23,10 @@ const VOTE = hardStateOf(2, 3)
 
 async function momentsOf(disk: MemoryFileSystem, work: () => Promise<unknown>): Promise<MemoryFileSystem[]> {
   const moments: MemoryFileSystem[] = []
-  const note = () => void moments.push(disk.fork(), disk.fork(), disk.fork())
-  disk.beforeOperation = note
+  const forkDisk = () => void moments.push(disk.fork(), disk.fork(), disk.fork())
+  disk.beforeOperation = forkDisk
   await work()
-  note()
+  forkDisk()
   for (const [seed, moment] of moments.entries()) moment.crash('torn', new SeededRandom(seed))
   return moments
 }

@@ -195,8 +195,8 @@ export class Wal {
       if (effect.installSnapshot !== null) await this.#install(effect.installSnapshot)
       if (effect.hardState !== null) await this.#writer.addHardState(effect.hardState)
       for (const entry of effect.entries) {
-        const room = this.#writer.addEntry(entry)
-        if (room !== null) await room
+        const flushing = this.#writer.addEntry(entry)
+        if (flushing !== null) await flushing
       }
       if (effect.compactBelow !== null) compactBelow = effect.compactBelow
     }

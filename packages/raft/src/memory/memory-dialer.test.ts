@@ -55,19 +55,19 @@ describe('MemoryStreams', () => {
     fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 10 }), fc.array(fc.uint8Array({ maxLength: 50 })), (seed, maxPieceBytes, writes) => {
         const { clock, streams } = setup({ maxPieceBytes }, seed)
-        const got: number[] = []
+        const received: number[] = []
         streams.listen('sink', () => ({
           onOpen: () => undefined,
           onData: (bytes) => {
             expect(bytes.length).toBeLessThanOrEqual(maxPieceBytes)
-            got.push(...bytes)
+            received.push(...bytes)
           },
           onClose: () => undefined,
         }))
         const connection = streams.dialer().dial('sink', { onOpen: () => undefined, onData: () => undefined, onClose: () => undefined })
         for (const bytes of writes) connection.write(bytes)
         clock.runDue()
-        expect(got).toEqual(writes.flatMap((bytes) => [...bytes]))
+        expect(received).toEqual(writes.flatMap((bytes) => [...bytes]))
       }),
     )
   })

@@ -52,7 +52,7 @@ export class MemoryStreams {
     const wire: Wire = {
       carry: (run) => this.#carry(endpoint, run),
       defer: (run) => this.#clock.defer(run),
-      cutUp: (bytes) => this.#cutUp(bytes),
+      cutUp: (bytes) => this.#split(bytes),
     }
     const dialled = new MemoryConnection(handlers, wire)
     this.#carry(endpoint, () => {
@@ -70,16 +70,16 @@ export class MemoryStreams {
     })
   }
 
-  #cutUp(bytes: Uint8Array): Uint8Array[] {
-    const pieces: Uint8Array[] = []
+  #split(bytes: Uint8Array): Uint8Array[] {
+    const chunks: Uint8Array[] = []
     for (let at = 0; at < bytes.length; ) {
       const limit = Math.min(this.conditions.maxPieceBytes, bytes.length - at)
       const whole = this.conditions.maxPieceBytes >= bytes.length
       const length = whole ? limit : 1 + Math.floor(this.#random.next() * limit)
-      pieces.push(bytes.slice(at, at + length))
+      chunks.push(bytes.slice(at, at + length))
       at += length
     }
-    return pieces
+    return chunks
   }
 }
 
@@ -189,10 +189,10 @@ class MemoryConnection implements Connection {
   }
 
   #transmit(other: MemoryConnection, bytes: Uint8Array): void {
-    for (const piece of this.#wire.cutUp(bytes)) {
+    for (const chunk of this.#wire.cutUp(bytes)) {
       this.#wire.carry(() => {
-        this.#buffered -= piece.length
-        if (!other.closed) other.#handlers?.onData(piece)
+        this.#buffered -= chunk.length
+        if (!other.closed) other.#handlers?.onData(chunk)
       })
     }
   }

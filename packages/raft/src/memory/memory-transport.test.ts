@@ -79,19 +79,19 @@ describe('MemoryNetwork', () => {
 
   it('partitions into groups and isolates', async () => {
     const { clock, network, received, send } = await threeMembers()
-    const everybody = () => {
+    const connectAll = () => {
       received.length = 0
       for (const from of ids) for (const to of ids) if (from !== to) send(from, to, 0)
       clock.runDue()
       return received.map((line) => line.slice(0, 3))
     }
     network.partition([one, two], [three])
-    expect(everybody()).toEqual(['1>2', '2>1'])
+    expect(connectAll()).toEqual(['1>2', '2>1'])
     network.heal()
     network.isolate(one)
-    expect(everybody()).toEqual(['2>3', '3>2'])
+    expect(connectAll()).toEqual(['2>3', '3>2'])
     network.restore(one, two)
-    expect(everybody()).toEqual(['1>2', '2>3', '3>2'])
+    expect(connectAll()).toEqual(['1>2', '2>3', '3>2'])
   })
 
   it('drops messages that a filter rejects', async () => {
@@ -130,11 +130,11 @@ describe('MemoryNetwork', () => {
   it('delivers a copy of the sent bytes', async () => {
     const { clock, transports } = await threeMembers()
     const message = Uint8Array.of(1)
-    let got: Uint8Array | null = null
-    await transports.get(three)?.start({ onMessage: (_from, bytes) => (got = bytes) })
+    let received: Uint8Array | null = null
+    await transports.get(three)?.start({ onMessage: (_from, bytes) => (received = bytes) })
     transports.get(one)?.send(three, 'append', message)
     clock.runDue()
-    expect(got).toEqual(message)
-    expect(got).not.toBe(message)
+    expect(received).toEqual(message)
+    expect(received).not.toBe(message)
   })
 })

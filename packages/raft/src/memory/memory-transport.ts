@@ -194,7 +194,7 @@ export class MemoryNetwork {
     const { minDelayMs, maxDelayMs, ordered, maxQueuedBytes } = this.conditions
     const delayMs = minDelayMs + this.#random.next() * (maxDelayMs - minDelayMs)
     const queue = this.#queueOf(packet)
-    if (!this.#makeRoom(queue, packet, maxQueuedBytes)) {
+    if (!this.#makeQueueSpace(queue, packet, maxQueuedBytes)) {
       this.#countersOf(packet.from).dropped += 1
       return
     }
@@ -207,7 +207,7 @@ export class MemoryNetwork {
   }
 
   /** The newest control message matters most; of appends the oldest, as those behind a gap would be refused anyway. */
-  #makeRoom(queue: LaneQueue, packet: Packet, maxQueuedBytes: number): boolean {
+  #makeQueueSpace(queue: LaneQueue, packet: Packet, maxQueuedBytes: number): boolean {
     if (packet.lane === 'control') {
       for (const oldest of queue.packets) {
         if (queue.bytes + packet.message.length <= maxQueuedBytes) break

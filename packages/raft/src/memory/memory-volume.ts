@@ -119,15 +119,15 @@ export class MemoryVolume<File extends MemoryFile> {
 
   /** Fills an empty volume with an independent copy, including what is not synced yet. */
   copyFrom(this: MemoryVolume<MemoryFile>, other: MemoryVolume<MemoryFile>): void {
-    const twins = new Map<MemoryFile, MemoryFile>()
-    const twinOf = (file: MemoryFile): MemoryFile => {
-      const twin = twins.get(file) ?? file.fork()
-      twins.set(file, twin)
-      return twin
+    const copies = new Map<MemoryFile, MemoryFile>()
+    const forkOf = (file: MemoryFile): MemoryFile => {
+      const copy = copies.get(file) ?? file.fork()
+      copies.set(file, copy)
+      return copy
     }
-    const copyOf = (names: Map<string, MemoryFile>) => new Map([...names].map(([name, file]) => [name, twinOf(file)]))
+    const copyOf = (names: Map<string, MemoryFile>) => new Map([...names].map(([name, file]) => [name, forkOf(file)]))
     for (const [path, { live, durable, pending, settled }] of other.directories) {
-      const changes = pending.map(({ from, to }) => ({ from, to: to && { name: to.name, file: twinOf(to.file) } }))
+      const changes = pending.map(({ from, to }) => ({ from, to: to && { name: to.name, file: forkOf(to.file) } }))
       this.directories.set(path, { live: copyOf(live), durable: copyOf(durable), pending: changes, settled })
     }
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { RaftCore } from '../core/core.js'
-import { ackFrom, appendFrom, heartbeatFrom, LoneCore, voteRequest } from '../core/lone-core.test-support.js'
+import { ackFrom, appendFrom, heartbeatFrom, IsolatedCore, voteRequest } from '../core/isolated-core.test-support.js'
 import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
 import { asIndex, asMemberId, asTerm } from '../types.js'
 import { Fence } from './fence.js'
@@ -37,7 +37,7 @@ describe('Fence', () => {
 })
 
 it('a leader that a fence deposes campaigns at once', () => {
-  const lone = new LoneCore().lead()
+  const lone = new IsolatedCore().lead()
   const fence = new Fence(asMemberId(3), NONCE)
   fence.receive(heartbeatFrom(1, 1))
   fence.receive(answer(1))
@@ -46,7 +46,7 @@ it('a leader that a fence deposes campaigns at once', () => {
 })
 
 it('the leader does not count the fenced member in the majority', () => {
-  const lone = new LoneCore().lead()
+  const lone = new IsolatedCore().lead()
   lone.receive(ackFrom(2, 1, 1))
   lone.outbox()
   const fence = new Fence(asMemberId(3), 77)
@@ -56,8 +56,8 @@ it('the leader does not count the fenced member in the majority', () => {
 })
 
 describe('a member with a vote floor', () => {
-  function afterReset(): LoneCore {
-    const lone = new LoneCore({ term: 6, votedFor: 2 })
+  function afterReset(): IsolatedCore {
+    const lone = new IsolatedCore({ term: 6, votedFor: 2 })
     lone.core = new RaftCore({ id: SELF, random: { next: () => 0 } }, { ...lone.disk.recover(), voteFloor: asTerm(6) }, 0)
     return lone
   }

@@ -132,9 +132,9 @@ describe('a durable state', () => {
     durables.eagerness = 1
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
-    for (let life = 0; life < 30; life++) {
+    for (let start = 0; start < 30; start++) {
       await cluster.leader()
-      await write(cluster, member, ...words(4 * life, 4 * life + 4))
+      await write(cluster, member, ...words(4 * start, 4 * start + 4))
       await cluster.crash(member)
       await cluster.restart(member)
     }

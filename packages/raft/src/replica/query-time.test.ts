@@ -32,14 +32,14 @@ async function costly(options: Parameters<typeof TestReplicas.open>[1] = {}) {
   }
   /** Runs until `reads` reads have finished. Returns the most queries in one event-loop iteration, including the current one. */
   const turnsUntil = async (reads: number): Promise<number> => {
-    let [most, before] = [0, 0]
+    let [peak, before] = [0, 0]
     do {
       await new Promise((resolve) => setImmediate(resolve))
-      most = Math.max(most, queries - before)
+      peak = Math.max(peak, queries - before)
       before = queries
       expect(now()).toBeLessThan(60_000)
     } while (outcomes.length < reads && step())
-    return most
+    return peak
   }
   return { cluster, replica, machine, outcomes, read, turnsUntil }
 }

@@ -138,20 +138,20 @@ describe('receiver', () => {
   const chunk = (offset: number, text: string, done = false) => ({ meta: metaOf(4), offset, data: bytesOf(text), done })
 
   it('stores one chunk at a time, in order', async () => {
-    let underWay = 0
-    let most = 0
+    let inFlight = 0
+    let peak = 0
     const offsets: number[] = []
     storage.receive = async (_meta, offset) => {
-      most = Math.max(most, ++underWay)
+      peak = Math.max(peak, ++inFlight)
       offsets.push(offset)
       await Promise.resolve()
-      underWay--
+      inFlight--
       return offset === 10 ? 'complete' : offset + 5
     }
     const receiver = new SnapshotReceiver(storage, hooks)
     for (const offset of [0, 5, 10]) receiver.store(chunk(offset, 'xxxxx', offset === 10))
     await clock.advanceAsync(0)
-    expect(most).toBe(1)
+    expect(peak).toBe(1)
     expect(offsets).toEqual([0, 5, 10])
     expect(inputs).toEqual([
       { type: 'chunkStored', meta: metaOf(4), nextOffset: 5 },

@@ -16,8 +16,8 @@ export const FRAME_HEADER_BYTES = 8
 export const MAGIC_BYTES = 8
 const MAGIC_LETTERS = 6
 /** What a socket hands over at once. */
-const PIECE_BYTES = 64 * 1024
-const MOST_AHEAD = 16
+const CHUNK_BYTES = 64 * 1024
+const MAX_GROWTH = 16
 const NOTHING = new Uint8Array(0)
 
 /** Starts a frame in `writer`. Write the body behind it, then call {@link endFrame} with the returned position. */
@@ -120,9 +120,9 @@ export class FrameDecoder {
   }
 
   /** Adds received bytes. They must not change afterwards. Throws MALFORMED or VERSION_MISMATCH for a wrong magic. */
-  push(piece: Uint8Array): void {
+  push(chunk: Uint8Array): void {
     if (this.#failure !== null) throw this.#failure
-    const rest = this.started ? piece : this.#matchMagic(piece)
+    const rest = this.started ? chunk : this.#matchMagic(chunk)
     if (rest.length === 0) return
     if (this.#start === this.#end) {
       this.#buffer = plainBytes(rest)
@@ -130,7 +130,7 @@ export class FrameDecoder {
       this.#end = rest.length
       this.#owned = false
     } else {
-      this.#gather(rest)
+      this.#append(rest)
     }
   }
 
@@ -158,41 +158,41 @@ export class FrameDecoder {
     return body
   }
 
-  #gather(piece: Uint8Array): void {
+  #append(chunk: Uint8Array): void {
     const have = this.#end - this.#start
-    const needed = have + piece.length
+    const needed = have + chunk.length
     // Never compacted in place: bodies before #start may have been handed out as views.
-    if (!this.#owned || this.#end + piece.length > this.#buffer.length) {
-      const larger = new Uint8Array(Math.max(needed, this.#room(have)))
+    if (!this.#owned || this.#end + chunk.length > this.#buffer.length) {
+      const larger = new Uint8Array(Math.max(needed, this.#capacityFor(have)))
       larger.set(this.#buffer.subarray(this.#start, this.#end))
       this.#buffer = larger
       this.#start = 0
       this.#end = have
       this.#owned = true
     }
-    this.#buffer.set(piece, this.#end)
-    this.#end += piece.length
+    this.#buffer.set(chunk, this.#end)
+    this.#end += chunk.length
   }
 
   /**
    * For the whole frame, and what may come with its end: then a large one is copied once. But not for much more than what has really come,
    * for somebody who only announces large frames.
    */
-  #room(have: number): number {
+  #capacityFor(have: number): number {
     const length = have < 4 ? 0 : readU32(this.#buffer, this.#start)
-    const whole = length > this.#maxBodyBytes ? 0 : length + FRAME_HEADER_BYTES + PIECE_BYTES
-    return Math.min(whole, have * MOST_AHEAD)
+    const whole = length > this.#maxBodyBytes ? 0 : length + FRAME_HEADER_BYTES + CHUNK_BYTES
+    return Math.min(whole, have * MAX_GROWTH)
   }
 
-  #matchMagic(piece: Uint8Array): Uint8Array {
+  #matchMagic(chunk: Uint8Array): Uint8Array {
     let at = 0
-    while (at < piece.length && this.#magicMatched < this.#magic.length) {
-      const byte = piece[at]
+    while (at < chunk.length && this.#magicMatched < this.#magic.length) {
+      const byte = chunk[at]
       if (byte !== this.#magic[this.#magicMatched]) this.#failMagic(byte)
       at += 1
       this.#magicMatched += 1
     }
-    return piece.subarray(at)
+    return chunk.subarray(at)
   }
 
   #failMagic(byte: number | undefined): never {

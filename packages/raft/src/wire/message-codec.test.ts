@@ -251,10 +251,10 @@ describe('message codec', () => {
   })
 
   it('encodes snapshot chunks only into buffers that the transport has released', () => {
-    const [piece] = fc.sample(installSnapshot, 1)
-    if (piece?.type !== 'installSnapshot') throw new Error('an InstallSnapshot was asked for')
-    const snapshot = { ...piece.snapshot, sizeBytes: 1_000_000 }
-    const encode = (fill: number) => encodeMessage({ ...piece, snapshot, offset: 0, data: new Uint8Array(100_000).fill(fill) })
+    const [chunk] = fc.sample(installSnapshot, 1)
+    if (chunk?.type !== 'installSnapshot') throw new Error('an InstallSnapshot was asked for')
+    const snapshot = { ...chunk.snapshot, sizeBytes: 1_000_000 }
+    const encode = (fill: number) => encodeMessage({ ...chunk, snapshot, offset: 0, data: new Uint8Array(100_000).fill(fill) })
     const first = encode(1)
     const second = encode(2)
     const copy = second.slice()
@@ -266,7 +266,7 @@ describe('message codec', () => {
     expect(second).toEqual(copy)
     // A released buffer that is too small is not used.
     reuseMessage(third)
-    expect(encodeMessage({ ...piece, snapshot, data: new Uint8Array(200_000) }).length).toBeGreaterThan(200_000)
+    expect(encodeMessage({ ...chunk, snapshot, data: new Uint8Array(200_000) }).length).toBeGreaterThan(200_000)
   })
 
   it('puts votes and heartbeats in the control lane, apart from bulk data', () => {

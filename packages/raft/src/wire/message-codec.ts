@@ -99,14 +99,14 @@ function encoded(message: Message): Uint8Array {
 /** Of messages that carry pieces of a snapshot. */
 const sentMemory: Uint8Array[] = []
 /** As many pieces as are under way to one peer. */
-const MOST_SENT_MEMORY = 16
+const MAX_SENT_BUFFERS = 16
 
 /**
  * A transport is done with a message of its snapshot lane, and so is everybody else: its memory is used for the next one. A state on its
  * way to a peer is gigabytes, and new memory for every piece makes the garbage collector go through everything several times a second.
  */
 export function reuseMessage({ buffer }: Uint8Array): void {
-  if (buffer.byteLength > COPY_LIMIT_BYTES && sentMemory.length < MOST_SENT_MEMORY) sentMemory.push(new Uint8Array(buffer))
+  if (buffer.byteLength > COPY_LIMIT_BYTES && sentMemory.length < MAX_SENT_BUFFERS) sentMemory.push(new Uint8Array(buffer))
 }
 
 function memoryOf(size: number): number | Uint8Array {
@@ -198,11 +198,11 @@ let last: { readonly entries: readonly Entry[]; readonly prevLogTerm: Term; read
 /** Where the entries of the message that was written last begin. */
 let entriesStart = 0
 /** Fewer are encoded as fast as copied. */
-const FEWEST_REPEATED = 4
+const MIN_REPEATED = 4
 
 function remember(message: AppendEntries, bytes: Uint8Array): void {
   const { entries, prevLogTerm } = message
-  if (entries.length >= FEWEST_REPEATED) last = { entries, prevLogTerm, bytes: bytes.subarray(entriesStart) }
+  if (entries.length >= MIN_REPEATED) last = { entries, prevLogTerm, bytes: bytes.subarray(entriesStart) }
 }
 
 /**
@@ -210,7 +210,7 @@ function remember(message: AppendEntries, bytes: Uint8Array): void {
  */
 function remembered({ entries, prevLogTerm, prevLogIndex, term }: AppendEntries): Uint8Array | null {
   const count = entries.length
-  if (last === null || count < FEWEST_REPEATED || last.entries.length !== count || last.prevLogTerm !== prevLogTerm) return null
+  if (last === null || count < MIN_REPEATED || last.entries.length !== count || last.prevLogTerm !== prevLogTerm) return null
   const newest = entries[count - 1]
   if (newest === undefined || newest.index !== prevLogIndex + count || newest.term > term) return null
   for (let at = 0; at < count; at++) if (entries[at] !== last.entries[at]) return null

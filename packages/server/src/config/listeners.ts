@@ -46,9 +46,9 @@ function withoutCovered(urls: readonly Url[]): readonly Url[] {
 /** Merges an https URL into the http URL of the same flag and address, so that the checks for a plain listener apply. */
 function withSharedPorts(urls: readonly ListenUrl[]): readonly ListenUrl[] {
   return urls.flatMap((url): readonly ListenUrl[] => {
-    const isTwin = ({ flag, at, tls }: ListenUrl): boolean =>
+    const isOtherScheme = ({ flag, at, tls }: ListenUrl): boolean =>
       flag === url.flag && (tls === true) !== (url.tls === true) && overlaps(at, url.at) && isSameAddress(at, url.at)
-    if (!urls.some(isTwin)) return [url]
+    if (!urls.some(isOtherScheme)) return [url]
     return url.tls === true ? [] : [{ ...url, alsoTls: true }]
   })
 }
@@ -99,10 +99,10 @@ export function readAdvertisedClient(settings: Settings): {
 } {
   const listened = readUrls(settings, 'listen-client-urls')
   const given = readUrls(settings, 'advertise-client-urls')
-  const vague = listened.find(({ at }) => at.path === undefined && (isWildcard(at.host) || at.port === 0))
-  if (given.length === 0 && vague !== undefined) {
-    const cause = vague.at.port === 0 ? 'uses port 0' : 'listens on all addresses'
-    throw configError(`--listen-client-urls ${formatUrl(vague)} ${cause}: set --advertise-client-urls to the URL that clients use`)
+  const unroutable = listened.find(({ at }) => at.path === undefined && (isWildcard(at.host) || at.port === 0))
+  if (given.length === 0 && unroutable !== undefined) {
+    const cause = unroutable.at.port === 0 ? 'uses port 0' : 'listens on all addresses'
+    throw configError(`--listen-client-urls ${formatUrl(unroutable)} ${cause}: set --advertise-client-urls to the URL that clients use`)
   }
   const rank = ({ at }: Url): number => Number(isLocalListener(at)) + Number(at.path !== undefined)
   const urls = (given.length > 0 ? given : listened).toSorted((a, b) => rank(a) - rank(b))

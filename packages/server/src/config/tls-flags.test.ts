@@ -8,7 +8,7 @@ const PEER = [
   '--peer-key-file=p.key',
   '--peer-trusted-ca-file=p-ca.pem',
 ]
-const DEMAND = ['--client-cert-auth', '--trusted-ca-file=c-ca.pem']
+const REQUIRE_CERTIFICATE = ['--client-cert-auth', '--trusted-ca-file=c-ca.pem']
 
 describe('the TLS flags', () => {
   it('configure client and peer TLS independently, and require peer certificates if a peer CA is set', () => {
@@ -17,7 +17,7 @@ describe('the TLS flags', () => {
     expect(parseConfig([], {})).toMatchObject({ clientTlsSetting: null, peerTlsSetting: null })
     expect(parseConfig(CLIENT, {})).toMatchObject({ clientTlsSetting: client, peerTlsSetting: null })
     expect(parseConfig(PEER, {})).toMatchObject({ clientTlsSetting: null, peerTlsSetting: peer })
-    expect(parseConfig([...CLIENT, ...DEMAND], {}).clientTlsSetting).toEqual({
+    expect(parseConfig([...CLIENT, ...REQUIRE_CERTIFICATE], {}).clientTlsSetting).toEqual({
       files: { cert: 'c.pem', key: 'c.key', ca: 'c-ca.pem' },
       demandCertificate: true,
     })
@@ -27,12 +27,14 @@ describe('the TLS flags', () => {
     const warnings = (...flags: string[]) => parseConfig([...CLIENT, ...flags], {}).warnings
     expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone does not require client certificates/)])
     expect(warnings('--advertise-client-urls=https://0.0.0.0:2379')).toEqual([expect.stringMatching(/names no host/)])
-    expect([warnings(), warnings(...DEMAND), warnings('--trusted-ca-file=ca.pem', '--client-cert-auth=false')].flat()).toEqual([])
+    expect([warnings(), warnings(...REQUIRE_CERTIFICATE), warnings('--trusted-ca-file=ca.pem', '--client-cert-auth=false')].flat()).toEqual(
+      [],
+    )
   })
 
   it('allow a non-loopback listener if client certificates are required', () => {
     const everywhere = ['--listen-client-urls=https://0.0.0.0:2379', '--advertise-client-urls=https://db.example.org:2379']
-    const config = parseConfig([...everywhere, ...CLIENT.slice(1), ...DEMAND], {})
+    const config = parseConfig([...everywhere, ...CLIENT.slice(1), ...REQUIRE_CERTIFICATE], {})
     expect(config).toMatchObject({ insecure: false, advertiseClient: 'db.example.org:2379' })
     expect(() => parseConfig([...everywhere, ...CLIENT.slice(1)], {})).toThrow(/has no authentication/)
     expect(parseConfig([...everywhere, ...CLIENT.slice(1), '--trusted-ca-file=ca'], {}).clientTlsSetting).toMatchObject({

@@ -56,7 +56,7 @@ export function readTlsSetting(
   for (const url of urls)
     if (url.tls !== true && url.flag !== 'listen-metrics-urls')
       settings.warnings.push(`--${url.flag} ${formatUrl(url)} accepts connections without TLS or a certificate`)
-  const demandCertificate = demandsCertificate(settings, side, urls)
+  const demandCertificate = requiresCertificate(settings, side, urls)
   if (side === 'peer' && given === null && demandCertificate)
     throw configError('--peer-auto-tls generates a certificate that --peer-trusted-ca-file would reject', 'Remove one of them.')
   const outgoing = readPair(settings, flags.outgoingCert, flags.outgoingKey)
@@ -105,7 +105,7 @@ function withoutTls(settings: Settings, side: Side): null {
   return null
 }
 
-function demandsCertificate(settings: Settings, side: Side, urls: readonly Url[]): boolean {
+function requiresCertificate(settings: Settings, side: Side, urls: readonly Url[]): boolean {
   const { ca, demand } = flagsOf(side)
   const restriction = restrictionOf(settings, side)
   if (settings.path(ca) === null) {

@@ -30,7 +30,7 @@ import {
 import { type ReplicaHooks, replicaOptions } from './member-replica.js'
 import { openMemberTables, tableRepairs } from './member-tables.js'
 import { exportHealth, metersOf, watchReplica } from './member-watch.js'
-import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
+import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 import { aloneAfterMs } from './own-directory.js'
 import { peerNetwork } from './peer-network.js'
 import { mayRename } from './rename.js'
@@ -82,7 +82,7 @@ interface Newest {
 
 export async function startMember(given: MemberOptions & StartOptions & EmbeddingOptions): Promise<StartedMember> {
   const options = withDefaults(given)
-  if (options.ports !== 'none') demandOpenFiles(openFileLimit())
+  if (options.ports !== 'none') requireOpenFiles(openFileLimit())
   const ports = nodePorts(options.dataDir)
   const { logger, clusterId, memberId, walDir, maxClusterVersion, fileSystem = ports.fileSystem } = options
   const health = new StorageHealth(ports.clock, logger)

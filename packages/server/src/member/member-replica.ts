@@ -15,7 +15,7 @@ const MAX_APPLY_ENTRIES = 256
  * The group commit delay, at the smallest value that a timer supports. Most batches fill sooner, and waits that gain nothing are tried
  * rarely.
  */
-const GATHER_MS = 1
+const GROUP_COMMIT_MS = 1
 /**
  * How long appends to a follower outside the quorum may be delayed. With one sequential writer, one member in three then idles three
  * quarters of the time. A read or watch on that member makes it catch up at once.
@@ -61,7 +61,7 @@ export function replicaOptions(
       snapshotBytesPerSecond: options.snapshotBytesPerSecond,
     },
     // Without a network all callers share the event loop, so their writes arrive together anyway.
-    gatherMs: options.ports === 'none' ? 0 : GATHER_MS,
+    gatherMs: options.ports === 'none' ? 0 : GROUP_COMMIT_MS,
     busyPolling: options.busyPolling ?? true,
     ...(options.automaticTransfer ? {} : { slowness: null }),
     ...(options.maxLogBytes === undefined ? {} : { snapshots: { maxLogBytes: options.maxLogBytes } }),

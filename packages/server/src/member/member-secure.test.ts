@@ -11,12 +11,12 @@ import { eventually, MemberCluster } from './member-cluster.test-support.js'
 import { credentials, pem } from '../tls.test-support.js'
 
 const source = { current: credentials('server'), onChange: () => undefined }
-const said: object[] = []
+const logged: object[] = []
 let cluster: MemberCluster
 
 beforeAll(async () => {
   const limits = { clientLimits: { handshakeTimeoutMs: 300, maxConnectionsPerAddress: 100 } }
-  const logger = { ...SILENT_LOGGER, warn: (fields: object, message: string) => void said.push({ ...fields, message }) }
+  const logger = { ...SILENT_LOGGER, warn: (fields: object, message: string) => void logged.push({ ...fields, message }) }
   cluster = await MemberCluster.start(3, { clientTls: { source, demandCertificate: true }, peerTls: source, logger, ...limits })
   await cluster.ready()
 })
@@ -36,7 +36,7 @@ function ask(member: Member, path: string, body: string | null, tls: TlsOptions 
   return new Promise((resolve, reject) => {
     const call = request(`https://${member.clientAddress}${path}`, options, (response) => {
       let text = ''
-      response.on('data', (piece) => (text += piece))
+      response.on('data', (chunk) => (text += chunk))
       response.on('end', () => resolve(text))
     })
     call.on('error', reject)
@@ -99,9 +99,9 @@ describe('an unauthenticated client', () => {
   it('is logged, with a rate limit', async () => {
     for (let at = 0; at < 2; at++) await expect(ask(cluster.leader(), '/health', null, { ca: pem('ca.pem') })).rejects.toThrow()
     await eventually(() => cuts(cluster.leader()) > 1)
-    const told = said.filter((line) => 'message' in line && String(line.message).startsWith('TLS handshake'))
-    expect(told).toContainEqual(expect.objectContaining({ reason: 'tls', detail: expect.stringMatching(/certificate/) }))
-    expect(told.length).toBeLessThanOrEqual(cluster.members.length)
+    const reported = logged.filter((line) => 'message' in line && String(line.message).startsWith('TLS handshake'))
+    expect(reported).toContainEqual(expect.objectContaining({ reason: 'tls', detail: expect.stringMatching(/certificate/) }))
+    expect(reported.length).toBeLessThanOrEqual(cluster.members.length)
   })
 
   it('is refused and counted if it sends plain text or nothing', async () => {

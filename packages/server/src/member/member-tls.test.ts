@@ -80,13 +80,13 @@ it('warns once when a certificate is about to expire, and once when it has expir
   lines.length = 0
   const soon = expect.stringMatching(/^renew the certificate.*: it expires on/)
   const ended = expect.stringMatching(/^renew the certificate.*: it has expired on/)
-  for (const [then, told] of [
+  for (const [then, reported] of [
     ['2115-01-01', [soon]],
     ['2121-01-01', [soon, ended]],
   ] as const) {
     day = then
     given.clock.advance(10_000)
-    await vi.waitFor(() => expect(lines).toEqual(told))
+    await vi.waitFor(() => expect(lines).toEqual(reported))
   }
   tls.close()
 })

@@ -9,7 +9,7 @@ const id = asMemberId(0xabc)
 
 describe('watchReplica', () => {
   /** A fake replica that emits the events that the test gives it. */
-  function teller() {
+  function recordingLogger() {
     const listeners = new Map<string, (event: never) => void>()
     const configuration = foundingConfiguration([{ id: asMemberId(77_777), name: 'n2', address: '', clientAddress: '' }])
     const replica = {
@@ -27,29 +27,29 @@ describe('watchReplica', () => {
   }
 
   it('logs repeated failed elections once, but counts them all', () => {
-    const { replica, tell } = teller()
-    const said: object[] = []
+    const { replica, tell } = recordingLogger()
+    const logged: object[] = []
     const metrics = createMemberMetrics()
-    watchReplica(replica, metrics, { ...SILENT_LOGGER, info: (fields) => void said.push(fields) })
+    watchReplica(replica, metrics, { ...SILENT_LOGGER, info: (fields) => void logged.push(fields) })
     const failed = { type: 'role', role: 'preCandidate', term: 3, leaderId: null, reason: 'the election did not end in time' }
     for (let time = 0; time < 100; time++) tell(failed)
     tell({ ...failed, term: 4 })
     tell(failed)
-    expect(said).toMatchObject([{ term: 3 }, { term: 4 }, { term: 3 }])
+    expect(logged).toMatchObject([{ term: 3 }, { term: 4 }, { term: 3 }])
     expect(metrics.preVotes.get({})).toBe(102)
   })
 
   it('logs why a slow leader transfers its leadership, and counts the outcomes', () => {
-    const { replica, tell } = teller()
-    const said: object[] = []
+    const { replica, tell } = recordingLogger()
+    const logged: object[] = []
     const metrics = createMemberMetrics()
-    watchReplica(replica, metrics, { ...SILENT_LOGGER, warn: (fields, message) => void said.push({ ...fields, message }) })
+    watchReplica(replica, metrics, { ...SILENT_LOGGER, warn: (fields, message) => void logged.push({ ...fields, message }) })
     for (const outcome of ['begun', 'done', 'begun', 'failed'] as const) {
       const reason = 'writes to the log take 150 ms'
       tell({ type: 'automaticTransfer', target: asMemberId(77_777), reason, outcome })
     }
-    expect(said[0]).toMatchObject({ target: 'n2', reason: 'writes to the log take 150 ms', message: expect.stringMatching(/is slow/) })
-    expect(said).toHaveLength(4)
+    expect(logged[0]).toMatchObject({ target: 'n2', reason: 'writes to the log take 150 ms', message: expect.stringMatching(/is slow/) })
+    expect(logged).toHaveLength(4)
     expect(metrics.automaticTransfers.get({ outcome: 'done' })).toBe(1)
     expect(metrics.automaticTransfers.get({ outcome: 'failed' })).toBe(1)
   })
@@ -68,9 +68,9 @@ describe('withNames', () => {
 })
 
 it('logs a failed peer connection only when the reason changes', () => {
-  const told: unknown[] = []
-  const log = transportLog({ ...SILENT_LOGGER, info: (fields) => told.push(fields) })
+  const reported: unknown[] = []
+  const log = transportLog({ ...SILENT_LOGGER, info: (fields) => reported.push(fields) })
   for (const reason of ['ENOTFOUND', 'ENOTFOUND', 'ECONNREFUSED', 'ECONNREFUSED'])
     log({ type: 'disconnected', peer: id, lane: 'control', remote: 'n2:2380', reason, retryInMs: 50 })
-  expect(told).toMatchObject([{ reason: 'ENOTFOUND', remote: 'n2:2380' }, { reason: 'ECONNREFUSED' }])
+  expect(reported).toMatchObject([{ reason: 'ENOTFOUND', remote: 'n2:2380' }, { reason: 'ECONNREFUSED' }])
 })

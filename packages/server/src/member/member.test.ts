@@ -99,8 +99,8 @@ describe('three members', () => {
     const lease = (id: number) => ({ type: 'get', id, key: Buffer.from('a'), consistency: 'lease' }) as const
     for (const made of [toLeader, toFollower]) {
       expect(await ask(made, lease(2))).toMatchObject({ type: 'value', ageMs: 0, record: { version: 1 } })
-      const young = { ...get(3, 'a', 'stale'), maxStaleMs: 60_000 }
-      const answer = await ask(made, young)
+      const withMaxStale = { ...get(3, 'a', 'stale'), maxStaleMs: 60_000 }
+      const answer = await ask(made, withMaxStale)
       expect(answer).toMatchObject({ type: 'value', record: { version: 1 } })
       expect(answer?.type === 'value' ? answer.ageMs : null).toBeLessThanOrEqual(60_000)
     }

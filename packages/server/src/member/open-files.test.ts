@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
-import { demandOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
+import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 
 describe('openFileLimit', () => {
   it('returns the soft limit, or null if it is unknown', () => {
@@ -23,10 +23,10 @@ describe('openFileLimit', () => {
   })
 })
 
-describe('demandOpenFiles', () => {
+describe('requireOpenFiles', () => {
   it('throws with a hint if the limit is too low for a member', () => {
-    expect(() => demandOpenFiles(20)).toThrow(expect.objectContaining({ code: 'CONFIG', hint: expect.stringContaining('ulimit -n') }))
-    for (const files of [128, Number.POSITIVE_INFINITY, null]) expect(() => demandOpenFiles(files)).not.toThrow()
+    expect(() => requireOpenFiles(20)).toThrow(expect.objectContaining({ code: 'CONFIG', hint: expect.stringContaining('ulimit -n') }))
+    for (const files of [128, Number.POSITIVE_INFINITY, null]) expect(() => requireOpenFiles(files)).not.toThrow()
   })
 })
 

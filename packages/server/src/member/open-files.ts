@@ -26,7 +26,7 @@ export function openFileLimit(limits: string = '/proc/self/limits'): number | nu
 }
 
 /** Throws CONFIG if the limit is too low. Call it before opening any file, because running out later would fail at a random place. */
-export function demandOpenFiles(openFiles: number | null): void {
+export function requireOpenFiles(openFiles: number | null): void {
   if (openFiles === null || openFiles >= MIN_FILES) return
   throw new BalsaError('CONFIG', `this process may open ${openFiles} files and connections, and a member needs ${MIN_FILES}`, {
     hint: 'Raise the limit to 65536 (ulimit -n, or LimitNOFILE= in systemd) and restart.',

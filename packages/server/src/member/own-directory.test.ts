@@ -14,15 +14,15 @@ const met = (...others: readonly MemberId[]) => ({
 
 describe('a member that is the only one in its configuration', () => {
   const reachable = '10.0.0.1:2380'
-  const founded = directory(options(`http://${reachable}`))
+  const bootstrapped = directory(options(`http://${reachable}`))
 
   it('waits for former peers before it leads, but only while its log is empty', () => {
-    expect(aloneAfterMs(founded, met(), reachable)).toBeGreaterThan(2000)
+    expect(aloneAfterMs(bootstrapped, met(), reachable)).toBeGreaterThan(2000)
     expect(aloneAfterMs(directory(options(`http://${reachable}`), asIndex(1)), met(), reachable)).toBe(0)
   })
 
   it.each(['127.0.0.1:2380', 'localhost:2380', '[::1]:2380'])('does not wait at %s, which no other machine can reach', (address) => {
-    expect(aloneAfterMs(founded, met(), address)).toBe(0)
+    expect(aloneAfterMs(bootstrapped, met(), address)).toBe(0)
   })
 
   it('waits even on loopback if it has met a peer that is not in its configuration', () => {

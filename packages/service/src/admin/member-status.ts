@@ -89,4 +89,7 @@ export function statusJson(
 
 /** Replaces the member ids in a message, decimal or hexadecimal, with the members' names. */
 export const withNames = ({ members }: Configuration, text: string): string =>
-  members.reduce((said, { id, name }) => (name === '' ? said : said.replaceAll(String(id), name).replaceAll(formatId(id), name)), text)
+  members.reduce(
+    (result, { id, name }) => (name === '' ? result : result.replaceAll(String(id), name).replaceAll(formatId(id), name)),
+    text,
+  )

@@ -90,16 +90,16 @@ describe('ReadinessTracker', () => {
   })
 
   it('resolves `first` only once a leader is known again, if the leader was lost during catch-up', async () => {
-    let isTold = false
-    void tracker.first.then(() => (isTold = true))
+    let isResolved = false
+    void tracker.first.then(() => (isResolved = true))
     replica.lead(2, 3)
     replica.lead(null, 3)
     replica.waiting.shift()?.resolve()
     await settle()
-    expect([isTold, tracker.current.ready]).toEqual([false, false])
+    expect([isResolved, tracker.current.ready]).toEqual([false, false])
     replica.lead(2, 3)
     await settle()
-    expect([isTold, tracker.current.ready]).toEqual([true, true])
+    expect([isResolved, tracker.current.ready]).toEqual([true, true])
   })
 
   it('ignores a catch-up from an earlier term', async () => {

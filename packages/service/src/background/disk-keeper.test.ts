@@ -1,7 +1,7 @@
 import { type Command, encodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { asIndex, asTerm, DiskSpace, ManualClock, MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { DiskKeeper, HISTORY_GAVE_WAY } from './disk-keeper.js'
+import { DiskKeeper, COMPACTED_EARLY } from './disk-keeper.js'
 import { DiskReserve } from './disk-reserve.js'
 
 const MIB = 1024 * 1024
@@ -55,7 +55,7 @@ it('compacts until the history is smaller than the free space, and not before', 
   freeBytes = 8 * MIB
   await clock.advanceAsync(1000)
   expect(Math.round(machine.query({ type: 'stats' }).historyBytes / MIB)).toBe(6)
-  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.anything(), HISTORY_GAVE_WAY)
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.anything(), COMPACTED_EARLY)
 })
 
 it.each([

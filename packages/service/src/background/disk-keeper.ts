@@ -27,7 +27,7 @@ export interface DiskKeeperOptions {
 
 const MIB = 1024 * 1024
 /** With this much free space, plus a sixteenth of the store, a disk is not short. */
-const PLENTY_BYTES = 1024 * MIB
+const AMPLE_FREE_BYTES = 1024 * MIB
 /** Less history or garbage is not worth removing. */
 const MIN_GAIN_BYTES = 4 * MIB
 /** A larger store keeps a reserve on any disk, because a user's quota does not show in the free space. */
@@ -41,7 +41,7 @@ const RELEASE_MS = 1000
 const RETRY_MS = 2000
 const LOG_INTERVAL_MS = 60_000
 
-export const HISTORY_GAVE_WAY = 'the disk is nearly full: compacted the history early'
+export const COMPACTED_EARLY = 'the disk is nearly full: compacted the history early'
 
 /** Enough for a log segment, the changes in flight and the live part of a data file. A small store has little to free. */
 const reserveFor = (storeBytes: number): number => Math.max(MIB, Math.min(storeBytes / 2, 24 * MIB + storeBytes / 8, 96 * MIB))
@@ -127,7 +127,7 @@ export class DiskKeeper {
     const delayMs = Math.max(MIN_POLL_MS, Math.min(MAX_POLL_MS, free / FILL_BYTES_PER_MS))
     this.#timer = clock.setTimer(delayMs, () => this.#poll())
     const totalBytes = this.#fileBytes
-    const isShort = free < PLENTY_BYTES + totalBytes / 16
+    const isShort = free < AMPLE_FREE_BYTES + totalBytes / 16
     if (isShort || reported === null || totalBytes >= LARGE_STORE_BYTES || this.#endShortage !== null) this.#keepReserve(reported)
     if (!isShort || this.isStuck) return
     this.#compacting.start(() => this.#dropHistory(free))
@@ -179,7 +179,7 @@ export class DiskKeeper {
     await compact(target)
     if (clock.now() - this.#loggedAtMs < LOG_INTERVAL_MS) return
     this.#loggedAtMs = clock.now()
-    logger.warn({ compactedRevision: target, historyBytes, freeBytes }, HISTORY_GAVE_WAY)
+    logger.warn({ compactedRevision: target, historyBytes, freeBytes }, COMPACTED_EARLY)
   }
 
   async #dropGarbage(freeBytes: number): Promise<void> {

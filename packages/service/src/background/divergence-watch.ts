@@ -104,8 +104,8 @@ export class DivergenceWatch {
   get current(): Divergence | null {
     if (this.#differing.size === 0) return null
     const suspect = this.#suspect
-    const whom = [...this.#differing.values()].map(({ name, index }) => `${name} at index ${index}`).join(', ')
-    return { suspect, members: [...this.#differing.keys()], text: `the state differs from that of ${whom}: ${ADVICE[suspect]}` }
+    const members = [...this.#differing.values()].map(({ name, index }) => `${name} at index ${index}`).join(', ')
+    return { suspect, members: [...this.#differing.keys()], text: `the state differs from that of ${members}: ${ADVICE[suspect]}` }
   }
 
   get #suspect(): Suspect {
@@ -149,8 +149,8 @@ export class DivergenceWatch {
     return [...answers].some(([peer, marks]) => {
       const first = common(own, marks).find(({ ours, theirs }) => ours !== theirs)
       if (first === undefined || !this.#differing.has(peer)) return false
-      const alike = [...answers].filter(([, other]) => agreeSince(marks, other, first.index)).map(([id]) => id)
-      return this.#options.isMajority(alike, false)
+      const agreeing = [...answers].filter(([, other]) => agreeSince(marks, other, first.index)).map(([id]) => id)
+      return this.#options.isMajority(agreeing, false)
     })
   }
 

@@ -40,10 +40,10 @@ export class RequestMemory {
     if (bytes === 0) this.#held.delete(holder)
     else if (held === undefined) this.#held.set(holder, { bytes, sinceMs: this.#clock.now() })
     else held.bytes = bytes
-    return more <= 0 || this.#bytes <= this.#maxBytes || this.#makeRoomFor(holder)
+    return more <= 0 || this.#bytes <= this.#maxBytes || this.#evictFor(holder)
   }
 
-  #makeRoomFor(holder: RequestHolder): boolean {
+  #evictFor(holder: RequestHolder): boolean {
     const nowMs = this.#clock.now()
     for (const [other, { sinceMs }] of this.#held) {
       if (nowMs - sinceMs < STALE_MS) return false

@@ -30,7 +30,7 @@ type Events = WatchDelivery & { readonly type: 'events' }
 
 const PROGRESS_RETRY_MS = 100
 /** The chunk size for collecting one revision over several time slices. Small events exhaust a slice before they reach it. */
-const PIECE_BYTES = 2 * TURN_BYTES
+const CHUNK_BYTES = 2 * TURN_BYTES
 
 /** Why the member ends a watch. */
 export type WatchEnd = Exclude<Delivery, { readonly type: 'events' }>
@@ -70,13 +70,13 @@ export class WatchStream {
   /** Watches that may have events to deliver, in round-robin order. */
   readonly #ready = new Set<Watch>()
   /** The watch that is partway through sending a revision. */
-  #divided: Watch | null = null
+  #partlySent: Watch | null = null
   /** Sending is blocked until the client reads its output. */
   #isStuck = false
   /** Bytes that may still be sent in this time slice. */
-  #room = 0
+  #budget = 0
   /** The action of a request that is waiting in `inTurn`. */
-  #asked: (() => void) | null = null
+  #waitingAction: (() => void) | null = null
   #nextId = 0n
   /** The highest start revision of any watch added so far. */
   #latestStart = 0
@@ -99,9 +99,9 @@ export class WatchStream {
   async inTurn(act: () => void): Promise<void> {
     // A request that was queued when the stream closed must not open a watcher, which would never be closed.
     if (this.#closed) return
-    if (this.#divided === null && !this.#isStuck) return act()
+    if (this.#partlySent === null && !this.#isStuck) return act()
     await new Promise<void>((resolve, reject) => {
-      this.#asked = () => {
+      this.#waitingAction = () => {
         try {
           resolve(act())
         } catch (error) {
@@ -168,7 +168,7 @@ export class WatchStream {
     watch.watcher?.close()
     this.#watches.delete(watch.id)
     this.#ready.delete(watch)
-    if (this.#divided === watch) this.#divided = null
+    if (this.#partlySent === watch) this.#partlySent = null
   }
 
   #wake(watch: Watch): void {
@@ -184,14 +184,14 @@ export class WatchStream {
     try {
       // Wait for a microtask, so that the events of this iteration share one write.
       await Promise.resolve()
-      this.#room = TURN_BYTES
+      this.#budget = TURN_BYTES
       for (let watch = this.#next(); watch !== undefined && !this.#closed; watch = this.#next()) {
         this.#ready.delete(watch)
         const delivered = this.#deliver(watch)
         this.#isStuck = !(typeof delivered === 'boolean' ? delivered : await delivered)
-        if (this.#isStuck || this.#room <= 0) await this.#nextTurn()
+        if (this.#isStuck || this.#budget <= 0) await this.#nextTurn()
         this.#isStuck = false
-        if (this.#divided === null && !this.#closed) this.#doAsked()
+        if (this.#partlySent === null && !this.#closed) this.#runWaitingAction()
       }
       this.#answerProgress()
     } catch (error) {
@@ -206,19 +206,19 @@ export class WatchStream {
   async #nextTurn(): Promise<void> {
     await this.#output.writable()
     await this.#host.turns.next()
-    this.#room = TURN_BYTES
+    this.#budget = TURN_BYTES
   }
 
   #next(): Watch | undefined {
-    if (this.#divided !== null) return this.#ready.has(this.#divided) ? this.#divided : undefined
+    if (this.#partlySent !== null) return this.#ready.has(this.#partlySent) ? this.#partlySent : undefined
     const [watch] = this.#ready
     return watch
   }
 
-  #doAsked(): void {
-    const asked = this.#asked
-    this.#asked = null
-    asked?.()
+  #runWaitingAction(): void {
+    const action = this.#waitingAction
+    this.#waitingAction = null
+    action?.()
   }
 
   /** Delivers one batch. Returns false if the client must read before more is sent. */
@@ -238,13 +238,13 @@ export class WatchStream {
   }
 
   #pull({ watcher, fragment }: Watch): Delivery | null {
-    const delivery = watcher?.pull(this.#host.chunkBytes ?? (fragment ? MAX_REQUEST_BYTES : PIECE_BYTES)) ?? null
-    this.#room -= PULL_BYTES + (delivery?.type === 'events' ? delivery.bytes + delivery.passedBytes : 0)
+    const delivery = watcher?.pull(this.#host.chunkBytes ?? (fragment ? MAX_REQUEST_BYTES : CHUNK_BYTES)) ?? null
+    this.#budget -= PULL_BYTES + (delivery?.type === 'events' ? delivery.bytes + delivery.passedBytes : 0)
     return delivery
   }
 
   #sendPart(watch: Watch, { events, more }: Events): boolean {
-    this.#divided = more ? watch : null
+    this.#partlySent = more ? watch : null
     return this.#output.events(watch.id, watch.reported, events, more)
   }
 
@@ -253,7 +253,7 @@ export class WatchStream {
    * is built over several time slices.
    */
   async #sendWhole(watch: Watch, first: Events): Promise<boolean> {
-    this.#divided = watch
+    this.#partlySent = watch
     const response = this.#output.beginEvents()
     response.add(first.events)
     for (let isWhole = false; !isWhole; ) {
@@ -268,7 +268,7 @@ export class WatchStream {
       watch.reported = Math.max(watch.reported, next.events.at(-1)?.revision ?? 0)
       isWhole = !next.more
     }
-    this.#divided = null
+    this.#partlySent = null
     return response.send(watch.id, watch.reported)
   }
 
@@ -276,14 +276,14 @@ export class WatchStream {
   #isInSync(watch: Watch): boolean {
     const { revision } = this.#host.store.watches
     return (
-      this.#divided === null && !this.#ready.has(watch) && (watch.watcher?.position ?? 0) >= revision && revision >= watch.startRevision
+      this.#partlySent === null && !this.#ready.has(watch) && (watch.watcher?.position ?? 0) >= revision && revision >= watch.startRevision
     )
   }
 
   /** Whether all watches are in sync. The fast path avoids a scan, because a stream can have 100,000 watches and clients ask often. */
   #areInSync(): boolean {
     const { revision, areCaughtUp } = this.#host.store.watches
-    if (areCaughtUp && this.#latestStart <= revision && this.#divided === null && this.#ready.size === 0) return true
+    if (areCaughtUp && this.#latestStart <= revision && this.#partlySent === null && this.#ready.size === 0) return true
     for (const watch of this.#watches.values()) if (!this.#isInSync(watch)) return false
     return true
   }

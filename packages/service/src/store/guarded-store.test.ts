@@ -69,8 +69,8 @@ it("runs a member's command with its named user's permissions, and lets only mem
 })
 
 it("hides a refused watch's position, which would reveal when keys were written", async () => {
-  const stranger = new GuardedStore({ store, guard: store.machine.guard, principal: null })
-  const [never, noLonger] = [watchOf(stranger), watchOf(annsStore())]
+  const anonymous = new GuardedStore({ store, guard: store.machine.guard, principal: null })
+  const [never, noLonger] = [watchOf(anonymous), watchOf(annsStore())]
   await change({ type: 'revoke', role: 'keys', range: KEYS })
   expect(store.machine.watches.isAwaited).toBe(false)
   await store.execute({ type: 'put', stamp: null, key: Buffer.from('other'), value: NONE, user: ROOT })

@@ -27,7 +27,7 @@ export interface GuardedStoreOptions {
 }
 
 /** A principal's authentication. A new password, a new token secret or the user's deletion invalidates it. */
-class Standing {
+class Authentication {
   readonly #guard: Guard
   readonly #principal: Principal
   readonly #passwordRevision: number | undefined
@@ -65,17 +65,17 @@ export class GuardedStore implements MemberStore {
   readonly #limits: RequestLimits | undefined
   readonly #guard: Guard
   readonly #principal: Principal
-  readonly #standing: Standing
+  readonly #authentication: Authentication
 
   constructor({ store, guard, principal, limits }: GuardedStoreOptions) {
     this.#limits = limits
     this.#store = store
     this.#guard = guard
     this.#principal = principal
-    this.#standing = new Standing(guard, principal)
+    this.#authentication = new Authentication(guard, principal)
     this.clusterId = store.clusterId
     this.memberId = store.memberId
-    this.watches = new GuardedWatches(store.watches, guard, this.#standing)
+    this.watches = new GuardedWatches(store.watches, guard, this.#authentication)
   }
 
   term(): number {
@@ -104,12 +104,12 @@ export class GuardedStore implements MemberStore {
    */
   async readWithAge<Query extends KvQuery>(query: Query, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Query>>> {
     const rule = (authorizer: Authorizer, principal: Principal): RefusalCode | null => authorizer.ofQuery(principal, query)
-    if (this.#standing.refusalBy(rule) === 'PERMISSION_DENIED') await this.#store.readWithAge({ type: 'stats' }, options)
-    this.#demand(rule)
+    if (this.#authentication.refusalBy(rule) === 'PERMISSION_DENIED') await this.#store.readWithAge({ type: 'stats' }, options)
+    this.#authorize(rule)
     const aged = await this.#store.readWithAge(query, options)
-    this.#demand(rule)
+    this.#authorize(rule)
     const answer: KvAnswer = aged.answer
-    if (answer.type === 'lease') this.#demand((authorizer, principal) => authorizer.ofLeaseKeys(principal, answer.lease?.keys ?? []))
+    if (answer.type === 'lease') this.#authorize((authorizer, principal) => authorizer.ofLeaseKeys(principal, answer.lease?.keys ?? []))
     return aged
   }
 
@@ -118,15 +118,15 @@ export class GuardedStore implements MemberStore {
     const excess = this.#limits === undefined ? null : excessOf(command, this.#limits)
     if (excess !== null) return Promise.reject(excess)
     if (!this.#guard.authorizer.enabled) return this.#store.execute(command, options)
-    const refusal = this.#standing.refusalBy((authorizer, principal) => authorizer.ofUser(principal))
+    const refusal = this.#authentication.refusalBy((authorizer, principal) => authorizer.ofUser(principal))
     if (this.#principal === null || refusal !== null) return Promise.reject(refusalError(refusal ?? 'UNAUTHENTICATED'))
     // A member that acts for a user must keep that name, or the command would have every right.
     const user = this.#principal === '' ? (command.user ?? '') : this.#principal
     return this.#store.execute({ ...command, user }, { ...options, encoded: undefined })
   }
 
-  #demand(rule: (authorizer: Authorizer, principal: Principal) => RefusalCode | null): void {
-    const refusal = this.#standing.refusalBy(rule)
+  #authorize(rule: (authorizer: Authorizer, principal: Principal) => RefusalCode | null): void {
+    const refusal = this.#authentication.refusalBy(rule)
     if (refusal !== null) throw refusalError(refusal)
   }
 }
@@ -135,12 +135,12 @@ export class GuardedStore implements MemberStore {
 class GuardedWatches implements Watches {
   readonly #watches: Watches
   readonly #guard: Guard
-  readonly #standing: Standing
+  readonly #authentication: Authentication
 
-  constructor(watches: Watches, guard: Guard, standing: Standing) {
+  constructor(watches: Watches, guard: Guard, authentication: Authentication) {
     this.#watches = watches
     this.#guard = guard
-    this.#standing = standing
+    this.#authentication = authentication
   }
 
   get revision(): number {
@@ -152,7 +152,8 @@ class GuardedWatches implements Watches {
   }
 
   open(request: WatchRequest, onReady: () => void): GuardedWatcher {
-    const refusalNow = (): RefusalCode | null => this.#standing.refusalBy((authorizer, principal) => authorizer.ofWatch(principal, request))
+    const refusalNow = (): RefusalCode | null =>
+      this.#authentication.refusalBy((authorizer, principal) => authorizer.ofWatch(principal, request))
     let refusal = refusalNow()
     // Even without events, the position of a watcher tells when keys of its range were written.
     if (refusal !== null) return refusedWatcher(refusal)

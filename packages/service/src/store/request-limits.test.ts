@@ -11,8 +11,8 @@ const puts = (count: number): Txn => ({
 
 describe('request limits', () => {
   it('apply the defaults unless they are configured', () => {
-    const codeOf = (count: number, said = {}) =>
-      excessOf({ type: 'txn', stamp: null, txn: puts(count) }, { ...DEFAULT_REQUEST_LIMITS, ...said })?.code
+    const codeOf = (count: number, overrides = {}) =>
+      excessOf({ type: 'txn', stamp: null, txn: puts(count) }, { ...DEFAULT_REQUEST_LIMITS, ...overrides })?.code
     expect([codeOf(128), codeOf(129)]).toEqual([undefined, 'TOO_MANY_OPERATIONS'])
     expect([codeOf(300, { maxTxnOperations: 300 }), codeOf(301, { maxTxnOperations: 300 })]).toEqual([undefined, 'TOO_MANY_OPERATIONS'])
     expect(codeOf(100, { maxRequestBytes: 1000 })).toBe('TOO_LARGE')

@@ -52,9 +52,9 @@ class Contender implements Service {
       this.held = held
       this.#tally.acquired += 1
       // A careless holder never checks `isHeld`, so only the fence stops it.
-      const careless = this.#random.int(2) === 0
+      const ignoresLoss = this.#random.int(2) === 0
       let writes = 1 + this.#random.int(40)
-      while (writes > 0 && (careless || held.isHeld)) {
+      while (writes > 0 && (ignoresLoss || held.isHeld)) {
         writes = (await this.#write(store, held)) ? writes - 1 : 0
         await new Promise<void>((resolve) => void this.life.clock.setTimer(this.#random.int(100), resolve))
       }

@@ -2,7 +2,7 @@ import { createServer, type Server } from 'node:http'
 import { freePorts } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
 import { run } from '../cli.test-support.js'
-import { askCluster, askStatus, type MemberReport } from './member-report.js'
+import { fetchCluster, fetchStatus, type MemberReport } from './member-report.js'
 import { lagOf } from './status.js'
 
 const servers: Server[] = []
@@ -67,13 +67,13 @@ describe('status', () => {
   })
 })
 
-describe('askCluster', () => {
+describe('fetchCluster', () => {
   it('discovers members through the client addresses that other members report', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     const members = [listed('n1', `127.0.0.1:${a}`), listed('n2', `127.0.0.1:${b}`)]
     await serve(b, JSON.stringify(report('n2', members)))
     const first = await serve(a, JSON.stringify(report('n1', members)))
-    expect((await askCluster([first], 1000)).map(({ endpoint, name }) => [endpoint, name])).toEqual([
+    expect((await fetchCluster([first], 1000)).map(({ endpoint, name }) => [endpoint, name])).toEqual([
       [`127.0.0.1:${a}`, 'n1'],
       [`127.0.0.1:${b}`, 'n2'],
     ])
@@ -82,7 +82,7 @@ describe('askCluster', () => {
   it('lists a member whose client address is unknown', async () => {
     const [a = 0] = await freePorts(1)
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', ''), listed('n2', '')])))
-    expect(await askCluster([first], 1000)).toMatchObject([
+    expect(await fetchCluster([first], 1000)).toMatchObject([
       { name: 'n1' },
       { endpoint: '', name: 'n2', status: null, error: expect.stringMatching(/not known/) },
     ])
@@ -91,7 +91,7 @@ describe('askCluster', () => {
   it('merges the only unreachable endpoint and the only missing member into one named row', async () => {
     const [a = 0, closed = 0] = await freePorts(2)
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', ''), listed('n2', '')])))
-    expect(await askCluster([first, `127.0.0.1:${closed}`], 1000)).toMatchObject([
+    expect(await fetchCluster([first, `127.0.0.1:${closed}`], 1000)).toMatchObject([
       { name: 'n1' },
       { endpoint: `127.0.0.1:${closed}`, name: 'n2', status: null },
     ])
@@ -103,12 +103,12 @@ describe('an unreachable endpoint', () => {
     const [a = 0, closed = 0] = await freePorts(2)
     const down = `127.0.0.1:${closed}`
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', `127.0.0.1:${a}`), listed('n2', down)])))
-    expect(await askCluster([first, down], 1000)).toMatchObject([{ name: 'n1' }, { endpoint: down, name: 'n2', status: null }])
-    expect(await askCluster([first], 1000)).toMatchObject([{ name: 'n1' }, { endpoint: down, name: 'n2', status: null }])
+    expect(await fetchCluster([first, down], 1000)).toMatchObject([{ name: 'n1' }, { endpoint: down, name: 'n2', status: null }])
+    expect(await fetchCluster([first], 1000)).toMatchObject([{ name: 'n1' }, { endpoint: down, name: 'n2', status: null }])
   })
 })
 
-describe('askStatus', () => {
+describe('fetchStatus', () => {
   it.each([
     ['{"a":1}', 200, /not a status/],
     ['[]', 200, /not a status/],
@@ -118,7 +118,7 @@ describe('askStatus', () => {
     ['', 404, /HTTP 404/],
   ])('reports an error for the body %.10j with HTTP status %i', async (body, code, error) => {
     const [port = 0] = await freePorts(1)
-    expect(await askStatus(await serve(port, body, code), 1000)).toMatchObject({ status: null, error: expect.stringMatching(error) })
+    expect(await fetchStatus(await serve(port, body, code), 1000)).toMatchObject({ status: null, error: expect.stringMatching(error) })
   })
 })
 

@@ -59,7 +59,7 @@ function isReport(value: unknown): value is MemberReport {
   )
 }
 
-export async function askStatus(endpoint: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<EndpointReport> {
+export async function fetchStatus(endpoint: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<EndpointReport> {
   try {
     const { code, body } = await httpGet(endpoint, '/status', timeoutMs, tls)
     if (code !== 200) {
@@ -77,12 +77,12 @@ export async function askStatus(endpoint: string, timeoutMs: number, tls: TlsOpt
 }
 
 /** Fetches the status of the given endpoints and of every member that they list. */
-export async function askCluster(
+export async function fetchCluster(
   endpoints: readonly string[],
   timeoutMs: number,
   tls: TlsOptions | null = null,
 ): Promise<readonly EndpointReport[]> {
-  const reports = await Promise.all(endpoints.map((endpoint) => askStatus(endpoint, timeoutMs, tls)))
+  const reports = await Promise.all(endpoints.map((endpoint) => fetchStatus(endpoint, timeoutMs, tls)))
   const seen = new Set(reports.flatMap(({ status }) => (status === null ? [] : [status.memberId])))
   const members = new Map(reports.flatMap(({ status }) => status?.members ?? []).map((member) => [member.id, member]))
   const missing = [...members.values()].filter(({ id }) => !seen.has(id))
@@ -93,7 +93,7 @@ export async function askCluster(
     return { ...report, name: missing.find(({ clientAddress }) => clientAddress === report.endpoint)?.name ?? '' }
   })
   const others = await Promise.all(
-    elsewhere.map(async ({ name, clientAddress }) => ({ ...(await askStatus(clientAddress, timeoutMs, tls)), name })),
+    elsewhere.map(async ({ name, clientAddress }) => ({ ...(await fetchStatus(clientAddress, timeoutMs, tls)), name })),
   )
   return [...withUnlocated(named, unlocated), ...others]
 }

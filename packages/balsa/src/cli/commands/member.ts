@@ -313,10 +313,10 @@ async function requireStopped({ client, io, options, forced }: Change, { id, nam
 /** Resumes an earlier `member replace`. Throws MEMBERSHIP_PENDING if that one has another name or address. */
 function resumeReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): AddedMember {
   const undo = `balsactl member remove ${formatId(pending.id)}`
-  const words = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
+  const description = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
   if (member.name !== pending.name || !sameAddress(member.address, pending.address))
-    throw new BalsaError('MEMBERSHIP_PENDING', words, { hint: `Cancel that replacement first: ${undo}` })
-  change.say(`${words}. To cancel: ${undo}`)
+    throw new BalsaError('MEMBERSHIP_PENDING', description, { hint: `Cancel that replacement first: ${undo}` })
+  change.say(`${description}. To cancel: ${undo}`)
   return { id: pending.id, index: change.view.commitIndex }
 }
 

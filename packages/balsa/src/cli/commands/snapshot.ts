@@ -14,7 +14,7 @@ import { readSaved, type SavedSnapshot } from '../../restore/saved-snapshot.js'
 import { withCalls } from '../store.js'
 import { exitCodeOf, UsageError } from '../text.js'
 import { memberTls } from '../tls.js'
-import { askStatus } from './member-report.js'
+import { fetchStatus } from './member-report.js'
 import { MAX_CLUSTER_VERSION, rebaseSnapshot } from '@balsa/kv'
 import { type BumpFlags, readBump } from '../revision-bump.js'
 import { wholeNumber } from '../selection.js'
@@ -51,13 +51,15 @@ export async function save(path: string, flags: CommonFlags, io: Io): Promise<Ex
 
 /** Tries the endpoints in turn, so that a backup succeeds even if one of them is down or a witness. */
 async function fetchFromAny(path: string, options: CommonOptions, io: Io, signal: AbortSignal): Promise<void> {
-  const asked = await Promise.all(options.endpoints.map(async (endpoint) => ({ endpoint, behind: await whyBehind(endpoint, options) })))
+  const candidates = await Promise.all(
+    options.endpoints.map(async (endpoint) => ({ endpoint, behind: await whyBehind(endpoint, options) })),
+  )
   // Try members that are not ready last: a partitioned member's state may be days old.
-  const endpoints = asked.sort((a, b) => Number(a.behind !== null) - Number(b.behind !== null)).map(({ endpoint }) => endpoint)
+  const endpoints = candidates.sort((a, b) => Number(a.behind !== null) - Number(b.behind !== null)).map(({ endpoint }) => endpoint)
   for (const [at, endpoint] of endpoints.entries()) {
     try {
       await fetchFrom(path, { ...options, endpoints: [endpoint] }, signal)
-      const behind = asked[at]?.behind ?? null
+      const behind = candidates[at]?.behind ?? null
       if (behind !== null) io.err(`Warning: the newest writes may be missing: ${endpoint} is not ready: ${escapeControl(behind)}\n`)
       return
     } catch (error) {
@@ -70,7 +72,7 @@ async function fetchFromAny(path: string, options: CommonOptions, io: Io, signal
 
 /** Returns why the member may be out of date, or null if it knows a leader and has caught up. */
 async function whyBehind(endpoint: string, options: CommonOptions): Promise<string | null> {
-  const { status, error } = await askStatus(endpoint, options.timeoutMs, memberTls(options))
+  const { status, error } = await fetchStatus(endpoint, options.timeoutMs, memberTls(options))
   return status?.ready === true ? null : (status?.reason ?? error)
 }
 
@@ -145,7 +147,7 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
   if (saved.derivesSecret)
     io.err('Warning: the token secret is derived from the snapshot. Once the cluster runs, replace it with: balsactl auth enable\n')
   const startRevision = saved.head.revision + bump.bumpRevision
-  await io.out(output === 'json' ? json({ ...made(path, saved, config), startRevision }) : done(path, saved, config, flags))
+  await io.out(output === 'json' ? json({ ...restoreSummary(path, saved, config), startRevision }) : done(path, saved, config, flags))
   return EXIT.ok
 }
 
@@ -189,7 +191,7 @@ const describe = (path: string, { head, fileBytes, sha256 }: SavedSnapshot) => (
   sha256,
 })
 
-const made = (path: string, saved: SavedSnapshot, { name, dataDir, clusterId, memberId, members }: ServerConfig): object => ({
+const restoreSummary = (path: string, saved: SavedSnapshot, { name, dataDir, clusterId, memberId, members }: ServerConfig): object => ({
   ...describe(path, saved),
   name,
   dataDir,

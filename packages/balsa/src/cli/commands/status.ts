@@ -4,7 +4,7 @@ import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { type Column, json, table, tabbed } from '../output.js'
 import { memberTls } from '../tls.js'
-import { askCluster, type EndpointReport } from './member-report.js'
+import { fetchCluster, type EndpointReport } from './member-report.js'
 
 /** The table omits the `detail` columns, so that a healthy cluster fits in 80 characters. */
 const COLUMNS: readonly (Column & { readonly detail?: true })[] = [
@@ -59,7 +59,7 @@ function rowOf(report: EndpointReport, reports: readonly EndpointReport[]): read
 
 export async function status(flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io, 'table')
-  const reports = await askCluster(options.endpoints, options.timeoutMs, memberTls(options))
+  const reports = await fetchCluster(options.endpoints, options.timeoutMs, memberTls(options))
   const rows = reports.map((report) => rowOf(report, reports))
   if (options.output === 'json') await io.out(json(reports.map((report) => ({ ...report, lag: lagOf(report, reports) }))))
   else if (options.output === 'plain') await io.out(tabbed(rows))

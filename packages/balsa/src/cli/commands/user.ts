@@ -133,10 +133,10 @@ function keysText(range: KeyRange): string {
   return to === null ? `${shown(from)} and all keys after it` : `${shown(from)} up to ${shown(to)}`
 }
 
-const WORDS: Readonly<Record<Permission_Type, string>> = {
+const ACCESS_NAMES: Readonly<Record<Permission_Type, string>> = {
   [Permission_Type.READ]: 'read',
   [Permission_Type.WRITE]: 'write',
   [Permission_Type.READWRITE]: 'read and write',
 }
 
-const textOf = (permission: Permission): string => `${WORDS[permission.permType]} ${keysText(permission)}`
+const textOf = (permission: Permission): string => `${ACCESS_NAMES[permission.permType]} ${keysText(permission)}`

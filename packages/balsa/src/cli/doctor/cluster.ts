@@ -1,6 +1,6 @@
 import { NodeService } from '@balsa/proto/balsa-v1'
 import { BalsaError } from '@balsa/raft'
-import { askCluster, type EndpointReport } from '../commands/member-report.js'
+import { fetchCluster, type EndpointReport } from '../commands/member-report.js'
 import { warnings } from '../commands/status.js'
 import type { CommonOptions } from '../options.js'
 import { withCalls, withClient } from '../store.js'
@@ -19,7 +19,7 @@ const MIN_SILENCE_MS = 10_000
 
 /** Checks every member that the endpoints know of. Data files are verified one at a time, to limit the load. */
 export async function checkCluster(options: CommonOptions, report: Report): Promise<Finding[]> {
-  const members = await askCluster(options.endpoints, options.timeoutMs, memberTls(options))
+  const members = await fetchCluster(options.endpoints, options.timeoutMs, memberTls(options))
   const findings = warnings(members).map(
     (text): Finding => ({ level: 'problem', subject: 'cluster', text, next: 'See docs/troubleshooting.md.' }),
   )

@@ -73,7 +73,7 @@ class DeployRun {
       if (release === restoredAfter) await this.#open(await this.#salvage())
       if (this.violation !== null) throw this.violation
     }
-    this.#judge(await this.#simulation.states())
+    this.#checkStates(await this.#simulation.states())
   }
 
   #hit(mark: string): void {
@@ -158,11 +158,11 @@ class DeployRun {
     const call = instance(await follower()).call('hang', [], { timeoutMs: 4000 })
     await this.#settle(call.catch(() => undefined))
     await cluster.advance(500)
-    const harmed = processes.harmed.splice(0)
-    if (harmed.length > 1) throw new Violation('call-harms-one', `one call hung members ${harmed.join()}`)
-    if (harmed.length === 0) return
+    const frozen = processes.frozen.splice(0)
+    if (frozen.length > 1) throw new Violation('call-harms-one', `one call hung members ${frozen.join()}`)
+    if (frozen.length === 0) return
     this.#hit('replicate command hung')
-    await this.#restart(harmed)
+    await this.#restart(frozen)
   }
 
   /** Crashes all members, and takes the backup from one that starts alone. */
@@ -205,7 +205,7 @@ class DeployRun {
     }
   }
 
-  #judge(states: readonly State[]): void {
+  #checkStates(states: readonly State[]): void {
     if (this.violation !== null) throw this.violation
     const [state, ...others] = states
     const { calls = [], ...fields } = state ?? {}

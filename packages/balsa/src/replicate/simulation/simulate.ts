@@ -20,7 +20,7 @@ async function* streamOf(parts: readonly Uint8Array[]): AsyncGenerator<Uint8Arra
 /** Stands in for the operating system: a command calls `hang` or `exit` instead of really doing so. */
 class Processes {
   /** The members that a command has frozen, in order. The test restarts them. */
-  readonly harmed: number[] = []
+  readonly frozen: number[] = []
   readonly #freeze: (member: number) => void
   readonly #onExit = new Map<number, (code: number) => void>()
   readonly #interrupt = new Error('interrupted')
@@ -42,7 +42,7 @@ class Processes {
   }
 
   kill(member: number): void {
-    this.harmed.push(member)
+    this.frozen.push(member)
     this.#freeze(member)
   }
 

@@ -2,7 +2,7 @@ import { storedClusterVersion, type Table, TABLES } from '@balsa/kv'
 import { crc32 } from '../../runtime/crc32.js'
 import { CHECKSUM_BYTES, checkedValue, fnv1aOfBytes, murmur3 } from './checksum.js'
 import { newerFormat } from './lmdb-errors.js'
-import { MARKER_END, spaceBehind, TAG_BYTES, WHOLE_KEY_BYTES } from './long-keys.js'
+import { MARKER_END, keySpaceAfter, TAG_BYTES, WHOLE_KEY_BYTES } from './long-keys.js'
 import { BUFFERED_TABLE, CHANGE_BUFFER, DATABASES, decodeState, type FileState, LONG_KEYS, STAGED, STATE, STATE_KEY } from './schema.js'
 import { addTo, checksumOf, DIGESTS_KEY, type Digests, decodeDigests, FILE_FORMAT, formatOf } from './digests.js'
 import { NodeKind, type RawPage, readTree, TREE_BYTES, type Tree, viewOf } from './page-format.js'
@@ -144,7 +144,7 @@ export class FileCheck {
 
   *#checkLongKeys(table: Table, prefix: string): Steps {
     const { root, depth } = this.tree(LONG_KEYS)
-    const { tag, room } = spaceBehind(table, prefix)
+    const { tag, room } = keySpaceAfter(table, prefix)
     for (const leaf of entriesWithPrefix(this.#file, root, depth, tag)) {
       const rest = leaf.key.slice(TAG_BYTES)
       if (rest.length > room) yield* this.#checkLongKeys(table, prefix + rest.slice(0, room))

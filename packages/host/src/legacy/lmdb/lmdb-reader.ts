@@ -6,7 +6,7 @@ import { Slice } from '../../storage/slice.js'
 import { checkedValue } from './checksum.js'
 import { FileCheck, type FileContents } from './file-check.js'
 import { damageIn } from './lmdb-errors.js'
-import { type KeySpace, spaceBehind, WHOLE_KEY_BYTES } from './long-keys.js'
+import { type KeySpace, keySpaceAfter, WHOLE_KEY_BYTES } from './long-keys.js'
 import { bufferedChanges, stagedChanges } from './pending-changes.js'
 import { RawFile } from './raw-file.js'
 import { BUFFERED_TABLE, CHANGE_BUFFER, LONG_KEYS, STAGED } from './schema.js'
@@ -93,7 +93,7 @@ export class LmdbReader {
     for (const leaf of entriesWithPrefix(this.file, root, depth, tag)) {
       const rest = leaf.key.slice(tag.length)
       const key = prefix + rest.slice(0, room)
-      if (rest.length > room) yield* this.#scanSpace(spaceBehind(table, key), key)
+      if (rest.length > room) yield* this.#scanSpace(keySpaceAfter(table, key), key)
       else {
         const value = checkedValue(key, this.file.value(leaf))
         yield value === null ? { lost: { from: key, to: `${key}\0`, keys: 1 } } : { key, value: value.slice() }

@@ -28,7 +28,7 @@ export interface KeySpace {
 }
 
 /** Returns the key space behind the marker for `prefix`, which is the whole key up to that marker. */
-export function spaceBehind(table: Table, prefix: ByteString): KeySpace {
+export function keySpaceAfter(table: Table, prefix: ByteString): KeySpace {
   const hash = createHash('sha256').update(table).update('\0').update(prefix, 'latin1').digest()
   return { table, tag: hash.toString('latin1', 0, TAG_BYTES), room: WHOLE_KEY_BYTES - TAG_BYTES }
 }

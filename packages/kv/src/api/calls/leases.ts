@@ -7,16 +7,16 @@ import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
 import { checkCall } from './call-options.js'
 import { toLease } from './selection.js'
 
-type Ask = <Result>(query: () => ClientQuery, map: (answer: ClientQueryAnswer) => Result) => Promise<Result>
+type RunQuery = <Result>(query: () => ClientQuery, map: (answer: ClientQueryAnswer) => Result) => Promise<Result>
 
 /** Reads the lease's keys page by page, each at the then current revision. Returns null if the lease is missing on any page. */
-export async function leaseInfo(id: bigint, options: LeaseInfoOptions, ask: Ask): Promise<LeaseInfo | null> {
+export async function leaseInfo(id: bigint, options: LeaseInfoOptions, runQuery: RunQuery): Promise<LeaseInfo | null> {
   checkCall('leaseInfo', options)
   const { keys: withKeys = false } = options
   const keys: Uint8Array[] = []
   for (let keysFrom = ''; ; ) {
     const from = keysFrom
-    const { lease, revision } = await ask(() => ({ type: 'lease', lease: toLease(id), withKeys, keysFrom: from }), leaseAnswer)
+    const { lease, revision } = await runQuery(() => ({ type: 'lease', lease: toLease(id), withKeys, keysFrom: from }), leaseAnswer)
     if (lease === null) return null
     for (const key of lease.keys) keys.push(keyFromString(key))
     if (!lease.more) return { id, ttlMs: lease.ttlMs, remainingMs: lease.remainingMs, keys, revision }
@@ -24,10 +24,10 @@ export async function leaseInfo(id: bigint, options: LeaseInfoOptions, ask: Ask)
   }
 }
 
-export async function allLeases(ask: Ask): Promise<readonly bigint[]> {
+export async function allLeases(runQuery: RunQuery): Promise<readonly bigint[]> {
   const found: bigint[] = []
   for (;;) {
-    const { leases, more } = await ask(() => ({ type: 'leases', from: found.length === 0 ? 0n : behindLease(found) }), leasesAnswer)
+    const { leases, more } = await runQuery(() => ({ type: 'leases', from: found.length === 0 ? 0n : behindLease(found) }), leasesAnswer)
     for (const lease of leases) found.push(lease)
     if (!more) return found
   }

@@ -39,7 +39,7 @@ export function pageOf(answer: ClientQueryAnswer, ageMs: number | null): RangePa
 export async function* entriesOf(
   selection: Selection,
   options: EntriesOptions,
-  ask: (query: ClientQuery) => Promise<RangePage>,
+  runQuery: (query: ClientQuery) => Promise<RangePage>,
 ): AsyncGenerator<KeyValue, void, undefined> {
   checkCall('entries', options)
   const cut = cutOf(options)
@@ -47,7 +47,7 @@ export async function* entriesOf(
   let revision = options.revision ?? 0
   for (let range = toKeyRange(selection); left > 0; ) {
     const request = { ...PLAIN_RANGE, ...cut, ...range, revision, counted: false, limit: Math.min(left, PAGE_ENTRIES) }
-    const page = await ask({ type: 'range', request, maxBytes: MAX_PAGE_BYTES })
+    const page = await runQuery({ type: 'range', request, maxBytes: MAX_PAGE_BYTES })
     if (revision === 0) revision = page.revision
     yield* page.entries
     left -= page.entries.length

@@ -139,7 +139,7 @@ export class WriteQueue {
     if (write === undefined) return
     this.#setStage(write, 'failed')
     if (call === this.#oldest || !timedOutAtMember(call)) this.#isRejoining = false
-    if (call === this.#oldest && call.lastError?.code === 'NO_SPACE') this.#makeWayForDeletes(call.lastError)
+    if (call === this.#oldest && call.lastError?.code === 'NO_SPACE') this.#failWritesBlockingDeletes(call.lastError)
   }
 
   retryDue(call: Call): void {
@@ -186,7 +186,7 @@ export class WriteQueue {
   }
 
   /** If the disk stays full, fails the writes that add data and precede one that does not. */
-  #makeWayForDeletes(refusal: BalsaError): void {
+  #failWritesBlockingDeletes(refusal: BalsaError): void {
     const nowMs = this.#environment.clock.now()
     if (nowMs - this.#fullHeardMs > FULL_DISK_GRACE_MS) this.#fullSinceMs = nowMs
     this.#fullHeardMs = nowMs

@@ -7,36 +7,36 @@ async function setup(ttlMs = 3000, rate = 1) {
   const log = new OneLog()
   const process = new Process(log, rate)
   const lease = await log.run(KeptLease.grant(process, ttlMs, {}))
-  const livesInCluster = (): boolean => log.machine.query({ type: 'lease', lease: lease.id, withKeys: false, keysFrom: '' }).lease !== null
-  return { log, process, lease, livesInCluster }
+  const existsInCluster = (): boolean => log.machine.query({ type: 'lease', lease: lease.id, withKeys: false, keysFrom: '' }).lease !== null
+  return { log, process, lease, existsInCluster }
 }
 
 const codeOf = (reason: unknown): unknown => (reason instanceof BalsaError ? reason.code : reason)
 
 describe('a lease', () => {
   it('renews itself until it is released, and is then revoked', async () => {
-    const { log, lease, livesInCluster } = await setup()
+    const { log, lease, existsInCluster } = await setup()
     await log.pass(60_000)
-    expect([lease.signal.aborted, livesInCluster()]).toEqual([false, true])
+    expect([lease.signal.aborted, existsInCluster()]).toEqual([false, true])
     expect(lease.remainingMs).toBeGreaterThan(1500)
     const releasing = lease.release()
     expect([lease.signal.aborted, codeOf(lease.signal.reason), lease.remainingMs]).toEqual([true, 'LEASE_LOST', 0])
     expect(lease.release()).toBe(releasing)
     await log.run(releasing)
-    expect(livesInCluster()).toBe(false)
+    expect(existsInCluster()).toBe(false)
   })
 
   for (const fault of ['silent', 'refuses'] as const) {
     for (const rate of [0.95, 1, 1.05]) {
       it(`aborts before the cluster can expire it (fault: ${fault}, clock rate: ${rate})`, async () => {
-        const { log, lease, livesInCluster } = await setup(3000, rate)
+        const { log, lease, existsInCluster } = await setup(3000, rate)
         await log.pass(2500)
         log.fault = fault
         await log.until(() => lease.signal.aborted, 4000)
         log.fault = null
         await log.pass(0)
         // The cluster still has the lease.
-        expect(livesInCluster()).toBe(true)
+        expect(existsInCluster()).toBe(true)
         expect(codeOf(lease.signal.reason)).toBe('LEASE_LOST')
       })
     }

@@ -20,9 +20,9 @@ class Worker extends Process {
       this.held = held
       this.acquired += 1
       // A careless worker never checks `isHeld`, so only the fence stops it.
-      const careless = random.int(2) === 0
+      const ignoresLoss = random.int(2) === 0
       let writes = random.int(30)
-      while (writes > 0 && (careless || held.isHeld)) writes = (await this.#write(held)) ? writes - 1 : 0
+      while (writes > 0 && (ignoresLoss || held.isHeld)) writes = (await this.#write(held)) ? writes - 1 : 0
       this.held = null
       await held.release()
     }
@@ -45,9 +45,9 @@ class Worker extends Process {
 function disturb(log: OneLog, workers: readonly Worker[], random: SeededRandom): void {
   const holder = random.int(2) === 0 ? workers.find(({ held }) => held !== null) : undefined
   const worker = holder ?? workers[random.int(workers.length)]
-  const lastsMs = 100 + random.next() ** 3 * 8000
+  const durationMs = 100 + random.next() ** 3 * 8000
   const chosen = random.int(4)
-  const later = (callback: () => void): void => void log.clock.setTimer(lastsMs, callback)
+  const later = (callback: () => void): void => void log.clock.setTimer(durationMs, callback)
   if (chosen === 0 || chosen === 3) {
     worker?.pause()
     later(() => worker?.resume())

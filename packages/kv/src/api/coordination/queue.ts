@@ -148,7 +148,7 @@ async function untilFirst(
   waiting.endWith(place.lease.signal)
   try {
     for (;;) {
-      const { before, revision } = await answered(() => findPredecessor(environment, prefix, place, waiting.signal))
+      const { before, revision } = await untilAnswered(() => findPredecessor(environment, prefix, place, waiting.signal))
       if (before === null) return
       outer.what = 'waiting for the current holder'
       outer.giveUpAfter(waitMs, `the lock was not free within ${waitMs} ms`)
@@ -161,10 +161,10 @@ async function untilFirst(
 }
 
 /** Retries after DEADLINE, so that an outage does not cost the waiter its place. The lease's signal reports if the place is lost. */
-async function answered<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
+async function untilAnswered<Answer>(call: () => Promise<Answer>): Promise<Answer> {
   for (;;) {
     try {
-      return await ask()
+      return await call()
     } catch (error) {
       if (!(error instanceof BalsaError && error.code === 'DEADLINE')) throw error
     }

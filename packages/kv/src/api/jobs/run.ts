@@ -115,7 +115,7 @@ export class Run {
     if (stored.job !== undefined && stored.job !== job.id) return this.#park({ after: stored.after }, null)
     const token: Token = { ...stored, job: job.id }
     if ((token.crashes ?? 0) >= policy.crashes)
-      return this.#bury(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
+      return this.#markDead(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
     // The token of a group comes up as soon as the job before this one has ended or was cancelled.
     const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
     if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(token, dueMs)
@@ -138,7 +138,7 @@ export class Run {
       const job = { id: lastPart(layout.pathOf(entry.key)), createRevision: entry.createRevision, record: record ?? { addedMs: 0 }, isLast }
       if (record !== null) return job
       const error = invalid('the stored job is not a JSON object')
-      await this.#bury(job, { error: error.message }, error)
+      await this.#markDead(job, { error: error.message }, error)
       return null
     }
     const again = park(layout, held, placeOf('now', environment.wallMs()), held.token)
@@ -211,7 +211,7 @@ export class Run {
     }
     const failures = (token.failures ?? 0) + 1
     const failed = { ...token, failures, error: environment.ports.describeError?.(outcome.error) ?? describe(outcome.error) }
-    if (failures >= policy.attempts) return this.#bury(job, failed, outcome.error)
+    if (failures >= policy.attempts) return this.#markDead(job, failed, outcome.error)
     reporter.jobError(outcome.error, job.id, false)
     const retryMs = environment.wallMs() + this.#backoffMs(failures)
     return this.#park({ ...failed, retryMs }, retryMs)
@@ -234,7 +234,7 @@ export class Run {
     return this.#settle(park(layout, this.held, place, token), token, dueMs ?? 0).then(() => undefined)
   }
 
-  async #bury(job: HeadJob, token: Token, error: unknown): Promise<void> {
+  async #markDead(job: HeadJob, token: Token, error: unknown): Promise<void> {
     const { layout, environment, policy, reporter } = this.#context
     const path = `job/${job.id}`
     // Read again, because the handler may have changed the payload that it was given.

@@ -125,8 +125,8 @@ export class Schedule {
       return wakeIn(overdueMs < 0 ? -overdueMs : LATE_MS)
     }
     const isBackAlone = input.instances.length === 1 && (input.state?.instances ?? 0) > 1
-    const patienceMs = session.startMs + Math.min(ALONE_MS, this.#ttlMs) - environment.clock.now()
-    if (step.type === 'advance' && isBackAlone && patienceMs > 0) return wakeIn(patienceMs)
+    const waitMs = session.startMs + Math.min(ALONE_MS, this.#ttlMs) - environment.clock.now()
+    if (step.type === 'advance' && isBackAlone && waitMs > 0) return wakeIn(waitMs)
     const { revision } = session
     session.awaitedRevision = Infinity
     const write = async (): Promise<void> => {

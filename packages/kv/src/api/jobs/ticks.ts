@@ -57,8 +57,8 @@ export function nextStep(input: TickInput): TickStep {
   const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
   const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
   const nextMs = state?.nextMs ?? Infinity
-  const hasNews = (nextMs <= wallMs && self.clockMs < nextMs) || self.clockMs > wallMs + TOLERANCE_MS
-  if (hasNews || (isInDoubt && self.modRevision < freshRevision)) return { type: 'publish' }
+  const shouldPublish = (nextMs <= wallMs && self.clockMs < nextMs) || self.clockMs > wallMs + TOLERANCE_MS
+  if (shouldPublish || (isInDoubt && self.modRevision < freshRevision)) return { type: 'publish' }
 
   const advance = (rule: Pick<Reading, 'pattern' | 'timeZone'>, fromMs: number, ticks: readonly number[]): TickStep => {
     const { pattern, timeZone } = rule
@@ -81,8 +81,8 @@ export function nextStep(input: TickInput): TickStep {
   // Where clocks disagree, the missing readings could change the result.
   const agreeing = fresh.filter(({ clockMs }) => Math.abs(clockMs - freshMs) <= AGREEMENT_MS).length
   if (isInDoubt && (fresh.length === instances.length || 2 * agreeing > instances.length)) {
-    const judgedMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
-    if (judgedMs < aheadMs) return advance(newest, freshMs, [])
+    const referenceMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
+    if (referenceMs < aheadMs) return advance(newest, freshMs, [])
     if (isChanged) return advance(newest, Math.max(freshMs, state?.fromMs ?? 0), [])
   }
   return { type: 'wait', untilMs: nextMs }

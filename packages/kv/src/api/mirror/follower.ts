@@ -51,7 +51,7 @@ export class Follower {
   readonly #catchUp: CatchUp
   readonly #stop = new AbortController()
   /** For background calls, which wait out any outage. */
-  readonly #patient = { signal: this.#stop.signal, deadlineMs: Number.POSITIVE_INFINITY }
+  readonly #noDeadline = { signal: this.#stop.signal, deadlineMs: Number.POSITIVE_INFINITY }
   /** Leases that the store has revoked, each with a revision that the mirror has not reached. */
   readonly #revoked = new Map<bigint, number>()
   #watch: WatchCall | null = null
@@ -155,7 +155,7 @@ export class Follower {
   async #heartbeat(): Promise<void> {
     await this.#pause(Math.max(1, this.#untilHeartbeatMs))
     const startMs = this.#environment.mirrorClock.now()
-    await this.reach(await this.#storeRevision(this.#patient), 'sync', this.#patient)
+    await this.reach(await this.#storeRevision(this.#noDeadline), 'sync', this.#noDeadline)
     this.currentAtMs = Math.max(this.currentAtMs, startMs)
   }
 
@@ -168,10 +168,10 @@ export class Follower {
     const { store, mirrorClock } = this.#environment
     const { selection, maxBytes } = this.settings
     const startMs = mirrorClock.now()
-    const revision = await this.#storeRevision(this.#patient)
+    const revision = await this.#storeRevision(this.#noDeadline)
     const versions: Version[] = []
     let bytes = 0
-    for await (const entry of store.entries(selection, { ...this.#patient, revision })) {
+    for await (const entry of store.entries(selection, { ...this.#noDeadline, revision })) {
       const version = this.#versionOf(entry)
       bytes += bytesOf(version.entry)
       if (bytes > maxBytes) throw tooLarge(maxBytes)

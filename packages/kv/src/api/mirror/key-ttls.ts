@@ -57,9 +57,9 @@ export class KeyTtls {
   /** Looks up every key that may have ended, and returns those whose lease is gone. */
   async confirm(): Promise<KeyTtl[]> {
     const nowMs = this.#environment.mirrorClock.now()
-    const doubtful = [...this.#tracked].filter(({ earliestMs }) => earliestMs <= nowMs)
-    await Promise.all(doubtful.map((ttl) => this.#refresh(ttl)))
-    return doubtful.filter(({ isMissing }) => isMissing)
+    const possiblyExpired = [...this.#tracked].filter(({ earliestMs }) => earliestMs <= nowMs)
+    await Promise.all(possiblyExpired.map((ttl) => this.#refresh(ttl)))
+    return possiblyExpired.filter(({ isMissing }) => isMissing)
   }
 
   hide(ttl: KeyTtl): void {

@@ -47,7 +47,7 @@ function call<Request, Response>(at: number, method: TypedMethod<Request, Respon
   })
 }
 
-async function trouble(asked: Promise<unknown>): Promise<readonly unknown[]> {
+async function failureOf(asked: Promise<unknown>): Promise<readonly unknown[]> {
   const error = await asked.then(
     () => null,
     (reason: ServiceError) => reason,
@@ -70,8 +70,8 @@ describe('append', () => {
   })
 
   it('reports a refusal with its gRPC status, error code and family', async () => {
-    expect(await trouble(call(0, Append, { key: b(''), value: b('x') }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
-    expect(await trouble(call(0, Append, { key: b('big'), value: new Uint8Array(1536 * 1024) }))).toEqual([
+    expect(await failureOf(call(0, Append, { key: b(''), value: b('x') }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
+    expect(await failureOf(call(0, Append, { key: b('big'), value: new Uint8Array(1536 * 1024) }))).toEqual([
       GrpcCode.INVALID_ARGUMENT,
       'TOO_LARGE',
       'refused',
@@ -88,9 +88,9 @@ describe('sessions', () => {
     expect((await call(1, Open, { ttlMs: 60_000 })).session).not.toBe(session)
     await call(2, KeepAlive, { session })
     await call(2, Close, { session })
-    expect(await trouble(call(0, KeepAlive, { session }))).toEqual([GrpcCode.FAILED_PRECONDITION, 'SESSION_EXPIRED', 'refused'])
-    expect(await trouble(call(0, Open, { clientNonce: b('short') }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
-    expect(await trouble(call(0, Close, { session: 0 }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
+    expect(await failureOf(call(0, KeepAlive, { session }))).toEqual([GrpcCode.FAILED_PRECONDITION, 'SESSION_EXPIRED', 'refused'])
+    expect(await failureOf(call(0, Open, { clientNonce: b('short') }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
+    expect(await failureOf(call(0, Close, { session: 0 }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
   })
 
   it('apply every kind of write once, even if it is retried on other members', async () => {
@@ -114,7 +114,7 @@ describe('sessions', () => {
     }
     expect(text((await read('counted')).kvs[0]?.value)).toBe('+')
     expect(
-      await trouble(call(0, Write, { stamp: { session, sequence: 1, firstUnanswered: 1 }, operation: operations[0] ?? null })),
+      await failureOf(call(0, Write, { stamp: { session, sequence: 1, firstUnanswered: 1 }, operation: operations[0] ?? null })),
     ).toEqual([GrpcCode.FAILED_PRECONDITION, 'STALE_REQUEST', 'refused'])
   })
 
@@ -138,9 +138,9 @@ describe('sessions', () => {
       { session: 1, sequence: 1, firstUnanswered: 0 },
       { session: 1, sequence: 1, firstUnanswered: 2 },
     ]
-    for (const stamp of stamps) expect((await trouble(call(0, Write, { stamp, operation })))[1]).toBe('INVALID')
-    expect((await trouble(call(0, Write, {})))[1]).toBe('INVALID')
-    expect((await trouble(call(0, Write, { operation: { case: 'put', value: {} } })))[1]).toBe('INVALID')
+    for (const stamp of stamps) expect((await failureOf(call(0, Write, { stamp, operation })))[1]).toBe('INVALID')
+    expect((await failureOf(call(0, Write, {})))[1]).toBe('INVALID')
+    expect((await failureOf(call(0, Write, { operation: { case: 'put', value: {} } })))[1]).toBe('INVALID')
   })
 })
 

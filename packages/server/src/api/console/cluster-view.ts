@@ -79,11 +79,11 @@ export class ClusterView {
     const { clock } = this.#options
     if (this.#latest !== null && clock.now() < this.#expiresMs) return this.#latest
     this.#expiresMs = Number.POSITIVE_INFINITY
-    this.#latest = this.#ask().finally(() => (this.#expiresMs = clock.now() + REUSE_MS))
+    this.#latest = this.#fetch().finally(() => (this.#expiresMs = clock.now() + REUSE_MS))
     return this.#latest
   }
 
-  async #ask(): Promise<ClusterReport> {
+  async #fetch(): Promise<ClusterReport> {
     const own = this.#options.status()
     const [view, ...reports] = await Promise.all([this.#leadersView(own), ...own.members.map((member) => this.#reportOf(member, own))])
     const seen = new Map(view?.members.map((row) => [row.id, row]))
@@ -142,8 +142,8 @@ export class ClusterView {
 }
 
 function reportedStatus(status: MemberStatus): ReportedStatus {
-  const { clusterId: _, memberId: __, leaderAddress: ___, members: ____, name: _____, leaderId, ...words } = status
-  return { ...words, leaderId: leaderId === null ? null : formatId(leaderId) }
+  const { clusterId: _, memberId: __, leaderAddress: ___, members: ____, name: _____, leaderId, ...fields } = status
+  return { ...fields, leaderId: leaderId === null ? null : formatId(leaderId) }
 }
 
 function toLeaderOf(row: MemberDetail | undefined): MemberReport['toLeader'] {

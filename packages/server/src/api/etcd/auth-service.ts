@@ -110,7 +110,7 @@ export class AuthService {
   /** Root may read any user. Other users may read only themselves. */
   async user(name: string): Promise<AuthUserGetResponseInit> {
     const header = await this.#now()
-    if (this.#member.principal !== name) this.#demandRoot()
+    if (this.#member.principal !== name) this.#requireRoot()
     const user = this.#member.guard.state.users.get(name)
     if (user === undefined) throw etcdError('userNotFound')
     return { ...header, roles: user.roles }
@@ -120,13 +120,13 @@ export class AuthService {
     const header = await this.#now()
     const { state } = this.#member.guard
     const own = state.users.get(this.#member.principal ?? '')?.roles ?? []
-    if (!own.includes(name)) this.#demandRoot()
+    if (!own.includes(name)) this.#requireRoot()
     const role = state.roles.get(name)
     if (role === undefined && name !== ROOT) throw etcdError('roleNotFound')
     return { ...header, perm: (role ?? []).map(permissionOf) }
   }
 
-  #demandRoot(): void {
+  #requireRoot(): void {
     const refusal = this.#member.guard.authorizer.ofRoot(this.#member.principal)
     if (refusal !== null) throw statusOfCode(refusal, refusal)
   }
@@ -193,7 +193,7 @@ export class AuthService {
   /** The caller was authorized on the state before catching up, which may have lacked a revocation. */
   async #nowAsRoot(): Answer {
     const response = await this.#now()
-    this.#demandRoot()
+    this.#requireRoot()
     return response
   }
 

@@ -32,15 +32,15 @@ export class HealthChecks {
 
   /** Null for other paths, and for a plain `/livez` or `/readyz`, which keep Balsa's own format. */
   page(path: string, query: string): Promise<HealthPage> | null {
-    const asked = new URLSearchParams(query)
-    const excluded = asked.getAll('exclude')
-    if (path === '/health') return this.#health(asked.get('serializable') === 'true', excluded)
+    const parameters = new URLSearchParams(query)
+    const excluded = parameters.getAll('exclude')
+    if (path === '/health') return this.#health(parameters.get('serializable') === 'true', excluded)
     const [, group = '', name] = /^\/(livez|readyz)(?:\/(\w+))?$/.exec(path) ?? []
     const checks = this.#groups[group]
-    if (checks === undefined || !(name === undefined ? asked.has('verbose') || excluded.length > 0 : checks.has(name))) return null
+    if (checks === undefined || !(name === undefined ? parameters.has('verbose') || excluded.length > 0 : checks.has(name))) return null
     // A learner serves every request here, so non_learner counts only when it is asked for by name.
     const chosen = [...checks].filter(([each]) => (name === undefined ? each !== 'non_learner' && !excluded.includes(each) : each === name))
-    return run(chosen, asked.has('verbose'))
+    return run(chosen, parameters.has('verbose'))
   }
 
   get #isLearner(): boolean {

@@ -13,9 +13,9 @@ class Stream {
   readonly sent: string[] = []
   readonly end: Promise<unknown>
 
-  constructor(requests: AsyncIterable<number>, most = 10) {
+  constructor(requests: AsyncIterable<number>, limit = 10) {
     const work = (request: number): Promise<string> => new Promise((done, fail) => void this.begun.push({ request, done, fail }))
-    this.end = answerInOrder(requests, most, work, async (answer) => void this.sent.push(answer)).then(
+    this.end = answerInOrder(requests, limit, work, async (answer) => void this.sent.push(answer)).then(
       () => 'ended',
       (error: unknown) => error,
     )

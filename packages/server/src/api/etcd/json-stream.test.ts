@@ -3,9 +3,9 @@ import { JsonSplitter } from './json-stream.js'
 
 const VALUES = ['{"a":{"b":"}"}}', '{"quote":"\\"}","backslash":"\\\\"}', '{}']
 
-function split(text: string, pieceLength: number): JsonSplitter & { readonly found: string[] } {
+function split(text: string, chunkLength: number): JsonSplitter & { readonly found: string[] } {
   const splitter = Object.assign(new JsonSplitter(), { found: [] as string[] })
-  for (let at = 0; at < text.length; at += pieceLength) splitter.found.push(...splitter.push(text.slice(at, at + pieceLength)))
+  for (let at = 0; at < text.length; at += chunkLength) splitter.found.push(...splitter.push(text.slice(at, at + chunkLength)))
   return splitter
 }
 

@@ -43,9 +43,9 @@ it('produces the same JSON, and decodes each part lazily', async () => {
   const text = toJsonText(TxnResponseType, decodeTxnResponse(encodeTxnResponse(whole)))
   expect([...toJsonPieces(TxnResponseType, messages)].join('')).toBe(text)
 
-  const spoilt = await encodeReadTxn(outcome, header, async () => {})
-  const pieces = toJsonPieces(TxnResponseType, spoilt.messages)
+  const corrupted = await encodeReadTxn(outcome, header, async () => {})
+  const pieces = toJsonPieces(TxnResponseType, corrupted.messages)
   expect(text.startsWith(pieces.next().value ?? 'nothing')).toBe(true)
-  for (const part of spoilt.parts) part.fill(0xff)
+  for (const part of corrupted.parts) part.fill(0xff)
   expect(() => [...pieces]).toThrow('RangeResponse')
 })

@@ -57,10 +57,10 @@ describe('locks', () => {
 
   it('drop a cancelled caller from the queue', async () => {
     const first = await lock(1n)
-    const impatient = caller()
-    const second = lock(2n, impatient)
+    const cancelled = caller()
+    const second = lock(2n, cancelled)
     const third = lock(0xabcn)
-    await leaves(impatient, second, new GrpcError(GrpcCode.CANCELLED, 'gone'))
+    await leaves(cancelled, second, new GrpcError(GrpcCode.CANCELLED, 'gone'))
     await unlock(first.key)
     expect(t((await third).key)).toBe('l/abc')
   })
@@ -132,14 +132,14 @@ describe('locks', () => {
     await unlock(key)
     await unlock((await lock(2n)).key)
     await lock(1n)
-    const hasty = caller()
+    const shortDeadline = caller()
     losing.mockImplementationOnce(async () => {
-      hasty.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
+      shortDeadline.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
       await unlock(key)
       await lock(1n)
       throw lost
     })
-    await unlock(key, hasty).catch(() => undefined)
+    await unlock(key, shortDeadline).catch(() => undefined)
     expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
@@ -156,12 +156,12 @@ describe('locks', () => {
   })
 
   it('are not granted to a caller that cancels just before its turn', async () => {
-    const hasty = caller()
+    const shortDeadline = caller()
     const read = vi.spyOn(store, 'readWithAge').mockImplementationOnce((query, options) => {
-      hasty.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
+      shortDeadline.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
       return store.readWithAge(query, options)
     })
-    await expect(lock(1n, hasty)).rejects.toThrow('too late')
+    await expect(lock(1n, shortDeadline)).rejects.toThrow('too late')
     expect(read).toHaveBeenCalled()
     expect(t((await lock(2n)).key)).toBe('l/2')
   })

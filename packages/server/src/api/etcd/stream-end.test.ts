@@ -17,7 +17,7 @@ class ElectingStore extends LocalStore {
   }
 }
 
-class WantingSink extends TestSink<unknown> {
+class LeaderRequiringSink extends TestSink<unknown> {
   override header(): string | undefined {
     return 'true'
   }
@@ -26,7 +26,7 @@ class WantingSink extends TestSink<unknown> {
 const forever = new Promise<void>(() => undefined)
 
 /** Opens an unbounded stream. `text` is its error message, or empty while it is open. */
-function follow(member: EtcdMember, caller: Caller = new WantingSink()): { text: string } {
+function follow(member: EtcdMember, caller: Caller = new LeaderRequiringSink()): { text: string } {
   const outcome = { text: '' }
   void untilEnd(member, caller, forever).catch((error: unknown) => {
     outcome.text = error instanceof Error ? error.message : String(error)
@@ -39,7 +39,7 @@ it('ends streams that require a leader after several election timeouts without o
   const clock = new ManualClock()
   const member = etcdMember(store, { clock })
   const streams = Array.from({ length: 50 }, () => follow(member))
-  const indifferent = follow(member, new TestSink())
+  const plain = follow(member, new TestSink())
   store.polls = 0
   await clock.advanceAsync(10_000)
   expect(store.polls).toBe(10)
@@ -53,7 +53,7 @@ it('ends streams that require a leader after several election timeouts without o
   expect(streams[0]?.text).toBe('')
   await clock.advanceAsync(1000)
   expect(streams.map(({ text }) => text)).toEqual(streams.map(() => 'etcdserver: no leader'))
-  expect(indifferent.text).toBe('')
+  expect(plain.text).toBe('')
   expect(clock.pending).toBe(0)
   store.hasLeader = true
   const again = follow(member)
@@ -61,5 +61,5 @@ it('ends streams that require a leader after several election timeouts without o
   expect([again.text, clock.pending]).toEqual(['', 1])
   member.stop()
   await clock.advanceAsync(0)
-  expect([again.text, indifferent.text, clock.pending]).toEqual(['etcdserver: server stopped', 'etcdserver: server stopped', 0])
+  expect([again.text, plain.text, clock.pending]).toEqual(['etcdserver: server stopped', 'etcdserver: server stopped', 0])
 })

@@ -354,7 +354,7 @@ describe('progress', () => {
 
   it('is reported without checking each watch if none lags, and waits for a watch that starts in the future', async () => {
     const { watches } = store
-    let looks = 0
+    let polls = 0
     const counted: MemberStore['watches'] = {
       get revision() {
         return watches.revision
@@ -365,7 +365,7 @@ describe('progress', () => {
       open: (request, onReady) => {
         const watcher = watches.open(request, onReady)
         const position = (): number => {
-          looks += 1
+          polls += 1
           return watcher.position
         }
         return Object.defineProperty({ position: 0, pull: watcher.pull, close: watcher.close }, 'position', { get: position })
@@ -375,7 +375,7 @@ describe('progress', () => {
     const one = client()
     for (let at = 0; at < 10; at++) one.create({ key: b(`k${at}`) })
     expect((await seen(one.progress(), 11)).at(-1)).toBe('-1 r1')
-    expect(looks).toBe(0)
+    expect(polls).toBe(0)
     one.create({ key: b('x'), startRevision: 3 }).progress()
     await one.sink.count(12)
     for (const value of ['1', '2']) {

@@ -26,7 +26,7 @@ export class CallHost {
   }
 
   /** Whether a client at this address may begin another call. */
-  hasRoomFor(address: string): boolean {
+  canAccept(address: string): boolean {
     const { maxOpenCalls, maxOpenCallsPerAddress } = this.limits
     return this.openCalls < maxOpenCalls && (this.#byAddress.get(address) ?? 0) < maxOpenCallsPerAddress
   }

@@ -98,11 +98,11 @@ it("aborts a stream's signal when its handler fails", async () => {
 it('limits open calls per address, and frees the slots when they end', () => {
   const limited = new CallHost(new ManualClock(), { ...DEFAULT_GRPC_LIMITS, maxOpenCalls: 3, maxOpenCallsPerAddress: 2 }, () => undefined)
   for (let count = 0; count < 2; count++) limited.began('10.0.0.1')
-  expect(['10.0.0.1', '10.0.0.2'].map((address) => limited.hasRoomFor(address))).toEqual([false, true])
+  expect(['10.0.0.1', '10.0.0.2'].map((address) => limited.canAccept(address))).toEqual([false, true])
   limited.began('10.0.0.2')
-  expect(limited.hasRoomFor('10.0.0.2')).toBe(false)
+  expect(limited.canAccept('10.0.0.2')).toBe(false)
   for (let count = 0; count < 2; count++) limited.settled('10.0.0.1')
-  expect(limited.hasRoomFor('10.0.0.1')).toBe(true)
+  expect(limited.canAccept('10.0.0.1')).toBe(true)
 })
 
 it('counts a call as open from its first frame, because an incomplete request uses memory too', () => {

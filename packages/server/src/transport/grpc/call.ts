@@ -53,7 +53,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   #request: Uint8Array | null = null
   #requests: MessageQueue | null = null
   /** Received bytes that have not been returned to the client's flow-control window. */
-  #owedBytes = 0
+  #uncreditedBytes = 0
   #requestEnded = false
   #running = false
   /** Whether the host counts this call as open. */
@@ -168,8 +168,8 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
       throw error
     }
     if (last) return this.onEnd()
-    this.#owedBytes += end - start
-    this.#repay()
+    this.#uncreditedBytes += end - start
+    this.#returnCredit()
   }
 
   /** The fast path for a request that arrives in one frame. */
@@ -233,13 +233,13 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
   #taken(): void {
     if (this.#done) return
     this.#countHeld()
-    this.#repay()
+    this.#returnCredit()
   }
 
-  #repay(): void {
-    if (this.#done || this.#owedBytes === 0 || (this.#requests?.bytes ?? 0) > this.#host.limits.maxUnreadBytes) return
-    this.#wire.consumed(this.#owedBytes)
-    this.#owedBytes = 0
+  #returnCredit(): void {
+    if (this.#done || this.#uncreditedBytes === 0 || (this.#requests?.bytes ?? 0) > this.#host.limits.maxUnreadBytes) return
+    this.#wire.consumed(this.#uncreditedBytes)
+    this.#uncreditedBytes = 0
   }
 
   #run(): void {

@@ -111,7 +111,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
   onRequest(stream: Http2Stream, head: HeaderBlock, last: boolean): void {
     const info = this.#read(head)
     if (info.method === null) return this.#onOtherRequest(stream, head, last, info)
-    if (!this.#host.hasRoomFor(stream.remote.address)) return stream.respond(TOO_MANY_CALLS, true, true)
+    if (!this.#host.canAccept(stream.remote.address)) return stream.respond(TOO_MANY_CALLS, true, true)
     const call = new GrpcCall(this.#host, stream, info, info.method)
     stream.consumer = call
     call.begin(last)

@@ -12,32 +12,32 @@ function refused(fields: readonly string[], end = false): Peer {
   return peer
 }
 const data = (bytes: number, flags = 0): Buffer => frame(FrameType.DATA, flags, 1, Buffer.alloc(bytes))
-const said = (peer: Peer): number[] => peer.take().map(({ type }) => type)
+const frameTypes = (peer: Peer): number[] => peer.take().map(({ type }) => type)
 
 describe('the refusal of a request', () => {
   it('is sent after the announced body, which gets window updates, without a reset', () => {
     const peer = refused(['content-length', '32000'])
-    expect(said(peer)).toEqual([])
-    expect(said(peer.send(data(16_000)))).toEqual([FrameType.WINDOW_UPDATE])
-    expect(said(peer.send(data(16_000, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
+    expect(frameTypes(peer)).toEqual([])
+    expect(frameTypes(peer.send(data(16_000)))).toEqual([FrameType.WINDOW_UPDATE])
+    expect(frameTypes(peer.send(data(16_000, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
     expect(peer.connection.openStreams).toBe(0)
   })
 
   it.each([0, 3])('waits for an END_STREAM in a separate frame, after %i bytes', (bytes) => {
     const peer = refused(['content-length', String(bytes)])
-    expect(said(peer.send(data(bytes)))).toEqual([])
-    expect(said(peer.send(data(0, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
+    expect(frameTypes(peer.send(data(bytes)))).toEqual([])
+    expect(frameTypes(peer.send(data(0, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
   })
 
   it('is sent at once if there is no content-length or no body', () => {
-    expect(said(refused([]))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
-    expect(said(refused(['content-length', '0'], true))).toEqual([FrameType.HEADERS])
+    expect(frameTypes(refused([]))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
+    expect(frameTypes(refused(['content-length', '0'], true))).toEqual([FrameType.HEADERS])
   })
 
   it('is sent after a timeout if the body only trickles in', () => {
     const peer = refused(['content-length', '100'])
-    expect(said(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS - 1).send(data(1)))).toEqual([])
-    expect(said(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
+    expect(frameTypes(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS - 1).send(data(1)))).toEqual([])
+    expect(frameTypes(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
     expect(peer.connection.openStreams).toBe(0)
   })
 })

@@ -35,7 +35,7 @@ export class ByteOutput {
     this.length += this.bytes.write(text, this.length, 'latin1')
   }
 
-  /** Returns the content as a view. Later writes overwrite it, unless `giveAway` is called. */
+  /** Returns the content as a view. Later writes overwrite it, unless `detach` is called. */
   view(): Buffer {
     return this.bytes.subarray(0, this.length)
   }
@@ -43,11 +43,11 @@ export class ByteOutput {
   /** Empties the buffer and reuses its memory. Call it only when the view is no longer in use. */
   rewind(): void {
     this.length = 0
-    if (this.bytes.length > this.#keptBytes) this.giveAway()
+    if (this.bytes.length > this.#keptBytes) this.detach()
   }
 
   /** Empties the buffer and allocates new memory, so that the view stays valid. */
-  giveAway(): void {
+  detach(): void {
     this.length = 0
     this.bytes = Buffer.allocUnsafeSlow(this.#initialBytes)
   }

@@ -56,7 +56,7 @@ const TOO_LARGE: FlatFields = [
 const PING_ALIVE = 1
 const PING_DRAIN = 2
 /** The control frames that each sent DATA frame earns the client, which sends pings and window updates while it reads. */
-const PAID_CONTROLS = 10
+const CONTROLS_PER_DATA_FRAME = 10
 
 /**
  * The server side of one HTTP/2 connection (RFC 9113), as a state machine without a socket, timer or clock. Bytes enter through `receive`
@@ -105,7 +105,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#handler = options.handler
     this.#sender = new Sender(limits.maxOutputBytes, {
       ended: (stream) => this.#localEnded(stream),
-      paid: () => this.#controls.credit(PAID_CONTROLS),
+      paid: () => this.#controls.credit(CONTROLS_PER_DATA_FRAME),
     })
     this.#reader = new FrameReader(DEFAULT_FRAME_BYTES, this)
     this.#decoder = new HpackDecoder(

@@ -8,12 +8,12 @@ import type { Http2Stream } from './stream.js'
 import { TokenBucket } from './token-bucket.js'
 
 describe('ByteOutput', () => {
-  it('grows, keeps a view valid after giveAway, and shrinks on rewind', () => {
+  it('grows, keeps a view valid after detach, and shrinks on rewind', () => {
     const out = new ByteOutput(4, 64)
     out.append(Buffer.from('hello'))
     out.latin1(' world')
     const view = out.view()
-    out.giveAway()
+    out.detach()
     out.append(Buffer.from('other'))
     expect([view.toString(), out.view().toString()]).toEqual(['hello world', 'other'])
     out.append(new Uint8Array(100))

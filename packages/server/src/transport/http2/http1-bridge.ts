@@ -20,7 +20,7 @@ export class Http1Bridge implements StreamConsumer {
   #request: ClientRequest | null = null
   #response: IncomingMessage | null = null
   /** Request bytes that have not been returned to the client's flow-control window. */
-  #owedBytes = 0
+  #uncreditedBytes = 0
   #isAnswered = false
   #answeredMs: number | null = null
   #isDone = false
@@ -57,9 +57,9 @@ export class Http1Bridge implements StreamConsumer {
   }
 
   onData(bytes: Buffer, start: number, end: number, last: boolean): void {
-    this.#owedBytes += end - start
-    if (this.#isAnswered) this.#repay(end - start)
-    else this.#request?.write(Buffer.from(bytes.subarray(start, end)), () => this.#repay(end - start))
+    this.#uncreditedBytes += end - start
+    if (this.#isAnswered) this.#returnCredit(end - start)
+    else this.#request?.write(Buffer.from(bytes.subarray(start, end)), () => this.#returnCredit(end - start))
     if (last) this.onEnd()
   }
 
@@ -80,9 +80,9 @@ export class Http1Bridge implements StreamConsumer {
     this.#finish()
   }
 
-  #repay(bytes: number): void {
-    const count = Math.min(bytes, this.#owedBytes)
-    this.#owedBytes -= count
+  #returnCredit(bytes: number): void {
+    const count = Math.min(bytes, this.#uncreditedBytes)
+    this.#uncreditedBytes -= count
     this.#stream.consumed(count)
   }
 
@@ -96,7 +96,7 @@ export class Http1Bridge implements StreamConsumer {
     response.on('end', () => {
       this.#isAnswered = true
       if (stream.remoteEnded || stream.bodyLeft < 0) this.#end()
-      else this.#repay(this.#owedBytes)
+      else this.#returnCredit(this.#uncreditedBytes)
     })
   }
 

@@ -123,8 +123,8 @@ export class Peer {
 
   /** Returns the server's last error frame, such as `GOAWAY 1` or `RST 3 5`, or else `ended` or `fine`. */
   verdict(): string {
-    const judged = this.take().filter(({ type }) => type === FrameType.GOAWAY || type === FrameType.RST_STREAM)
-    const last = judged.at(-1)
+    const errors = this.take().filter(({ type }) => type === FrameType.GOAWAY || type === FrameType.RST_STREAM)
+    const last = errors.at(-1)
     if (last === undefined) return this.connection.ended ? 'ended' : 'fine'
     if (last.type === FrameType.RST_STREAM) return `RST ${last.id} ${readUint32(last.payload, 0)}`
     return `GOAWAY ${readUint32(last.payload, 4)}`

@@ -19,7 +19,7 @@ import type { Http2Stream } from './stream.js'
 const REPEATED = new Set(['content-type', 'grpc-status', 'grpc-encoding', 'grpc-accept-encoding', 'server', ':status'])
 const indexing = (name: string): Indexing => (REPEATED.has(name) ? 'incremental' : 'none')
 
-const MIN_PAID_BYTES = 256
+const MIN_CREDITED_BYTES = 256
 
 export interface SenderEvents {
   /** The server's side of the stream has ended. */
@@ -227,7 +227,7 @@ export class Sender {
     this.window -= length
     stream.progressMs = this.nowMs
     // Tiny frames earn no credit, because a client can force them with a tiny window.
-    if (length >= MIN_PAID_BYTES) this.#events.paid()
+    if (length >= MIN_CREDITED_BYTES) this.#events.paid()
   }
 
   #lineUp(stream: Http2Stream): void {

@@ -84,7 +84,7 @@ export class Http2Transport {
       const free = socket.write(connection.output.view())
       // The buffer can be reused if the kernel took all of it.
       if (socket.writableLength === 0) connection.output.rewind()
-      else connection.output.giveAway()
+      else connection.output.detach()
       if (!free) this.#block()
       else if (connection.hasMore) this.#clock.defer(() => this.#continue())
     }

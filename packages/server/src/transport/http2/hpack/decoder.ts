@@ -57,7 +57,7 @@ export class HpackDecoder<T> {
 
   /** Decodes `bytes[start, end)`, one whole block. Throws HpackError, after which the decoder must not be used any more. */
   decode(bytes: Uint8Array, start = 0, end = bytes.length): T {
-    const known = this.#recall(bytes, start, end)
+    const known = this.#findMemo(bytes, start, end)
     if (known !== undefined) return known.meaning
     const version = this.table.version
     this.#refersToTable = false
@@ -66,7 +66,7 @@ export class HpackDecoder<T> {
     return meaning
   }
 
-  #recall(bytes: Uint8Array, start: number, end: number): Memo<T> | undefined {
+  #findMemo(bytes: Uint8Array, start: number, end: number): Memo<T> | undefined {
     const memos = this.#memos
     const length = end - start
     for (let index = 0; index < memos.length; index++) {
@@ -163,8 +163,8 @@ export class HpackDecoder<T> {
     if (length > end - start) throw new HpackError('a string is longer than its block')
     this.#at += length
     if (!huffman) return latin1(bytes, start, this.#at)
-    const room = Math.ceil((length * 8) / 5)
-    if (room > scratch.length) scratch = Buffer.allocUnsafeSlow(room)
+    const maxLength = Math.ceil((length * 8) / 5)
+    if (maxLength > scratch.length) scratch = Buffer.allocUnsafeSlow(maxLength)
     return scratch.toString('latin1', 0, huffmanDecode(bytes, start, this.#at, scratch))
   }
 }

@@ -67,8 +67,8 @@ export class DynamicTable {
     return found
   }
 
-  #evict(room: number): void {
-    while (this.#size > room && this.#first < this.#names.length) {
+  #evict(targetSize: number): void {
+    while (this.#size > targetSize && this.#first < this.#names.length) {
       const at = this.#first++
       this.#size -= (this.#names[at] as string).length + (this.#values[at] as string).length + ENTRY_OVERHEAD
       this.#names[at] = ''

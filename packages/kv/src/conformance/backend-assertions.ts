@@ -3,7 +3,7 @@ import { BalsaError, type ErrorCode } from '@balsa/raft'
 import type { Table, TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 
-export function demand(condition: boolean, text: string): asserts condition {
+export function assert(condition: boolean, text: string): asserts condition {
   if (!condition) throw new Error(text)
 }
 
@@ -13,12 +13,12 @@ export const value = (text: string): Uint8Array => Uint8Array.from(text, (charac
 export const textOf = (bytes: Uint8Array | undefined): string | undefined =>
   bytes === undefined ? undefined : String.fromCharCode(...bytes)
 
-export function demandCode(work: () => unknown, code: ErrorCode, what: string): void {
+export function assertCode(work: () => unknown, code: ErrorCode, what: string): void {
   try {
     work()
   } catch (error) {
-    demand(error instanceof BalsaError, `${what}: throws ${String(error)} instead of a BalsaError`)
-    demand(error.code === code, `${what}: code ${error.code} instead of ${code}`)
+    assert(error instanceof BalsaError, `${what}: throws ${String(error)} instead of a BalsaError`)
+    assert(error.code === code, `${what}: code ${error.code} instead of ${code}`)
     return
   }
   throw new Error(`${what}: does not fail`)
@@ -34,24 +34,24 @@ export function entriesOf(reader: TableReader, table: Table, reverse = false, li
     const page = reader.page(table, { from, to, reverse }, limit, maxBytes)
     let bytes = 0
     for (const entry of page) {
-      demand(bytes < maxBytes, 'a page ends with the entry that brings it to its bytes')
+      assert(bytes < maxBytes, 'a page ends with the entry that brings it to its bytes')
       bytes += entry.key.length + entry.value.length
       found.push([entry.key, textOf(entry.value) ?? ''])
     }
     if (page.length < limit && bytes < maxBytes) return found
     const last = page.at(-1)
-    demand(last !== undefined, 'a full page is not empty')
+    assert(last !== undefined, 'a full page is not empty')
     if (reverse) to = last.key
     else from = `${last.key}\0`
   }
 }
 
-export function demandEntries(reader: TableReader, table: Table, expected: readonly (readonly [string, string])[], what: string): void {
+export function assertEntries(reader: TableReader, table: Table, expected: readonly (readonly [string, string])[], what: string): void {
   const found = entriesOf(reader, table)
-  demand(found.length === expected.length, `${what}: ${found.length} entries instead of ${expected.length}`)
+  assert(found.length === expected.length, `${what}: ${found.length} entries instead of ${expected.length}`)
   found.forEach(([key, text], at) => {
     const [expectedKey, expectedText] = expected[at] ?? ['', '']
-    demand(key === expectedKey, `${what}: key ${show(key)} at ${at} instead of ${show(expectedKey)}`)
-    demand(text === expectedText, `${what}: another value under ${show(key)}`)
+    assert(key === expectedKey, `${what}: key ${show(key)} at ${at} instead of ${show(expectedKey)}`)
+    assert(text === expectedText, `${what}: another value under ${show(key)}`)
   })
 }

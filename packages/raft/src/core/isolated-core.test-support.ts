@@ -7,7 +7,7 @@ import type { CoreOptions } from './options.js'
 import { configurationOf } from './test-cluster.test-support.js'
 import { TestDisk } from './test-disk.test-support.js'
 
-export interface LoneOptions extends Partial<CoreOptions> {
+export interface IsolatedCoreOptions extends Partial<CoreOptions> {
   readonly id?: never
   /** Term on the disk. */
   readonly term?: number
@@ -32,7 +32,7 @@ export const commands = (first: number, terms: readonly number[]): readonly Entr
 /**
  * The core of member 1, with the test acting as all its peers. Writes complete immediately unless `diskHeld`. `sent` collects its messages.
  */
-export class LoneCore {
+export class IsolatedCore {
   readonly disk: TestDisk
   readonly #options: CoreOptions
   core: RaftCore
@@ -48,7 +48,7 @@ export class LoneCore {
   restored: SnapshotMeta[] = []
   #refs = 0
 
-  constructor({ term = 0, votedFor, log = [], configuration = configurationOf([1, 2, 3]), ...options }: LoneOptions = {}) {
+  constructor({ term = 0, votedFor, log = [], configuration = configurationOf([1, 2, 3]), ...options }: IsolatedCoreOptions = {}) {
     this.disk = new TestDisk(configuration)
     this.disk.hardState = { term: asTerm(Math.max(term, ...log)), votedFor: votedFor === undefined ? null : asMemberId(votedFor) }
     for (const entry of commands(1, log)) this.disk.log.put(entry)

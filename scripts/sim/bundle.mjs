@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { joinModules } from '../join-modules.mjs'
 
 /** Writes the bundle, and returns its URL. */
-export async function makeWhole() {
+export async function bundleSimulator() {
   const built = new URL('../../packages/sim/dist/index.js', import.meta.url)
   const whole = new URL('../../node_modules/.cache/balsa/sim.mjs', import.meta.url)
   await joinModules(fileURLToPath(built), fileURLToPath(whole))

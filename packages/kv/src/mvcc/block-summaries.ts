@@ -10,7 +10,7 @@ import { pastKey } from './table-keys.js'
 /** The limit on the index keys cached for all blocks. Those of further blocks are read from the block. */
 const MAX_NAME_BYTES = 4 * 1024 * 1024
 /** Older blocks are read when they are compacted, so that memory does not grow with the history. */
-const MAX_NOTES = 16_384
+const MAX_SUMMARIES = 16_384
 
 /** The keys in `past` and `chains` that index a block's events, and are deleted with it. */
 interface BlockNames {
@@ -19,7 +19,7 @@ interface BlockNames {
 }
 
 /** What compaction needs to delete a history block. */
-export interface BlockNote {
+export interface BlockSummary {
   readonly key: ByteString
   /** The length of the block. */
   bytes: number
@@ -28,7 +28,7 @@ export interface BlockNote {
   names: BlockNames | null
 }
 
-const nameBytes = ({ names }: BlockNote): number =>
+const nameBytes = ({ names }: BlockSummary): number =>
   names === null ? 0 : [...names.past, ...names.chains].reduce((bytes, { length }) => bytes + length, 0)
 
 function addNames(
@@ -56,15 +56,15 @@ function namesIn(block: HistoryBlock, revision: number): BlockNames {
  * Caches notes on the history blocks that this process has written, so that compaction can delete them without reading them back from disk.
  * Those reads were a tenth of a busy follower's work. Blocks without a note are read; the tables end up the same either way.
  */
-export class HistoryNotes {
-  readonly #finished = new OrderedMap<BlockNote>()
-  #growing: BlockNote | null = null
+export class BlockSummaries {
+  readonly #finished = new OrderedMap<BlockSummary>()
+  #growing: BlockSummary | null = null
   #nameBytes = 0
   /** The newest block without a note, or '' if there is none. */
-  #unnoted: ByteString
+  #newestUnsummarized: ByteString
 
   constructor(newest: ByteString) {
-    this.#unnoted = newest
+    this.#newestUnsummarized = newest
   }
 
   /** Starts a note for a new block. `bytesBefore` is the final length of the previous one. */
@@ -75,7 +75,7 @@ export class HistoryNotes {
       this.#nameBytes += nameBytes(ended)
       if (this.#nameBytes > MAX_NAME_BYTES) this.#dropNames(ended)
       this.#finished.set(ended.key, ended)
-      if (this.#finished.size > MAX_NOTES) this.#evictOldest()
+      if (this.#finished.size > MAX_SUMMARIES) this.#evictOldest()
     }
     this.#growing = { key, bytes: 0, lastRevision: 0, names: { past: [], chains: [] } }
   }
@@ -84,13 +84,13 @@ export class HistoryNotes {
     for (const { key, value } of this.#finished.page('', null, false, 1)) {
       this.#dropNames(value)
       this.#finished.delete(key)
-      this.#unnoted = key
+      this.#newestUnsummarized = key
     }
   }
 
-  #dropNames(note: BlockNote): void {
-    this.#nameBytes -= nameBytes(note)
-    note.names = null
+  #dropNames(summary: BlockSummary): void {
+    this.#nameBytes -= nameBytes(summary)
+    summary.names = null
   }
 
   /** Records an event of the open block. */
@@ -102,8 +102,8 @@ export class HistoryNotes {
   }
 
   /** Returns the first block at or after `from`. The open block may be left out. */
-  firstFrom(tables: TableReader, from: ByteString): BlockNote | undefined {
-    if (this.#unnoted === '' || from > this.#unnoted) return this.#finished.page(from, null, false, 1)[0]?.value
+  firstFrom(tables: TableReader, from: ByteString): BlockSummary | undefined {
+    if (this.#newestUnsummarized === '' || from > this.#newestUnsummarized) return this.#finished.page(from, null, false, 1)[0]?.value
     const [key] = tables.keys('history', { from, to: null }, 1)
     if (key === undefined) return undefined
     const block = blockForNames(tables, key)
@@ -112,20 +112,20 @@ export class HistoryNotes {
   }
 
   /** Deletes a block and its index entries. All earlier blocks must be gone already. */
-  remove(batch: WriteBatch, block: BlockNote): void {
+  remove(batch: WriteBatch, block: BlockSummary): void {
     const { key } = block
     const { past, chains } = block.names ?? namesIn(blockForNames(batch, key), Number.POSITIVE_INFINITY)
     for (const name of past) batch.delete('past', name)
     // The other versions of an append chain are older, so they are already deleted.
     for (const name of chains) batch.delete('chains', name)
     batch.delete('history', key)
-    if (key === this.#unnoted) this.#unnoted = ''
-    const note = this.#finished.delete(key)
-    if (note !== undefined) this.#nameBytes -= nameBytes(note)
+    if (key === this.#newestUnsummarized) this.#newestUnsummarized = ''
+    const summary = this.#finished.delete(key)
+    if (summary !== undefined) this.#nameBytes -= nameBytes(summary)
   }
 
   /** Removes the records superseded at or before `revision`. Returns the bytes freed. */
-  shorten(batch: WriteBatch, { key }: BlockNote, revision: number): number {
+  shorten(batch: WriteBatch, { key }: BlockSummary, revision: number): number {
     const value = valueOf(batch, key)
     const block = new HistoryBlock(key, value)
     const left = block.without(revision)
@@ -133,10 +133,10 @@ export class HistoryNotes {
     block.rewind()
     for (const name of namesIn(block, revision).chains) batch.delete('chains', name)
     batch.put('history', key, left)
-    const note = this.#finished.get(key)
-    if (note !== undefined) {
-      this.#dropNames(note)
-      note.bytes = left.length
+    const summary = this.#finished.get(key)
+    if (summary !== undefined) {
+      this.#dropNames(summary)
+      summary.bytes = left.length
     }
     return value.length - left.length
   }

@@ -6,9 +6,9 @@ import { keyFromString, keyToString } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 
 /** The key of the progress record. It exists until the migration finishes, and is never copied. */
-export const NOTE_KEY: Uint8Array = keyFromString('__balsa_migration__')
+export const PROGRESS_KEY: Uint8Array = keyFromString('__balsa_migration__')
 
-export interface Note {
+export interface ProgressRecord {
   /** Cluster id of the source, in hexadecimal. */
   readonly source: string
   /** The migrated key prefix, in hexadecimal. */
@@ -20,19 +20,19 @@ export interface Note {
   readonly step: number
 }
 
-export const encodeNote = ({ source, prefix, revision, run, step }: Note): Uint8Array =>
+export const encodeProgress = ({ source, prefix, revision, run, step }: ProgressRecord): Uint8Array =>
   keyFromString(JSON.stringify({ source, prefix, revision, run, step }))
 
 /** Throws INVALID if the bytes are not a progress record. */
-export function decodeNote(bytes: Uint8Array): Note {
+export function decodeProgress(bytes: Uint8Array): ProgressRecord {
   try {
-    const { source, prefix, revision, run, step } = JSON.parse(keyToString(bytes)) as Partial<Note>
+    const { source, prefix, revision, run, step } = JSON.parse(keyToString(bytes)) as Partial<ProgressRecord>
     if (typeof source === 'string' && typeof prefix === 'string' && isCount(revision) && isCount(run) && isCount(step))
       return { source, prefix, revision, run, step }
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }
-  throw new BalsaError('INVALID', `the key ${keyToString(NOTE_KEY)} of the target is not a migration progress record`, {
+  throw new BalsaError('INVALID', `the key ${keyToString(PROGRESS_KEY)} of the target is not a migration progress record`, {
     hint: 'Delete or rename that key, then run the command again.',
   })
 }
