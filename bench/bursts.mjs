@@ -89,11 +89,11 @@ function row(what, cells) {
 }
 
 try {
-  console.log(`bursts: ${KEYS} keys; the longest waits of another client meanwhile`)
+  console.log(`bursts: ${KEYS} keys; the longest waits of a concurrent client`)
   row('at once', ['takes ms', 'stale read ms', 'put ms', 'elections', 'failed calls'])
   await other.put('other', VALUE)
   await measure('2,000 transactions of 100 puts', () => fill(store))
-  await measure('the same over etcd’s interface', () => fill(overEtcd))
+  await measure('the same over the etcd API', () => fill(overEtcd))
   await measure('20 clients with 5,000 puts each', () =>
     Promise.all(clients.map((client, at) => atOnce(5000, (step) => client.put(`put/${at}/${step}`, VALUE)))),
   )

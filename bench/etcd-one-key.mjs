@@ -155,7 +155,7 @@ async function main() {
     const etcd = await startEtcd(join(directory, 'etcd'), 3)
     if (etcd !== null) contenders.push(etcd)
     console.log(
-      `etcd's API, three members with ${KEYS === 1 ? 'one key, h2load' : `${KEYS.toLocaleString('en')} keys, calls for random ones`} on the leader, ${SECONDS} s a cell after ${WARM_UP_SECONDS} s of warm-up, median of ${ROUNDS} rounds in turns`,
+      `etcd's API, three members with ${KEYS === 1 ? 'one key, h2load' : `${KEYS.toLocaleString('en')} keys, chosen at random`} on the leader, ${SECONDS} s per cell after ${WARM_UP_SECONDS} s of warm-up, median of ${ROUNDS} rounds in turns`,
     )
     for (const { leader } of contenders) await fill(await leader())
     for (const call of /** @type {const} */ (['put', 'range'])) {

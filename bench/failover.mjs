@@ -198,9 +198,7 @@ try {
     const subject = await open(directory)
     if (subject !== null) subjects.push(subject)
   }
-  console.log(
-    `failover: ${KILLS} times the leader of three processes, default settings; ms until a write of a client of the survivors is answered`,
-  )
+  console.log(`failover: ${KILLS} leader failures among three processes, default settings; ms until the survivors acknowledge a write`)
   console.log('  system            what happens            least  median   90 %   longest')
   for (const [signal, what] of /** @type {const} */ ([
     ['SIGKILL', 'kill -9'],

@@ -154,8 +154,8 @@ try {
   }
   for (const [at, { what }] of WORKS.entries())
     console.log(`${what.padEnd(48)} ${all.map(({ name, costs }) => `${name} ${costs[at]?.toFixed(3).padStart(9)}`).join('   ')}`)
-  console.log(`By the clock, when ${LEASES.toLocaleString('en')} leases end together, in ms`)
-  for (const [at, what] of ['until the last of their keys is gone', 'the slowest put meanwhile'].entries())
+  console.log(`Elapsed time when ${LEASES.toLocaleString('en')} leases expire together, in ms`)
+  for (const [at, what] of ['until the last of their keys is gone', 'the slowest concurrent put'].entries())
     console.log(`${what.padEnd(48)} ${all.map(({ name, ending }) => `${name} ${ending[at]?.toFixed(0).padStart(9)}`).join('   ')}`)
 } finally {
   await rm(directory, { recursive: true, force: true })

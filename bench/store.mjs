@@ -359,7 +359,7 @@ async function caughtUp(member, id) {
  */
 async function follow(member, directory, ports, alone) {
   if (member.replica.status().firstIndex <= 1)
-    return console.log('  follower not measured: the log still has everything, so no state would be sent. Take more --keys or --seconds.')
+    return console.log('  follower not measured: the log is not compacted, so no state would be sent. Raise --keys or --seconds.')
   const own = await pickPorts()
   // A random ID, because IDs cannot be reused, even by a later run on the same data.
   const id = asMemberId(2 + Math.floor(Math.random() * 2 ** 40))
@@ -466,7 +466,7 @@ async function main() {
     if (parts.has('machine')) await runBenchmark('machine')
     await warm(member, directory)
     if (parts.has('reads')) await read(member, 10)
-    if (parts.has('popular')) await write(member, 'keys of which few are popular (Zipf 0.99, as YCSB has them)', skewedKeys())
+    if (parts.has('popular')) await write(member, 'skewed keys (Zipf 0.99, as in YCSB)', skewedKeys())
     // The follower is measured against this rate.
     const rate = parts.has('random') || parts.has('follower') ? await write(member, 'random keys', () => random(KEYS)) : 0
     // Reads while the engine still reclaims space.

@@ -188,12 +188,12 @@ async function measure(name, backend) {
   let isOver = false
   void Promise.all([range, sorted]).then(() => (isOver = true))
   for (let at = 0; !isOver; at++) await store.apply([{ type: 'put', stamp: null, key: keyOf(at % COUNT), value: VALUE }])
-  await probe.report('a count and a sorted range over all keys, and puts meanwhile')
+  await probe.report('a count and a sorted range over all keys, with concurrent puts')
 
   probe = new Probe()
   const all = { ...PLAIN_RANGE, ...ALL, sortTarget: /** @type {const} */ ('value') }
   const { result } = await store.machine.scan({ type: 'scan', request: all, maxBytes: Number.POSITIVE_INFINITY })
-  await probe.report(`all of them sorted by their values (${result?.entries.length} in the answer)`)
+  await probe.report(`all of them sorted by their values (${result?.entries.length} in the response)`)
 
   for (let at = 0; at < MAX_HISTORY_REVISIONS; at += BATCH)
     await store.apply(
@@ -201,7 +201,7 @@ async function measure(name, backend) {
     )
   probe = new Probe()
   await store.compact()
-  await probe.report(`compaction of ${MAX_HISTORY_REVISIONS} revisions, as many as are ever kept`)
+  await probe.report(`compaction of ${MAX_HISTORY_REVISIONS} revisions, the most that are kept`)
 
   probe = new Probe()
   await store.apply([
@@ -210,7 +210,7 @@ async function measure(name, backend) {
   await probe.report('a range of all keys deleted by one command')
   probe = new Probe()
   await store.compact()
-  await probe.report('compaction of that')
+  await probe.report('compaction of the deletion')
 
   await store.apply([{ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 }])
   await store.fill(LEASE)
@@ -219,13 +219,13 @@ async function measure(name, backend) {
   probe = new Probe()
   await store.apply([{ type: 'advance' }])
   await store.maintain()
-  await probe.report('the end of a lease with all keys')
+  await probe.report('expiry of a lease with all keys')
 
   await openSessions(store)
   store.timeMs += 100_000
   probe = new Probe()
   await store.apply([{ type: 'advance' }])
-  await probe.report(`the end of ${SESSIONS} sessions with ${ANSWERS} answers each`)
+  await probe.report(`expiry of ${SESSIONS} sessions with ${ANSWERS} results each`)
   console.log(`  left: ${store.machine.query({ type: 'stats' }).keys} keys`)
 }
 
@@ -277,19 +277,19 @@ async function measureLarge(valueBytes, backend) {
   const some = Array.from({ length: Math.min(BATCH, Math.floor(REPLACED_BYTES / valueBytes)) }, (_, at) => put(at, 0n, VALUE))
   const whole = machine.revision
   await store.probed(`a transaction that replaces ${some.length} with small ones`, () => store.apply([txnOf({ success: some })]))
-  await store.probed('a count of the revision before', () => store.scan({ revision: whole, countOnly: true }))
+  await store.probed('a count at the previous revision', () => store.scan({ revision: whole, countOnly: true }))
   await store.compact()
   const before = machine.revision
   await store.probed('a range of all keys deleted by one command', () =>
     store.apply([txnOf({ success: [{ type: 'delete', ...ALL, previous: false }] })]),
   )
-  await store.probed('a watch of that', () => watchAll(store, before + 1, count))
-  await store.probed('compaction of that', () => store.compact())
+  await store.probed('a watch of that transaction', () => watchAll(store, before + 1, count))
+  await store.probed('compaction of the deletion', () => store.compact())
   await store.apply([{ type: 'leaseGrant', stamp: null, lease: LEASE, ttlMs: 1000 }])
   await fill(LEASE)
   await backend.flush()
   store.timeMs += 2000
-  await store.probed('the end of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.maintain()))
+  await store.probed('expiry of a lease with all keys', () => store.apply([{ type: 'advance' }]).then(() => store.maintain()))
   console.log(`  left: ${machine.query({ type: 'stats' }).keys} keys`)
 }
 
@@ -306,7 +306,7 @@ async function measureLong(backend) {
   await store.probed('a range of all keys deleted by one command', () =>
     store.apply([txnOf({ success: [{ type: 'delete', ...ALL, previous: false }] })]),
   )
-  await store.probed('compaction of that', () => store.compact())
+  await store.probed('compaction of the deletion', () => store.compact())
 }
 
 /** @param {(backend: LmdbBackend) => Promise<void>} run */

@@ -70,7 +70,7 @@ console.log(`Both are measured, in turns of ${TURN_MS} ms.`)
 const outputs = await inTurns(commands, 'popular,random')
 for (const [name, pattern] of RATES) {
   const [here = 0, there = 0] = outputs.map((output) => {
-    const rate = pattern.exec(output)?.[1] ?? fail(`No rate of ${name} is in this:\n${output}`, 1)
+    const rate = pattern.exec(output)?.[1] ?? fail(`No rate of ${name} in this output:\n${output}`, 1)
     return commands.length * Number(rate.replaceAll(',', ''))
   })
   console.log(

@@ -134,11 +134,11 @@ function check(writer, outcomes, text, total) {
     seen.set(number, (seen.get(number) ?? 0) + 1)
     if (seen.get(number) === 2) {
       total.duplicated++
-      total.problems.push(`writer ${writer}: piece ${number} is there twice`)
+      total.problems.push(`writer ${writer}: token ${number} is there twice`)
     }
     if (number < previous) {
       total.disordered++
-      total.problems.push(`writer ${writer}: piece ${number} comes after ${previous}`)
+      total.problems.push(`writer ${writer}: token ${number} comes after ${previous}`)
     }
     previous = number
   }
@@ -146,7 +146,7 @@ function check(writer, outcomes, text, total) {
     total[outcome]++
     if (outcome === 'acknowledged' && !seen.has(number)) {
       total.lost++
-      total.problems.push(`writer ${writer}: piece ${number} was acknowledged and is gone`)
+      total.problems.push(`writer ${writer}: token ${number} was acknowledged and is gone`)
     }
   }
 }

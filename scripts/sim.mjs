@@ -88,7 +88,7 @@ async function measure(what) {
       new URL('sim/leadership.mjs', import.meta.url),
       `${name}(${wholeNumber('seeds', values.seeds)}, ${wholeNumber('from', values.from)})`,
     )
-  } else refuse(`--measure knows speed, ${Object.keys(leadership).join(', ')}, not ${what}`)
+  } else refuse(`--measure takes speed, ${Object.keys(leadership).join(', ')}, not ${what}`)
 }
 
 /**

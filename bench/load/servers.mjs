@@ -37,7 +37,7 @@ export async function startEtcd(directory, size) {
         }
         return null
       },
-      { what: 'a leader of etcd' },
+      { what: 'an etcd leader' },
     )
   await leader()
   return {

@@ -18,7 +18,7 @@ export function generate(sources, folder) {
   const output = new Map(files.map((file) => [outputPath(file), typescriptOf(file, `${folder}/${file.path}`)]))
   /** @param {string} path @param {string} text */
   const add = (path, text) => {
-    if (output.has(path)) throw new Error(`two things want to be written into ${path}: move the .proto file into a folder`)
+    if (output.has(path)) throw new Error(`two outputs would be written to ${path}: move the .proto file into a folder`)
     output.set(path, text)
   }
   for (const [name, members] of packages) add(`${packageFile(name)}.ts`, packageIndex(name, members, folder))

@@ -127,7 +127,7 @@ function readMethod(place, proto) {
   const { comment, directives } = readComment(place, ['http'])
   const http = (directives.get('http') ?? '').split(/\s+/).filter((path) => path !== '')
   const wrong = http.find((path) => !/^(\/[\w-]+)+$/.test(path))
-  if (wrong !== undefined) fail(place, `@http: ${wrong} is no path`)
+  if (wrong !== undefined) fail(place, `@http: ${wrong} is not a path`)
   /** @param {string} name @param {boolean} stream */
   const side = (name, stream) => ({ stream, target: /** @type {Message} */ (place.types.get(name)) })
   const request = side(proto.inputType, proto.clientStreaming)
@@ -142,7 +142,7 @@ function readComment(place, known) {
   const comment = []
   for (const line of [...lines(location?.leadingComments), ...lines(location?.trailingComments)]) {
     const [, name, rest = ''] = /^@(\w+)(?:\s+(.*))?$/.exec(line) ?? []
-    if (name === undefined && line.includes('@')) fail(place, `a directive stands on a line of its own: ${line}`)
+    if (name === undefined && line.includes('@')) fail(place, `a directive needs a line of its own: ${line}`)
     if (name === undefined) comment.push(line)
     else if (known.includes(name)) directives.set(name, rest)
     else fail(place, `@${name} is not known here`)

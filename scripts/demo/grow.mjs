@@ -80,7 +80,7 @@ async function measured({ journal, say, calmMs }, what, happen) {
   const from = performance.now()
   await happen()
   const acknowledged = journal.acknowledged
-  await until(() => journal.acknowledged > acknowledged, { what: `writes to go on after ${what}` })
+  await until(() => journal.acknowledged > acknowledged, { what: `writes to resume after ${what}` })
   await sleep(calmMs)
   const gapMs = journal.longestGapMs(from)
   say(`  ${what}; longest interruption of the writes ${gapMs.toFixed(0)} ms`)

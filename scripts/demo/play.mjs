@@ -67,10 +67,10 @@ async function fault({ view, journal }, what, happen) {
   const from = performance.now()
   await happen()
   const acknowledged = journal.acknowledged
-  await until(() => journal.acknowledged > acknowledged, { what: `writes to go on after ${what}` })
+  await until(() => journal.acknowledged > acknowledged, { what: `writes to resume after ${what}` })
   await sleep(QUIET_MS)
   const gapMs = journal.longestGapMs(from)
-  view.say(`  writes went on; longest interruption ${gapMs.toFixed(0)} ms`)
+  view.say(`  writes resumed; longest interruption ${gapMs.toFixed(0)} ms`)
   return { what, gapMs }
 }
 

@@ -58,13 +58,13 @@ export class DemoView {
     const [count, verb] = rows.length === 1 ? ['One member', 'is'] : [`${rows.length} members`, 'are']
     this.say(`${count} ${verb} running, each a process of its own with its data on disk (${directory}):`)
     for (const line of align(rows)) this.say(`  ${line}`)
-    this.say(`${writers} writers append numbered pieces all the time, each through a session (exactly once).`)
+    this.say(`${writers} writers append numbered tokens continuously, each through a session (exactly once).`)
   }
 
   /** @param {LocalCluster} cluster @param {Journal} journal */
   watch(cluster, journal) {
     // Plain lines have no column headers, so name the columns once.
-    if (!this.#live) this.say(`Then, of every member: ${TITLES.slice(0, 5).join(', ')}.`)
+    if (!this.#live) this.say(`Then, for each member: ${TITLES.slice(0, 5).join(', ')}.`)
     let busy = false
     const show = async () => {
       if (busy) return

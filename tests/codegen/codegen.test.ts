@@ -23,10 +23,10 @@ describe('the generator reports the file and line when it rejects', () => {
     ['a oneof with the property of a field', 'message A { int32 aB = 1; oneof a_b { int32 c = 2; } }', '3: two members are named aB'],
     ['names that collide in TypeScript', 'message A { message B {} }\nmessage A_B {}', '4: A_B is declared twice'],
     ['directives that it does not know', 'message A {\n int64 a = 1; // @big\n}', '4: @big is not known here'],
-    ['directives within a sentence', 'message A { int64 a = 1; // as @bigint\n}', 'a directive stands on a line of its own'],
+    ['directives within a sentence', 'message A { int64 a = 1; // as @bigint\n}', 'a directive needs a line of its own'],
     ['directives where they mean nothing', 'message A { int32 a = 1; // @bigint\n}', '@bigint is for int64 and uint64 only'],
     ['conflicting directives', 'message A {\n// @clamp\nint64 a = 1; // @bigint\n}', 'exclude each other'],
-    ['invalid HTTP paths', 'message A {}\nservice S {\n// @http v3/x\nrpc M(A) returns (A); }', '@http: v3/x is no path'],
+    ['invalid HTTP paths', 'message A {}\nservice S {\n// @http v3/x\nrpc M(A) returns (A); }', '@http: v3/x is not a path'],
   ])('%s', (_name, body, message) => expect(() => files(body)).toThrow(message))
 
   it('types of files that are not imported', () => {
@@ -71,6 +71,6 @@ describe('the generator', () => {
   it('produces deterministic output, and rejects two outputs with one file name', () => {
     expect(written('message A { int32 a = 1; }')).toBe(written('message A { int32 a = 1; }'))
     expect([...files('message A {}').keys()]).toEqual(['descriptors.ts', 'in/test.ts', 'test.ts'])
-    expect(() => generate(new Map([['test.proto', HEAD]]), 'proto')).toThrow('two things want to be written into test.ts')
+    expect(() => generate(new Map([['test.proto', HEAD]]), 'proto')).toThrow('two outputs would be written to test.ts')
   })
 })

@@ -76,13 +76,13 @@ test('applies a write with a request ID once, although it is retried on other me
       operation: { case: /** @type {const} */ ('append'), value: { key: b('counted'), value: b('+') } },
     }
     const { result } = await until(() => call(attempts++, StoreService.methods.Write, request).catch(() => null), {
-      what: `the answer to write ${sequence}`,
+      what: `the response to write ${sequence}`,
       timeoutMs: 60_000,
     })
     assert.ok(result?.case === 'append')
     assert.equal(result.value.length, sequence)
   }
-  assert.ok(attempts > writes, 'some answers were lost')
+  assert.ok(attempts > writes, 'some responses were lost')
   const wasNotified = async () => told !== null && told === (await call(watcher, NodeService.methods.Status, {})).leaderId
   await until(() => wasNotified().catch(() => false), { what: 'the event of the new leader' })
   events?.cancel()

@@ -246,10 +246,10 @@ for (const command of ['lock', 'elect']) {
       )
     }
     const next = start([command, 'busy', '--', 'echo', 'mine'])
-    await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '2\n', { what: 'the next one in the queue' })
+    await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '2\n', { what: 'the next waiter in the queue' })
     // An interrupted waiter leaves the queue.
     const waiter = start([command, 'busy', '--', 'echo', 'never'])
-    await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '3\n', { what: 'another one in the queue' })
+    await until(async () => (await output('get', '--prefix', '--count', 'busy/')) === '3\n', { what: 'another waiter in the queue' })
     waiter.child.kill('SIGINT')
     assert.equal(await waiter.exited, 128 + 2)
     assert.equal(waiter.out, '')

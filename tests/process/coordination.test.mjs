@@ -103,7 +103,7 @@ test('a leader hands over at SIGTERM, and a frozen leader is replaced and cannot
   leader.child.kill('SIGSTOP')
   await other.says(leads)
   await until(async () => (await answer('get', 'mailer-log')).text.includes(String(leads.exec(other.read())?.[1])), {
-    what: 'work of the new one',
+    what: 'work by the new leader',
   })
   leader.child.kill('SIGCONT')
   await leader.says('I stop')

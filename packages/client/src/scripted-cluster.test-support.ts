@@ -229,7 +229,7 @@ function adminAnswer(request: AdminRequest): AdminAnswer {
   if (request.type === 'alarms') return { type: 'alarms', alarms: [], cleared: [] }
   if (request.type === 'transfer') return { type: 'transferred', leaderId: 1 }
   if (request.type === 'change') return { type: 'changed', index: 9, ids: [] }
-  throw new Error(`a scripted server has no answer to ${request.type}`)
+  throw new Error(`a scripted server has no response to ${request.type}`)
 }
 
 export function encodeResponse(response: ServerResponse): Uint8Array {
@@ -325,7 +325,7 @@ export class ScriptedCluster {
     for (;;) {
       for (let turn = 0; turn < 20 && !settled; turn++) await Promise.resolve()
       if (settled) return watched
-      if (!this.clock.step()) throw new Error('the call can never be settled: nothing is left to happen')
+      if (!this.clock.step()) throw new Error('the call can never settle: no event is pending')
     }
   }
 

@@ -155,9 +155,7 @@ function quorumText(survivors: readonly Survivor[], configuration: Configuration
 
 function reasonFor({ survey, directory }: Survivor, survivors: readonly Survivor[]): string {
   const committedText =
-    survey.snapshotIndex === 0
-      ? ''
-      : `; up to index ${survey.snapshotIndex}, where its snapshot ends, it is certain that the cluster committed it`
+    survey.snapshotIndex === 0 ? '' : `; entries up to index ${survey.snapshotIndex}, where its snapshot ends, are known to be committed`
   const log = `its last entry has term ${survey.lastTerm} at index ${survey.lastIndex}${committedText}`
   if (survivors.length === 1) return log
   if (survivors.some((other) => isContradicted(other) && compare(other.survey, survey) > 0))

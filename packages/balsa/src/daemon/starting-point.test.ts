@@ -49,7 +49,7 @@ describe('startingPoint', () => {
 
   it.each([
     ['the data of etcd', 'member/wal', 'balsactl migrate'],
-    ['a snapshot that was not restored to its end', 'store-1', 'balsactl snapshot restore again'],
+    ['an incomplete restore', 'store-1', 'balsactl snapshot restore again'],
   ])('refuses a directory with %s instead of bootstrapping an empty cluster', async (_what, folder, hint) => {
     const fileSystem = new MemoryFileSystem()
     await fileSystem.makeDirectory(`/data/${folder}`)
@@ -60,8 +60,8 @@ describe('startingPoint', () => {
   })
 
   it.each([
-    ['with the founders that it is told now, as long as it has promised nothing to those of before', 0],
-    ['with those of before as soon as there was a term with them', 1],
+    ['with the newly configured members, if it has promised nothing to the earlier ones', 0],
+    ['with the earlier members, once it has shared a term with them', 1],
   ])('%s', async (_what, term) => {
     const dataDir = await temporaryDirectory()
     const told = (second: string) =>

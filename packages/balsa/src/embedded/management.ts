@@ -33,7 +33,7 @@ async function changeMembership(member: Member, changes: readonly MembershipChan
 
 async function members(member: Member, call: Call): Promise<readonly MemberDetail[]> {
   const answer = await admin(member, { type: 'members' }, call)
-  invariant(answer.type === 'members', 'the leader answers with the member list')
+  invariant(answer.type === 'members', 'the leader responds with the member list')
   return answer.view.members
 }
 

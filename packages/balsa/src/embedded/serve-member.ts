@@ -15,7 +15,7 @@ export function serveMember(control: MessagePort): void {
   async function run(call: ThreadCall): Promise<unknown> {
     if (call.type === 'close') return member?.close()
     if (call.type === 'manage') {
-      invariant(member !== null, 'management calls follow the opening')
+      invariant(member !== null, 'management calls arrive only after the member has opened')
       return manage(member, call.request)
     }
     const logger = call.logs ? { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') } : undefined

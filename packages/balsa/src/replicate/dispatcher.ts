@@ -274,7 +274,9 @@ export class Dispatcher {
 
   async #serve([calls, precautions = [], program, isPinned = false]: Message, origin: MemberId): Promise<Uint8Array> {
     if (program !== undefined && !this.#routing.accepts(program)) {
-      return encodeValue(calls.map(() => ['NO_LEADER', 'the member that got the call has other code', 'unfit']) satisfies Response)
+      return encodeValue(
+        calls.map(() => ['NO_LEADER', 'the member that received the call runs a different program', 'unfit']) satisfies Response,
+      )
     }
     const requests: Request[] = []
     const responses = calls.map((bytes, at) => {

@@ -50,7 +50,7 @@ describe('a watch over the etcd API', () => {
     const requests = collect(etcd)
     const { seen } = follow(etcd.store(), {})
     await etcd.pass(5)
-    const last = (): ScriptedStream => requests.at(-1)?.stream ?? expect.fail('nothing was asked')
+    const last = (): ScriptedStream => requests.at(-1)?.stream ?? expect.fail('no request was sent')
     watchAnswer(last(), 7, { created: true })
     last().reset('connection reset', false)
     await etcd.pass(1000)

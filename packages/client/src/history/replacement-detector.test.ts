@@ -7,7 +7,7 @@ test.each([
   { name: 'all endpoints are foreign', foreign: 'abc', alive: '', expected: [1000] },
   { name: 'a former member is foreign and the others are down', foreign: 'a', alive: '', expected: [5000] },
   { name: 'a majority is foreign and the rest is down', foreign: 'bc', alive: '', expected: [5000] },
-  { name: 'a former member is foreign and the cluster lives', foreign: 'a', alive: 'c', expected: [] },
+  { name: 'a former member is foreign and the cluster is up', foreign: 'a', alive: 'c', expected: [] },
   { name: 'a stray is foreign and the cluster is down', foreign: 'b', alive: '', expected: [] },
 ])('$name: replaced at $expected ms', async ({ foreign, alive, expected }) => {
   const clock = new ManualClock()

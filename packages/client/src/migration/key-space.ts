@@ -22,7 +22,7 @@ export interface KeySpaceSummary {
 /** Reads the key space's summary linearizably. */
 export async function summarize(client: EtcdClient, space: KeyRange): Promise<KeySpaceSummary> {
   const { header, count } = await client.call(Range, { ...space, countOnly: true })
-  if (header === null) throw new BalsaError('MALFORMED', 'an answer without a header')
+  if (header === null) throw new BalsaError('MALFORMED', 'a response without a header')
   return { clusterId: header.clusterId, revision: header.revision, count }
 }
 

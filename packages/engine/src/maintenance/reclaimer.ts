@@ -203,6 +203,6 @@ export class Reclaimer {
 }
 
 const noSpaceError = (): BalsaError =>
-  new BalsaError('UNAVAILABLE', 'there is no room on the disk to rewrite the data files', {
+  new BalsaError('UNAVAILABLE', 'not enough free disk space to rewrite the data files', {
     hint: 'Free twice the size of the largest data file, then try again.',
   })

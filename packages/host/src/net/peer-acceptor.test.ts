@@ -245,7 +245,7 @@ describe('connections at the limit', () => {
     const idle = [dial(node), dial(node)]
     await until(() => idle.every(({ socket }) => !socket.connecting), 'idle connections')
     const extra = [dial(node), dial(node)]
-    await until(() => idle.every(({ closed }) => closed), 'the end of those that were there before')
+    await until(() => idle.every(({ closed }) => closed), 'the earlier connections to close')
     existing.write(message('still here'))
     await until(() => node.received.length === 1, 'the message')
     expect(node.events.filter((event) => event.type === 'rejected' && event.reason === 'too many connections').length).toBe(2)
@@ -258,7 +258,7 @@ describe('connections at the limit', () => {
     const clients = [dial(node), dial(node)]
     await until(() => clients.every(({ socket }) => !socket.connecting), 'two connections')
     const third = dial(node)
-    await until(() => clients.some(({ closed }) => closed), 'the end of the first')
+    await until(() => clients.some(({ closed }) => closed), 'the first connection to close')
     expect([clients[1]?.closed, third.closed]).toEqual([false, false])
   })
 })

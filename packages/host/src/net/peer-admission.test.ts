@@ -65,7 +65,7 @@ describe('a member with another data directory', () => {
     const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
     dial(a, { incarnation: 0xa })
-    await until(() => a.states.includes('2 up'), 'the first meeting')
+    await until(() => a.states.includes('2 up'), 'the first handshake')
     await until(() => a.events.some((event) => event.type === 'refused' && event.by === 'us'), 'the refusal')
     expect(a.events).toContainEqual(
       expect.objectContaining({ type: 'refused', by: 'us', peer: two, error: expect.objectContaining({ code: 'DISK_REPLACED' }) }),
@@ -165,7 +165,7 @@ describe('a peer that is not in the configuration', () => {
     leader.transport.setPeers([member(one, joiner.address)])
     await until(() => joiner.states.includes('2 up'), 'the connection')
     leader.transport.send(one, 'append', Uint8Array.of(1))
-    await until(() => joiner.received.length === 1, 'a message of the stranger')
+    await until(() => joiner.received.length === 1, 'a message from the unknown peer')
     joiner.transport.send(two, 'append', Uint8Array.of(2))
     await until(() => leader.received.length === 1, 'the answer')
     // A configuration without the leader must not drop the connection to it.
@@ -212,7 +212,7 @@ describe('a member whose address has changed', () => {
     await until(() => {
       a.transport.send(two, 'control', Uint8Array.of(1))
       return b.received.length > 0
-    }, 'a message at the new place')
+    }, 'a message at the new address')
     // The configuration now has the same address, so the connection stays.
     const states = [...a.states]
     a.transport.setPeers([member(two, b.address)])
@@ -221,7 +221,7 @@ describe('a member whose address has changed', () => {
     expect(a.states).toEqual(states)
     const moved = await bench.fakePeer()
     a.transport.setPeers([member(two, moved.address)])
-    await until(() => moved.accepted.size === 2 || a.events.some(({ type }) => type === 'refused'), 'the newer place')
+    await until(() => moved.accepted.size === 2 || a.events.some(({ type }) => type === 'refused'), 'the newer address')
   })
 
   it('is found through address hints when the whole cluster has moved', async () => {
@@ -232,7 +232,7 @@ describe('a member whose address has changed', () => {
     await until(() => {
       a.transport.send(two, 'control', Uint8Array.of(1))
       return b.received.length > 0
-    }, 'a message at the hinted place')
+    }, 'a message at the hinted address')
     expect(a.events.some((event) => event.type === 'disconnected' && event.remote === '127.0.0.1:1')).toBe(true)
   })
 })
@@ -243,7 +243,7 @@ describe('a member whose address was taken by another', () => {
     const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 1, incarnation: 33 })
     const other = await bench.fakePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
     a.transport.setPeers([member(two, other.address)])
-    await until(() => a.events.filter(({ type }) => type === 'disconnected').length === 2, 'both lanes to wait for long')
+    await until(() => a.events.filter(({ type }) => type === 'disconnected').length === 2, 'both lanes to back off')
     expect(await answered(dial(a))).toMatchObject({ type: 'welcome' })
     await until(() => other.dials() === 4, 'another attempt', 5000)
   })
@@ -255,7 +255,7 @@ describe('malformed handshake responses', () => {
     const peer = await bench.fakePeer(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))
     a.transport.setPeers([member(two, peer.address)])
     const late = () => a.events.filter((event) => event.type === 'disconnected' && event.retryInMs >= 5000)
-    await until(() => late().length === 2, 'both lanes to wait for long')
+    await until(() => late().length === 2, 'both lanes to back off')
     expect(a.events.filter(({ type }) => type === 'malformed')).toHaveLength(6)
   })
 })

@@ -164,7 +164,7 @@ describe('TcpDialer', () => {
     for (let count = 0; count < 20; count++) connection.write(new Uint8Array(1 << 20))
     await until(() => connection.bufferedBytes > 0 && bench.sockets.length > 0, 'the pipe to be full')
     connection.close()
-    await until(() => clock.pending === 0, 'the time to linger to end')
+    await until(() => clock.pending === 0, 'the linger timeout')
     await bench.dispose()
     await until(() => openSockets() <= before, 'sockets to close')
   })

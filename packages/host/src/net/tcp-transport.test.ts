@@ -40,7 +40,7 @@ describe('TcpTransport', () => {
       memory.add(chunk.buffer)
       a.transport.send(two, 'snapshot', chunk)
       // Keep several chunks in flight.
-      if (at % 4 === 3) await until(() => b.received.length === at + 1, 'the pieces so far')
+      if (at % 4 === 3) await until(() => b.received.length === at + 1, 'the chunks sent so far')
     }
     expect(memory.size).toBeLessThan(30)
     const whole = b.received.filter(({ message }, at) => {
@@ -76,7 +76,7 @@ describe('TcpTransport', () => {
   it('reports a peer as moved if this member answers at its address, as after a swap', async () => {
     const a = await bench.start(one)
     a.transport.setPeers([member(two, a.address)])
-    await until(() => a.transport.hasMoved(two), 'the meeting with itself')
+    await until(() => a.transport.hasMoved(two), 'the connection to itself')
     a.transport.setPeers([member(two, '127.0.0.1:1')])
     expect(a.transport.hasMoved(two)).toBe(false)
   })

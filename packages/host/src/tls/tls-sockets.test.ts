@@ -46,7 +46,7 @@ describe('members with certificates from one CA', () => {
     )
     expect(a.received).toEqual([])
     // The certificate is refused on outgoing connections too.
-    await until(() => reasons(a).some((reason) => /altnames/.test(reason)), 'the dialler to find out')
+    await until(() => reasons(a).some((reason) => /altnames/.test(reason)), 'the dialer to see the refusal')
     expect(a.states).toEqual([])
   })
 
@@ -55,13 +55,13 @@ describe('members with certificates from one CA', () => {
     const as = (name: string) => ({ ca: pem('ca.pem'), cert: pem(`${name}.pem`), key: pem(`${name}.key`) })
     const source = { current: as('elsewhere'), onChange: (listener: () => void) => listeners.push(listener) }
     const [a, b] = await pair({ sockets: socketsAs('server') }, { sockets: tlsPeerSockets(source) })
-    await until(() => reasons(a).some((reason) => /altnames/.test(reason)), 'the wrong one to be seen')
+    await until(() => reasons(a).some((reason) => /altnames/.test(reason)), 'the wrong certificate to be reported')
     source.current = as('client')
     for (const listener of listeners) listener()
     await until(() => {
       b.transport.send(one, 'append', Uint8Array.of(9))
       return a.received.length > 0
-    }, 'the new one to be taken')
+    }, 'the new certificate to be loaded')
   })
 })
 

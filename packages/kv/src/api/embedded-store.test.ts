@@ -65,7 +65,7 @@ function setup(options: Partial<EmbeddedStoreOptions> = {}) {
     for (;;) {
       for (let turn = 0; turn < 20 && !settled; turn++) await Promise.resolve()
       if (settled) return watched
-      if (!clock.step()) throw new Error('the call can never be settled: nothing is left to happen')
+      if (!clock.step()) throw new Error('the call can never settle: no event is pending')
     }
   }
   const outcome = (promise: Promise<unknown>): Promise<unknown> =>

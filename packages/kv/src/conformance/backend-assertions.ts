@@ -34,7 +34,7 @@ export function entriesOf(reader: TableReader, table: Table, reverse = false, li
     const page = reader.page(table, { from, to, reverse }, limit, maxBytes)
     let bytes = 0
     for (const entry of page) {
-      assert(bytes < maxBytes, 'a page ends with the entry that brings it to its bytes')
+      assert(bytes < maxBytes, 'a page ends with the entry that reaches its byte limit')
       bytes += entry.key.length + entry.value.length
       found.push([entry.key, textOf(entry.value) ?? ''])
     }
@@ -52,6 +52,6 @@ export function assertEntries(reader: TableReader, table: Table, expected: reado
   found.forEach(([key, text], at) => {
     const [expectedKey, expectedText] = expected[at] ?? ['', '']
     assert(key === expectedKey, `${what}: key ${show(key)} at ${at} instead of ${show(expectedKey)}`)
-    assert(text === expectedText, `${what}: another value under ${show(key)}`)
+    assert(text === expectedText, `${what}: wrong value for ${show(key)}`)
   })
 }

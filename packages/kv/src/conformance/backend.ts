@@ -86,7 +86,7 @@ function assertOrder(backend: Backend, sorted: readonly string[]): void {
     'upwards',
   )
   const down = entriesOf(backend, 'past', true).map(([key]) => key)
-  assert(down.join('|') === sorted.toReversed().join('|'), 'downwards is the reverse')
+  assert(down.join('|') === sorted.toReversed().join('|'), 'a descending scan gives the reverse order')
   for (const bound of sorted) {
     const below = backend.keys('past', { from: '', to: bound, reverse: true }, 1)[0]
     assert(below === sorted[sorted.indexOf(bound) - 1], `the greatest key below ${show(bound)}`)
@@ -107,7 +107,7 @@ const reading: Readonly<Record<string, Check>> = {
     backend.write(3, (batch) => TABLES.forEach((table, at) => batch.put(table, 'k', value(`${table}${at}`))))
     TABLES.forEach((table, at) => assert(textOf(backend.get(table, 'k')) === `${table}${at}`, `${table} has its own value`))
     assert(backend.appliedIndex === 3, 'the applied index is that of the batch')
-    assert(backend.write(3, () => 'answer') === 'answer', 'a batch answers what its function answers')
+    assert(backend.write(3, () => 'answer') === 'answer', 'a batch returns the result of its function')
   },
   'orders keys of any content and length by their bytes': async ({ backend }) => {
     const keys = trickyKeys()
@@ -122,7 +122,7 @@ const reading: Readonly<Record<string, Check>> = {
       entriesOf(backend, 'past')
         .map(([key]) => key)
         .join('|') === odd.join('|'),
-      'what was not deleted is left',
+      'the keys that were not deleted remain',
     )
   },
   'keeps empty values and the longest ones': async ({ backend }) => {
@@ -131,8 +131,8 @@ const reading: Readonly<Record<string, Check>> = {
       batch.put('current', 'empty', new Uint8Array(0))
       batch.put('current', 'longest', longest)
     })
-    assert(backend.get('current', 'empty')?.length === 0, 'an empty value is a value')
-    assert(bytesEqual(backend.get('current', 'longest') ?? new Uint8Array(0), longest), 'the longest value comes back')
+    assert(backend.get('current', 'empty')?.length === 0, 'an empty value is stored')
+    assert(bytesEqual(backend.get('current', 'longest') ?? new Uint8Array(0), longest), 'the longest value round-trips')
   },
   'copies values that are put from its scratch buffer': async ({ backend }) => {
     const lengths = [0, 1, 300, 300, 1024, 1024, 1025, 1025, 70_000, 70_000]
@@ -141,10 +141,7 @@ const reading: Readonly<Record<string, Check>> = {
       for (const [at, bytes] of expected.entries()) batch.put('current', `k${at}`, batch.scratch?.(bytes.length)?.fill(at) ?? bytes.slice())
     })
     for (const [at, bytes] of expected.entries())
-      assert(
-        bytesEqual(backend.get('current', `k${at}`) ?? Uint8Array.of(255), bytes),
-        `a value of ${bytes.length} bytes stays what it was`,
-      )
+      assert(bytesEqual(backend.get('current', `k${at}`) ?? Uint8Array.of(255), bytes), `a value of ${bytes.length} bytes is unchanged`)
   },
   'peek returns the same as get, and its bytes survive a put': async ({ backend }) => {
     backend.write(1, (batch) => ['old', 'gone'].forEach((key) => batch.put('current', key, value(key))))
@@ -156,14 +153,17 @@ const reading: Readonly<Record<string, Check>> = {
         const found = batch.get('current', key)
         const seen = batch.peek === undefined ? found : batch.peek('current', key)
         batch.put('current', key, batch.scratch?.(3)?.fill(1) ?? value('any'))
-        assert(found === undefined ? seen === undefined : seen !== undefined && bytesEqual(seen, found), `"${key}" is as it was read`)
+        assert(
+          found === undefined ? seen === undefined : seen !== undefined && bytesEqual(seen, found),
+          `"${key}" is unchanged since it was read`,
+        )
       }
     })
   },
-  'a range is half-open, may be empty, and counts no further than asked': async ({ backend }) => {
+  'a range is half-open, may be empty, and counts no further than the limit': async ({ backend }) => {
     backend.write(1, (batch) => ['a', 'b', 'c', 'd'].forEach((key) => batch.put('current', key, value(key))))
     const keys = (from: string, to: string | null, reverse = false): string => backend.keys('current', { from, to, reverse }, 10).join('')
-    assert(keys('b', 'd') === 'bc' && keys('b', 'd', true) === 'cb', 'from is in it, to is not')
+    assert(keys('b', 'd') === 'bc' && keys('b', 'd', true) === 'cb', 'from is inclusive, to is exclusive')
     assert(keys('', 'b\0') === 'ab' && keys('b\0', null) === 'cd', 'bounds need not be keys')
     assert(keys('c', 'c') === '' && keys('d', 'b') === '' && keys('d', 'b', true) === '', 'an empty range is no error')
     assert(countOf(backend, 'current', { from: 'b', to: null }, 100) === 3, 'counts the range')
@@ -185,7 +185,7 @@ const reading: Readonly<Record<string, Check>> = {
       for (let at = 0; at < 200; at++) batch.put('current', `k${at}`, value('y'.repeat(100)))
     })
     for (let at = 0; at < 200; at++) backend.get('current', `k${at}`)
-    assert(held.map((bytes) => textOf(bytes)?.[50]).join('') === 'aabc', 'as they were read')
+    assert(held.map((bytes) => textOf(bytes)?.[50]).join('') === 'aabc', 'the bytes are unchanged')
   },
 }
 
@@ -206,7 +206,7 @@ const writing: Readonly<Record<string, Check>> = {
       for (const key of ['c', 'c', 'x', 'x'.repeat(3000)]) batch.delete('current', key)
       assert(textOf(batch.get('current', 'bb')) === 'new' && textOf(batch.get('current', 'a')) === 'changed', 'reads its own puts')
       assert(batch.get('current', 'c') === undefined, 'reads its own deletes')
-      assert(batch.keys('current', { from: '', to: null }, 10).join() === 'a,b,bb', 'pages see them too')
+      assert(batch.keys('current', { from: '', to: null }, 10).join() === 'a,b,bb', 'pages include its own writes')
       assert(countOf(batch, 'current', { from: 'b', to: null }, 10) === 2, 'and counts')
     })
     assertEntries(backend, 'current', [['a', 'changed'], ['b', 'b'], ['bb', 'new']], 'afterwards') // biome-ignore format: a table
@@ -227,10 +227,10 @@ const writing: Readonly<Record<string, Check>> = {
       })
       throw new Error('the error of a batch is swallowed')
     } catch (error) {
-      assert(error === bug, `the error comes through: ${String(error)}`)
+      assert(error === bug, `the error propagates: ${String(error)}`)
     }
-    assertCode(() => backend.write(3, () => undefined), 'STATE_MACHINE_FAILED', 'a batch afterwards')
-    assertCode(() => backend.get('current', 'k'), 'STATE_MACHINE_FAILED', 'a read afterwards')
+    assertCode(() => backend.write(3, () => undefined), 'STATE_MACHINE_FAILED', 'a batch after the failure')
+    assertCode(() => backend.get('current', 'k'), 'STATE_MACHINE_FAILED', 'a read after the failure')
   },
   'applies backpressure only until the disk has caught up': async ({ backend }) => {
     for (let index = 1; index <= 200; index++) {
@@ -242,7 +242,7 @@ const writing: Readonly<Record<string, Check>> = {
     }
     await backend.flush()
     assert(backend.ready() === null, 'nothing waits after a flush')
-    assert(countOf(backend, 'past', { from: '', to: null }, 10_000) === 4000, 'everything is there')
+    assert(countOf(backend, 'past', { from: '', to: null }, 10_000) === 4000, 'all entries are present')
   },
   'makes nothing durable above its limit': async ({ backend }) => {
     backend.limitDurability(2)
@@ -251,7 +251,7 @@ const writing: Readonly<Record<string, Check>> = {
     assert(backend.durableIndex <= 2, 'at once')
     backend.limitDurability(4)
     await flushed
-    assert(backend.durableIndex === (backend.persistent ? 4 : 0), 'with a higher limit the flush ends')
+    assert(backend.durableIndex === (backend.persistent ? 4 : 0), 'the flush completes once the limit is raised')
     backend.limitDurability(1)
     backend.write(5, (batch) => batch.put('current', 'k5', value('v')))
     assert(backend.keys('current', { from: '', to: null }, 10).length === 5, 'reads see all of it')
@@ -291,8 +291,8 @@ async function changeManyKeys(backend: Backend, appliedIndex: number, turn: () =
     batch.put('past', key, value('new'))
     if (at % 500 !== 0) continue
     await turn()
-    assert(batch.get('current', key) === undefined, 'its owner does not see what it has deleted')
-    assert(countOf(batch, 'past', { from: '', to: null }, KEYS_OF_OPEN_BATCH) === at + 1, 'its owner sees what it has written so far')
+    assert(batch.get('current', key) === undefined, 'the open batch sees its own deletes')
+    assert(countOf(batch, 'past', { from: '', to: null }, KEYS_OF_OPEN_BATCH) === at + 1, 'the open batch sees its own puts')
   }
   return () => batch.commit()
 }
@@ -308,7 +308,7 @@ function assertLargeBatch(reader: TableReader, isChanged: boolean, what: string)
   const limit = 2 * KEYS_OF_OPEN_BATCH
   assert(countOf(reader, 'current', all, limit) === (isChanged ? KEYS_OF_OPEN_BATCH / 2 : KEYS_OF_OPEN_BATCH), `${what}: the old keys`)
   assert(reader.keys('past', all, limit).length === (isChanged ? KEYS_OF_OPEN_BATCH : 0), `${what}: the new keys`)
-  assert((reader.get('current', 'k000000') === undefined) === isChanged, `${what}: a key that goes`)
+  assert((reader.get('current', 'k000000') === undefined) === isChanged, `${what}: a key that the batch deletes`)
 }
 
 const openBatches: Readonly<Record<string, Check>> = {
@@ -317,25 +317,25 @@ const openBatches: Readonly<Record<string, Check>> = {
     const before = backend.snapshot()
     const commit = await changeManyKeys(backend, 7, async () => {
       assertLargeBatch(backend, false, 'meanwhile')
-      assert(backend.appliedIndex === 3, 'the index is the old one')
+      assert(backend.appliedIndex === 3, 'the applied index is unchanged')
       const snapshot = backend.snapshot()
-      assertLargeBatch(snapshot, false, 'a snapshot meanwhile')
+      assertLargeBatch(snapshot, false, 'a snapshot during an open batch')
       assert(snapshot.appliedIndex === 3, 'and its index')
       snapshot.close()
       await backend.flush()
     })
-    assertCode(() => backend.write(7, () => undefined), 'INVARIANT', 'a batch meanwhile')
+    assertCode(() => backend.write(7, () => undefined), 'INVARIANT', 'a batch during an open batch')
     assertCode(() => backend.begin(7), 'INVARIANT', 'a second one')
     commit()
     assertCode(() => commit(), 'INVARIANT', 'a second commit')
-    assert(backend.appliedIndex === 7, 'the index is its own')
+    assert(backend.appliedIndex === 7, 'the applied index is that of the committed batch')
     assertLargeBatch(backend, true, 'afterwards')
     assertLargeBatch(before, false, 'an older snapshot')
     before.close()
     backend.write(8, (batch) => batch.put('current', 'later', value('v')))
     await backend.flush()
     assert(textOf(backend.get('current', 'later')) === 'v', 'batches go on')
-    assert(backend.durableIndex === (backend.persistent ? 8 : 0), 'and become durable')
+    assert(backend.durableIndex === (backend.persistent ? 8 : 0), 'the batches become durable')
     backend.write(9, (batch) => batch.delete('current', 'later'))
     assertLargeBatch(backend, true, 'at the end')
   },
@@ -355,7 +355,10 @@ const openBatches: Readonly<Record<string, Check>> = {
     await backend.flush()
     assert(backend.durableIndex === (backend.persistent ? 4 : 0), 'all of it is durable')
     assertLargeBatch(backend, true, 'when it is durable')
-    assert(textOf(backend.get('meta', 'before')) === 'b' && textOf(backend.get('meta', 'after')) === 'a', 'and so is the rest')
+    assert(
+      textOf(backend.get('meta', 'before')) === 'b' && textOf(backend.get('meta', 'after')) === 'a',
+      'the later batches are durable too',
+    )
   },
 }
 
@@ -377,12 +380,12 @@ const snapshots: Readonly<Record<string, Check>> = {
     backend.write(3, (batch) => expected.forEach(([key]) => batch.put('current', key, value('newest'))))
     assert(first.appliedIndex === 1 && second.appliedIndex === 2 && backend.appliedIndex === 3, 'each has its applied index')
     assertEntries(first, 'current', expected, 'the first')
-    assert(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'the second counts its own moment')
+    assert(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'the second snapshot counts its own keys')
     assert(textOf(second.get('current', 'k0001')) === 'new' && second.get('current', 'k0000') === undefined, 'and reads it')
     first.close()
     first.close()
     assertCode(() => first.get('current', 'k0001'), 'INVARIANT', 'a closed snapshot')
-    assert(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'closing one leaves the other')
+    assert(countOf(second, 'current', { from: '', to: null }, 2000) === 500, 'closing one snapshot leaves the other readable')
     second.close()
   },
   'a replacement shows nothing until it is committed, then everything': async ({ backend }) => {
@@ -398,14 +401,17 @@ const snapshots: Readonly<Record<string, Check>> = {
     assertEntries(backend, 'current', [['old', 'old']], 'before')
     backend.write(8, (batch) => batch.put('current', 'old', value('older')))
     await replacement.commit(4)
-    assert(backend.appliedIndex === 4, 'the applied index is the new content’s, also a lower one')
+    assert(backend.appliedIndex === 4, "the applied index is the replacement's, even if it is lower")
     assert(countOf(backend, 'current', { from: '', to: null }, 1000) === 500, 'the new entries are there')
     assert(backend.get('current', 'old') === undefined && backend.get('meta', 'old') === undefined, 'the old ones are gone')
     assertEntries(snapshot, 'current', [['old', 'old']], 'an open snapshot')
     snapshot.close()
     await replacement.abort()
     backend.write(5, (batch) => batch.put('current', 'later', value('later')))
-    assert(textOf(backend.get('current', 'later')) === 'later' && textOf(backend.get('current', 'n0499')) === '499', 'and can be written')
+    assert(
+      textOf(backend.get('current', 'later')) === 'later' && textOf(backend.get('current', 'n0499')) === '499',
+      'the replaced content accepts writes',
+    )
   },
   'an aborted replacement leaves no trace': async ({ backend }) => {
     backend.write(1, (batch) => batch.put('current', 'k', value('v')))
@@ -437,7 +443,7 @@ const reopening: Readonly<Record<string, Check>> = {
     backend.write(9, (batch) => keys.forEach((key) => batch.put('past', key, value(String(key.length)))))
     backend.write(12, (batch) => batch.put('meta', 'm', value('meta')))
     const again = await reopen()
-    assert(again.appliedIndex === 12 && again.durableIndex === 12, 'with its index')
+    assert(again.appliedIndex === 12 && again.durableIndex === 12, 'the applied index survives')
     for (const key of keys) assert(textOf(again.get('past', key)) === String(key.length), `reads ${show(key)}`)
     assert(textOf(again.get('meta', 'm')) === 'meta', 'all tables')
     const replacement = again.replace()
@@ -455,15 +461,15 @@ const losingPower: Readonly<Record<string, Check>> = {
     putManyKeys(backend, 1)
     await changeManyKeys(backend, 2, () => backend.flush())
     await backend.flush()
-    assert(backend.durableIndex === 1, 'only what came before is durable')
+    assert(backend.durableIndex === 1, 'only the earlier batches are durable')
     const again = await losePower()
-    assert(again.appliedIndex === 1, `not committed, and there is index ${again.appliedIndex}`)
+    assert(again.appliedIndex === 1, `the batch was not committed, but the index is ${again.appliedIndex}`)
     assertLargeBatch(again, false, 'not committed')
     const commit = await changeManyKeys(again, 2, async () => undefined)
     commit()
     await again.flush()
     const third = await losePower()
-    assert(third.appliedIndex === 2, `flushed, and there is index ${third.appliedIndex}`)
+    assert(third.appliedIndex === 2, `the batch was flushed, but the index is ${third.appliedIndex}`)
     assertLargeBatch(third, true, 'committed')
   },
   'batches above the durability limit are lost on reopen': async ({ backend, reopen, losePower }) => {
@@ -487,7 +493,10 @@ const losingPower: Readonly<Record<string, Check>> = {
     const again = await losePower()
     assert(promised >= 10 && again.appliedIndex >= promised, `found ${again.appliedIndex}, promised ${promised}`)
     const text = String(again.appliedIndex)
-    assert(textOf(again.get('current', 'index')) === text && textOf(again.get('past', 'index')) === text, 'data and index belong together')
+    assert(
+      textOf(again.get('current', 'index')) === text && textOf(again.get('past', 'index')) === text,
+      'the data matches the applied index',
+    )
   },
 }
 
@@ -497,7 +506,7 @@ async function receive(transfer: BackendTransfer, shared: SharedState, between: 
   const incoming = await transfer.receive(shared.index)
   for (let at = 0; at < shared.sizeBytes; at += CHUNK_BYTES) {
     const data = await shared.read(at, Math.min(CHUNK_BYTES, shared.sizeBytes - at))
-    assert(data.length === Math.min(CHUNK_BYTES, shared.sizeBytes - at), 'exactly what was asked for is read')
+    assert(data.length === Math.min(CHUNK_BYTES, shared.sizeBytes - at), 'a read returns exactly the requested bytes')
     await incoming.write(data)
     between()
   }
@@ -513,7 +522,7 @@ const transferring: Readonly<Record<string, Check>> = {
     backend.write(6, (batch) => batch.put('current', 'then', value('then')))
     await backend.flush()
     const shared = await transfer.share()
-    assert(shared.index === 6 && backend.durableIndex >= 6, 'everything that was written is in it, and durable')
+    assert(shared.index === 6 && backend.durableIndex >= 6, 'the transfer includes every write, and is durable')
     // Later batches must not become durable, because that would make the received state obsolete.
     backend.limitDurability(6)
     let index = 6
@@ -524,14 +533,14 @@ const transferring: Readonly<Record<string, Check>> = {
         batch.delete('past', keys[index % keys.length] as ByteString)
       })
     })
-    assert(isWhole, 'what was received is whole')
+    assert(isWhole, 'the received state is complete')
     shared.close()
     shared.close()
-    assert(textOf(backend.get('current', 'now')) === String(index), 'nothing shows before it is adopted')
+    assert(textOf(backend.get('current', 'now')) === String(index), 'the received state is invisible until it is adopted')
     assert(!(await transfer.adopt(5)), 'nothing was received with that index')
     assert(await transfer.adopt(6), 'it is adopted')
     const check = (reader: Backend): void => {
-      assert(reader.appliedIndex === 6 && reader.durableIndex === 6, 'with its index')
+      assert(reader.appliedIndex === 6 && reader.durableIndex === 6, 'the applied index survives')
       for (const key of keys) assert(textOf(reader.get('past', key)) === String(key.length), `reads ${show(key)}`)
       assertEntries(reader, 'current', [['then', 'then']], 'the other content')
     }
@@ -556,8 +565,8 @@ const transferring: Readonly<Record<string, Check>> = {
     assert(transfer !== undefined && (await transfer.adopt(9)), 'it is adopted after the restart')
     assertEntries(again, 'current', [['k', 'nine']], 'the content')
     const nothing = await transfer.receive(30)
-    assert(!(await nothing.finish()), 'nothing at all is no content')
-    assert(!(await transfer.adopt(30)), 'and not adopted')
+    assert(!(await nothing.finish()), 'an empty transfer is not a valid state')
+    assert(!(await transfer.adopt(30)), 'an empty transfer is not adopted')
   },
 }
 

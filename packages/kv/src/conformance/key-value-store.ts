@@ -43,7 +43,11 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       const keys = ['a', 'b', 'c'].map((letter) => letter.repeat(MAX_KEY_BYTES))
       for (const key of keys) await store.put(key, new Uint8Array(600_000))
       equal((await all(store.entries({ prefix: '' }))).length, 3, 'entries')
-      equal((await store.range({ from: `${keys[0]}\0`, to: `${keys[1]}\0` }, { countOnly: true })).count, 1, 'bounds behind keys')
+      equal(
+        (await store.range({ from: `${keys[0]}\0`, to: `${keys[1]}\0` }, { countOnly: true })).count,
+        1,
+        'bounds after the longest keys',
+      )
       await refuses(store.range({ from: `${keys[0]}\0\0`, to: null }), 'TOO_LARGE', 'a longer bound')
       await refuses(store.range(`${keys[0]}\0`), 'TOO_LARGE', 'a longer key')
     },
@@ -65,8 +69,8 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
         ['an option of a watch', () => takeFrom(store, 'a', { fromrevision: 2 } as object, 1)],
         ['an option of a lock', () => store.lock('a', { ttl: 1000 } as object)],
         ['an option of an election', () => store.election('a').campaign('', { ttl: 1000 } as object)],
-        ['what nobody can run', () => store.lead('a', {} as never)],
-        ['an object that is no signal', () => store.get('a', { signal: {} as AbortSignal })],
+        ['a lead body that is not a function', () => store.lead('a', {} as never)],
+        ['an object that is not a signal', () => store.get('a', { signal: {} as AbortSignal })],
         ['null for the options of a read', () => store.get('a', null as never)],
         ['null for the options of a put', () => store.put('a', '2', null as never)],
         ['null for the options of an append', () => store.append('a', '2', null as never)],
@@ -86,11 +90,11 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       equal([await store.get('a', { revision: 3 }), await store.get('b', { revision: 2 })], ['a=A', null], 'get at a revision')
       equal((await store.range({ prefix: '' }, { revision: 3 })).entries, ['a=A', 'b=B'], 'range at a revision')
       equal((await store.get('a'))?.modRevision, 4, 'now')
-      await refuses(store.get('a', { revision: 99 }), 'FUTURE_REVISION', 'a revision to come')
+      await refuses(store.get('a', { revision: 99 }), 'FUTURE_REVISION', 'a future revision')
       equal(await store.compact(4), { revision: 5 }, 'compaction takes no revision')
       await refuses(store.range('a', { revision: 3 }), 'COMPACTED', 'a compacted revision')
-      await refuses(store.compact(4), 'COMPACTED', 'the same again')
-      await refuses(store.compact(99), 'FUTURE_REVISION', 'compaction of the future')
+      await refuses(store.compact(4), 'COMPACTED', 'a repeated compaction')
+      await refuses(store.compact(99), 'FUTURE_REVISION', 'compaction at a future revision')
       equal(await store.get('b', { revision: 4 }), 'b=B', 'the revision that was compacted to')
     },
   ],
@@ -136,7 +140,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       equal([(await store.get('a'))?.lease === id, await store.get('a')], [true, 'a=45'], 'append keeps the lease')
       await store.put('a', '6')
       equal((await store.get('a'))?.lease, 0n, 'a plain put detaches')
-      await refuses(store.put('b', '1', { keepLease: true }), 'KEY_NOT_FOUND', 'no key to keep a lease of')
+      await refuses(store.put('b', '1', { keepLease: true }), 'KEY_NOT_FOUND', 'keepLease on a missing key')
       await refuses(store.put('b', '1', { lease: 12_345n }), 'LEASE_NOT_FOUND', 'no lease')
       await refuses(store.put('b', '1', { lease: 1n, keepLease: true }), 'INVALID', 'both')
     },
@@ -162,9 +166,9 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       equal((await store.append('a', '2', { fence })).valueBytes, 2, 'append by the holder')
       await refuses(store.put('a', '3', { fence, ifAbsent: true }), 'COMPARE_FAILED', 'the condition, not the fence')
       await store.delete('lock')
-      await refuses(store.put('a', '3', { fence }), 'FENCED', 'nobody holds it')
+      await refuses(store.put('a', '3', { fence }), 'FENCED', 'the lock is free')
       await store.put('lock', 'somebody else')
-      await refuses(store.put('a', '3', { fence, ifAbsent: true }), 'FENCED', 'somebody else holds it')
+      await refuses(store.put('a', '3', { fence, ifAbsent: true }), 'FENCED', 'another client holds the lock')
       await refuses(store.append('a', '3', { fence }), 'FENCED', 'append')
       await refuses(store.delete('a', { fence }), 'FENCED', 'delete')
       await refuses(store.delete({ prefix: 'a' }, { fence }), 'FENCED', 'delete of a range')
@@ -192,12 +196,12 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       const not = await store.transaction({ compare: [{ key: 'x', version: 1 }], failure: [{ type: 'range', key: 'x' }] })
       equal([not.succeeded, not.revision, not.results], [false, 4, [{ type: 'range', entries: [], more: false, count: 0 }]], 'failure')
       const none = await store.transaction({ compare: [{ key: 'a', value: 'A' }] })
-      equal([none.succeeded, none.revision, none.results], [true, 4, []], 'a question alone')
+      equal([none.succeeded, none.revision, none.results], [true, 4, []], 'a transaction with only a condition')
       const many = Array.from({ length: 1025 }, () => ({ type: 'range', key: 'a' }) as const)
       await refuses(store.transaction({ success: many }), 'TOO_MANY_OPERATIONS', 'too many')
       await store.compact(4)
       await refuses(store.transaction({ success: [old] }), 'COMPACTED', 'forgotten')
-      equal((await store.put('a', 'x')).revision, 5, 'nothing of it took a revision')
+      equal((await store.put('a', 'x')).revision, 5, 'none of them took a revision')
     },
   ],
   [
@@ -241,15 +245,15 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       await refuses(store.transaction({ success: twice }), 'DUPLICATE_KEY', 'a key twice')
       const many = Array.from({ length: 1025 }, (_, at) => ({ type: 'put', key: `k${at}`, value: '' }) as const)
       await refuses(store.transaction({ failure: many }), 'TOO_MANY_OPERATIONS', 'too many')
-      await refuses(store.transaction({ success: [{ type: 'range', key: 'a', revision: 99 }] }), 'FUTURE_REVISION', 'a revision to come')
+      await refuses(store.transaction({ success: [{ type: 'range', key: 'a', revision: 99 }] }), 'FUTURE_REVISION', 'a future revision')
     },
   ],
   [
     'leases: granted, kept alive, shown, listed, revoked with their keys',
     async (store) => {
       const { id, ttlMs } = await store.grantLease(30_000)
-      equal((await store.grantLease(1)).ttlMs >= 1000, true, 'a second at least')
-      equal((await store.grantLease(5000, { id: -5n })).id, -5n, 'an id of my own')
+      equal((await store.grantLease(1)).ttlMs >= 1000, true, 'the TTL is at least one second')
+      equal((await store.grantLease(5000, { id: -5n })).id, -5n, 'a lease id chosen by the caller')
       await refuses(store.grantLease(5000, { id: -5n }), 'LEASE_EXISTS', 'taken')
       await store.put('a', '1', { lease: id })
       await store.put('b', '1', { lease: id })
@@ -280,7 +284,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       const expected = ['2 put a=A', '3 put b=B', '4 delete a (A)', '5 put b=x (B) ...', '5 put c=y']
       equal(await everything.take(5), expected, 'from the beginning')
       await store.put('e', 'new')
-      equal(await everything.take(1), ['6 put e=new'], 'what happens now')
+      equal(await everything.take(1), ['6 put e=new'], 'live events')
       await everything.end()
       equal(await takeFrom(store, 'b', { fromRevision: 1 }, 2), ['3 put b=B', '5 put b=x'], 'one key')
       equal(await takeFrom(store, { prefix: '' }, { fromRevision: 2, only: 'deletes' }, 1), ['4 delete a'], 'deletes only')
@@ -288,7 +292,7 @@ const cases: [string, (store: KeyValueStore) => Promise<void>][] = [
       const later = watchAll(store, { prefix: '' }, { fromRevision: 8 })
       const received = later.take(1)
       await fill(store, ['f', 'g'])
-      equal(await received, ['8 put g=G'], 'a revision to come')
+      equal(await received, ['8 put g=G'], 'a future revision')
       await later.end()
     },
   ],

@@ -152,7 +152,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     ['appends to each', txn({ success: each((at) => ({ type: 'append', key: keyOf(at), value: Uint8Array.of(1) })) })],
     ['has a condition on their range', txn({ compares: [exists(ALL.key, ALL.rangeEnd)], success: [other] })],
     ['has a condition on each', txn({ compares: each((at) => exists(keyOf(at), NO_END)), success: [other] })],
-    ['looks for the newest', txn({ success: [{ type: 'range', request: newest }, other] })],
+    ['reads the newest', txn({ success: [{ type: 'range', request: newest }, other] })],
   ])('when a transaction %s', async (_, command) => {
     const [member, reference] = [new Member(), new Member()]
     const result = await member.inShortTurns(() => member.apply(command))

@@ -225,7 +225,7 @@ class World {
     const batch = this.#ahead(fails ? [] : entries)
     const open = async function* (chunks: AsyncIterable<Uint8Array>) {
       yield* chunks
-      if (fails) throw new Error('the stream broke off')
+      if (fails) throw new Error('the stream ended early')
     }
     const restoring = this.machine.restore(open(this.twin.snapshot()))
     for (const each of this.watched) if (!each.closed) expect(each.watcher.pull(1000)).toBeNull()

@@ -238,7 +238,7 @@ const snapshot: Scenario = {
   ],
   stages: [
     {
-      text: 'A log cannot grow for ever, so each member replaces old entries with a snapshot of its state. What happens to a follower that still needs those entries?',
+      text: 'A log cannot grow forever, so each member replaces old entries with a snapshot of its state. What happens to a follower that still needs those entries?',
       script: FIRST_WRITE,
     },
     {

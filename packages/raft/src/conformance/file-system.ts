@@ -37,7 +37,7 @@ async function assertFails(work: () => unknown, what: string, path: string): Pro
   } catch (error) {
     demand(error instanceof BalsaError, `${what}: throws ${String(error)} instead of a BalsaError`)
     demand(error.code === 'IO_ERROR', `${what}: code ${error.code} instead of IO_ERROR`)
-    demand(error.message.includes(path), `${what}: the text does not name the path: ${error.message}`)
+    demand(error.message.includes(path), `${what}: the message does not name the path: ${error.message}`)
     return
   }
   throw new Error(`${what}: does not fail`)
@@ -70,7 +70,7 @@ const contents = (fixture: FileSystemFixture, path: string): Promise<Uint8Array>
   withFile(fixture, path, 'read', async (handle) => handle.read(0, (await handle.size()) + 10))
 
 const checks: Readonly<Record<string, Check>> = {
-  'what was written is read back, also through another handle and after closing': async (fixture) => {
+  'written bytes can be read back, through any handle and after closing': async (fixture) => {
     const path = `${fixture.directory}/file`
     const expected = pattern(10_000)
     await withFile(fixture, path, 'create', async (handle) => {
@@ -82,7 +82,7 @@ const checks: Readonly<Record<string, Check>> = {
     })
     demandBytes(await contents(fixture, path), expected, 'after closing')
   },
-  'a write takes the bytes as they are: the caller may change them afterwards': async (fixture) => {
+  'the caller may change its buffer after a write': async (fixture) => {
     const bytes = bytesOf(1, 2, 3)
     const path = await create(fixture, 'file', bytesOf(0))
     await withFile(fixture, path, 'readwrite', async (handle) => {
@@ -92,7 +92,7 @@ const checks: Readonly<Record<string, Check>> = {
     })
     demandBytes(await contents(fixture, path), bytesOf(1, 2, 3), 'contents')
   },
-  'writes go where they are told: over old bytes, across the end, behind a gap of zeros': async (fixture) => {
+  'a write can overwrite bytes, extend the file, or leave a gap of zeros': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1, 2, 3, 4))
     await withFile(fixture, path, 'readwrite', async (handle) => {
       handle.write(1, bytesOf(8))
@@ -102,7 +102,7 @@ const checks: Readonly<Record<string, Check>> = {
       demandBytes(await handle.read(0, 100), bytesOf(1, 8, 3, 7, 6, 0, 0, 0, 5), 'contents')
     })
   },
-  'a read gives fewer bytes only at the end of the file': async (fixture) => {
+  'a read is short only at the end of the file': async (fixture) => {
     const path = await create(fixture, 'file', pattern(1000))
     await withFile(fixture, path, 'read', async (handle) => {
       demandBytes(await handle.read(990, 100), pattern(1000).subarray(990), 'across the end')
@@ -112,8 +112,8 @@ const checks: Readonly<Record<string, Check>> = {
         demandBytes(into.subarray(0, handle.readSync(990, into)), pattern(1000).subarray(990), 'blocking, across the end')
         demandBytes(into.subarray(0, handle.readSync(10, into)), pattern(1000).subarray(10, 110), 'blocking, in the middle')
       }
-      demand((await handle.read(1000, 5)).length === 0 && (await handle.read(5000, 5)).length === 0, 'nothing behind the end')
-      demand((await handle.read(3, 0)).length === 0, 'nothing when nothing is asked for')
+      demand((await handle.read(1000, 5)).length === 0 && (await handle.read(5000, 5)).length === 0, 'a read past the end is empty')
+      demand((await handle.read(3, 0)).length === 0, 'a read of length 0 is empty')
     })
   },
   'bytes that were read belong to the reader': async (fixture) => {
@@ -135,7 +135,7 @@ const checks: Readonly<Record<string, Check>> = {
       demandBytes(await handle.read(0, 10), bytesOf(...pattern(600).subarray(0, 3), 0, 0, 0), 'old bytes do not come back')
     })
   },
-  'create fails when the name is taken; read and readwrite fail when it is not': async (fixture) => {
+  'create fails if the file exists; read and readwrite fail if it does not': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1))
     const missing = `${fixture.directory}/missing`
     await assertFails(() => fixture.fileSystem.open(path, 'create'), 'create of an existing file', path)
@@ -143,7 +143,7 @@ const checks: Readonly<Record<string, Check>> = {
     await assertFails(() => fixture.fileSystem.open(missing, 'readwrite'), 'readwrite of a missing file', missing)
     demandBytes(await contents(fixture, path), bytesOf(1), 'the existing file')
   },
-  'a directory is not a file, and a file in a missing directory cannot be made': async (fixture) => {
+  'a directory is not a file, and a file cannot be created in a missing directory': async (fixture) => {
     const path = `${fixture.directory}/sub`
     await fixture.fileSystem.makeDirectory(path)
     await assertFails(() => fixture.fileSystem.open(path, 'read'), 'open of a directory', path)
@@ -151,12 +151,12 @@ const checks: Readonly<Record<string, Check>> = {
     await assertFails(() => fixture.fileSystem.open(missingPath, 'create'), 'create in a missing directory', missingPath)
     await assertFails(() => fixture.fileSystem.list(`${fixture.directory}/nowhere`), 'list of a missing directory', 'nowhere')
   },
-  'a handle for reading does not write': async (fixture) => {
+  'a read-only handle refuses writes': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1))
     await withFile(fixture, path, 'read', (handle) => assertFails(() => handle.write(0, bytesOf(2)), 'write', path))
     demandBytes(await contents(fixture, path), bytesOf(1), 'the file')
   },
-  'a closed handle does nothing more; closing twice is no error': async (fixture) => {
+  'a closed handle refuses calls, and can be closed again': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1))
     const handle = await fixture.fileSystem.open(path, 'readwrite')
     await handle.close()
@@ -165,7 +165,7 @@ const checks: Readonly<Record<string, Check>> = {
     await assertFails(() => handle.read(0, 1), 'read', path)
     await assertFails(() => handle.datasync(), 'datasync', path)
   },
-  'list gives sorted names, exists tells, remove removes': async (fixture) => {
+  'list returns sorted names, and exists and list reflect a removal': async (fixture) => {
     const { fileSystem, directory } = fixture
     demand((await fileSystem.list(directory)).length === 0, 'an empty directory is empty')
     for (const name of ['b', 'a', 'c']) await create(fixture, name, bytesOf(1))
@@ -176,7 +176,7 @@ const checks: Readonly<Record<string, Check>> = {
     demand((await fileSystem.exists(directory)) && !(await fileSystem.exists(`${directory}/no/where`)), 'exists of directories')
     await assertFails(() => fileSystem.remove(`${directory}/b`), 'remove of a missing file', 'b')
   },
-  'rename replaces what had the name': async (fixture) => {
+  'rename replaces an existing file': async (fixture) => {
     const from = await create(fixture, 'from', bytesOf(1))
     const to = await create(fixture, 'to', bytesOf(2))
     await fixture.fileSystem.rename(from, to)
@@ -184,7 +184,7 @@ const checks: Readonly<Record<string, Check>> = {
     demand((await fixture.fileSystem.list(fixture.directory)).join() === 'to', 'one name is left')
     await assertFails(() => fixture.fileSystem.rename(from, to), 'rename of a missing file', from)
   },
-  'an open file can be used after its name is gone or another': async (fixture) => {
+  'an open file can be used after it is renamed or removed': async (fixture) => {
     const { fileSystem } = fixture
     const path = await create(fixture, 'file', bytesOf(1))
     const other = await create(fixture, 'other', bytesOf(2))
@@ -197,7 +197,7 @@ const checks: Readonly<Record<string, Check>> = {
       demandBytes(await handle.read(0, 5), bytesOf(3), 'after the removal')
     })
   },
-  'makeDirectory makes the parents, too, and does not mind an existing one': async (fixture) => {
+  'makeDirectory creates parents, and accepts an existing directory': async (fixture) => {
     const path = `${fixture.directory}/x/y/z`
     await fixture.fileSystem.makeDirectory(path)
     await fixture.fileSystem.makeDirectory(path)
@@ -205,7 +205,7 @@ const checks: Readonly<Record<string, Check>> = {
     await fixture.fileSystem.syncDirectory(path)
     demand((await fixture.fileSystem.list(path)).join() === 'file', 'the file is there')
   },
-  'many writes and syncs at the same time keep their order': async (fixture) => {
+  'concurrent writes and syncs keep their order': async (fixture) => {
     const path = await create(fixture, 'file', new Uint8Array(100))
     await withFile(fixture, path, 'readwrite', async (handle) => {
       const syncs: Promise<unknown>[] = []
@@ -221,7 +221,7 @@ const checks: Readonly<Record<string, Check>> = {
 }
 
 const powerChecks: Readonly<Record<string, Check>> = {
-  'what was synced survives a loss of power, what was not does not': async (fixture) => {
+  'a power loss keeps synced data and drops the rest': async (fixture) => {
     const path = await create(fixture, 'file', bytesOf(1, 2, 3))
     await fixture.fileSystem.syncDirectory(fixture.directory)
     const handle = await fixture.fileSystem.open(path, 'readwrite')
@@ -230,10 +230,10 @@ const powerChecks: Readonly<Record<string, Check>> = {
     handle.write(1, bytesOf(9))
     await handle.truncate(2)
     fixture.losePower?.()
-    demandBytes(await contents(fixture, path), bytesOf(9, 2, 3), 'after the loss of power')
-    await assertFails(() => handle.read(0, 1), 'use of a handle of the former life', path)
+    demandBytes(await contents(fixture, path), bytesOf(9, 2, 3), 'after the power loss')
+    await assertFails(() => handle.read(0, 1), 'use of a handle from before the power loss', path)
   },
-  'names survive a loss of power only when the directory was synced': async (fixture) => {
+  'names survive a power loss only if the directory was synced': async (fixture) => {
     const { fileSystem, directory } = fixture
     const synced = await create(fixture, 'synced', bytesOf(1))
     const removed = await create(fixture, 'removed', bytesOf(2))

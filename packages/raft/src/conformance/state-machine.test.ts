@@ -55,7 +55,7 @@ describe('the suite catches', () => {
         for (let at = 0; at < this.words.length; at++) yield bytesOf(`${this.words[at]} `)
       }
     }
-    expect(await failed(() => new Moving())).toContain('a snapshot is the state at one moment, also when it is read while more is applied')
+    expect(await failed(() => new Moving())).toContain('a snapshot is point-in-time, even if commands are applied while it is read')
   })
 
   it('a machine whose results depend on input from outside the log', async () => {
@@ -89,8 +89,8 @@ describe('the suite catches', () => {
       }
     }
     const names = await failed(() => new Careless())
-    expect(names).toContain('how commands are cut into batches makes no difference')
-    expect(names).toContain('how a snapshot is cut into chunks makes no difference')
+    expect(names).toContain('batch boundaries do not affect results or state')
+    expect(names).toContain('chunk boundaries do not affect a restore')
     expect(names).toContain('restore fails when its input fails')
   })
 

@@ -90,7 +90,7 @@ class Bench<Result, Query, Answer> {
 
   assertSameState(actual: StateMachine<Result, Query, Answer>, expected: StateMachine<Result, Query, Answer>, what: string): void {
     for (const [position, query] of this.fixture.queries.entries()) {
-      demand(this.same(actual.query(query), expected.query(query)), `${what}: query ${position} gives another answer`)
+      demand(this.same(actual.query(query), expected.query(query)), `${what}: query ${position} returns a different result`)
     }
   }
 
@@ -184,7 +184,7 @@ async function snapshotIsFrozen<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
     taken.push(copyOf(result.value))
     next = chunks.next()
   }
-  bench.assertSameState(await bench.restored(taken), await bench.at(half), 'a snapshot that was read while more was applied')
+  bench.assertSameState(await bench.restored(taken), await bench.at(half), 'a snapshot that was read while commands were applied')
   bench.assertSameState(machine, await bench.at(commands.length), 'the machine itself, after a snapshot')
 }
 
@@ -209,7 +209,7 @@ async function snapshotMayBeAbandoned<R, Q, A>(bench: Bench<R, Q, A>): Promise<v
   await chunks.return?.()
   await bench.apply(machine, half, commands.length)
   const copy = await bench.restored(await chunksOf(machine.snapshot()))
-  bench.assertSameState(copy, await bench.at(commands.length), 'after a snapshot that was left in the middle')
+  bench.assertSameState(copy, await bench.at(commands.length), 'after an abandoned snapshot')
 }
 
 async function restoreReplaces<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
@@ -217,9 +217,9 @@ async function restoreReplaces<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const older = await bench.at(half)
   const machine = await bench.at(commands.length)
   await machine.restore(older.snapshot())
-  bench.assertSameState(machine, older, 'a machine that held more before')
+  bench.assertSameState(machine, older, 'a restore over a larger state')
   const expected = await bench.apply(older, half, commands.length)
-  bench.assertSameResults(await bench.apply(machine, half, commands.length), expected, 'a machine that held more before')
+  bench.assertSameResults(await bench.apply(machine, half, commands.length), expected, 'a restore over a larger state')
 }
 
 async function emptyResets<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
@@ -257,7 +257,7 @@ async function failsWhenInputFails<R, Q, A>(bench: Bench<R, Q, A>): Promise<void
     () => 'resolved',
     () => 'rejected',
   )
-  demand(outcome === 'rejected', 'a restore whose input failed said that it succeeded')
+  demand(outcome === 'rejected', 'restore succeeded although its input failed')
 }
 
 /** Returns the test cases that every `StateMachine` must pass. `fixture` is called again for each case. */
@@ -265,18 +265,18 @@ export function stateMachineConformance<Result, Query, Answer>(
   fixture: () => StateMachineFixture<Result, Query, Answer>,
 ): readonly ConformanceCase[] {
   const cases: readonly (readonly [string, (bench: Bench<Result, Query, Answer>) => Promise<void>])[] = [
-    ['the queries of the fixture see what its commands do', fixtureSees],
+    ["the fixture's queries observe its commands", fixtureSees],
     ['equal commands give equal results and equal state', appliesDeterministically],
-    ['how commands are cut into batches makes no difference', ignoresBatches],
+    ['batch boundaries do not affect results or state', ignoresBatches],
     ['commands are not changed', doesNotMutateCommands],
-    ['a snapshot and the log behind it equal the whole log', snapshotEqualsReplay],
-    ['a snapshot is the state at one moment, also when it is read while more is applied', snapshotIsFrozen],
-    ['two snapshots may be under way', snapshotsOverlap],
-    ['a snapshot may be left in the middle', snapshotMayBeAbandoned],
+    ['a snapshot plus the later commands equals a full replay', snapshotEqualsReplay],
+    ['a snapshot is point-in-time, even if commands are applied while it is read', snapshotIsFrozen],
+    ['two snapshots may be open at once', snapshotsOverlap],
+    ['a snapshot may be abandoned', snapshotMayBeAbandoned],
     ['restore replaces the whole state', restoreReplaces],
     ['an empty snapshot resets', emptyResets],
     ['the empty state survives a snapshot', emptyStateRoundTrips],
-    ['how a snapshot is cut into chunks makes no difference', ignoresChunkBoundaries],
+    ['chunk boundaries do not affect a restore', ignoresChunkBoundaries],
     ['restore fails when its input fails', failsWhenInputFails],
   ]
   return cases.map(([name, check]) => ({

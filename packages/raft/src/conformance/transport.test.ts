@@ -23,7 +23,7 @@ async function memoryFixture(): Promise<TransportFixture> {
     },
     until: async (condition, what) => {
       for (let ms = 0; ms < 10_000 && !condition(); ms++) clock.advance(1)
-      demand(condition(), `waited in vain for ${what}`)
+      demand(condition(), `timed out waiting for ${what}`)
     },
     leftRunning: () => clock.pending,
     dispose: async () => {

@@ -64,10 +64,10 @@ async function deliversInOrder(fixture: TransportFixture): Promise<void> {
   await fixture.until(() => second.messages.length >= count && first.messages.length >= 1, `${count} messages to arrive`)
   demand(second.messages.length === count, `${second.messages.length} messages instead of ${count}`)
   for (const [number, { from, bytes }] of second.messages.entries()) {
-    demand(from === one, `message ${number} is said to come from ${from}`)
+    demand(from === one, `message ${number} has the sender ${from}`)
     demandBytes(bytes, numbered(number, 4 + (number % 50)), `message ${number}`)
   }
-  demandBytes(first.messages[0]?.bytes, numbered(7, 9), 'the message the other way')
+  demandBytes(first.messages[0]?.bytes, numbered(7, 9), 'the message in the other direction')
 }
 
 async function deliversEverySize(fixture: TransportFixture): Promise<void> {
@@ -109,7 +109,7 @@ async function dropsUnknownPeers(fixture: TransportFixture): Promise<void> {
   a.send(one, 'control', numbered(2, 10))
   a.send(two, 'control', numbered(3, 10))
   await fixture.until(() => second.messages.length > 0, 'the message to the known peer')
-  demand(second.messages.length === 1, 'a message to an unknown peer went to another one')
+  demand(second.messages.length === 1, 'a message to an unknown peer reached a different peer')
 }
 
 async function toleratesDeadPeers(fixture: TransportFixture): Promise<void> {
@@ -172,7 +172,7 @@ async function boundsQueues(fixture: TransportFixture): Promise<void> {
     a.send(two, lane, numbered(count, length))
     await fixture.until(() => second.messages.some(({ bytes }) => numberOf(bytes) === count), `a message after the ${lane} lane was full`)
     const bytes = (second.messages.length - 1) * length
-    demand(bytes <= fixture.maxQueuedBytes, `the ${lane} lane queued ${bytes} bytes, allowed are ${fixture.maxQueuedBytes}`)
+    demand(bytes <= fixture.maxQueuedBytes, `the ${lane} lane queued ${bytes} bytes, the limit is ${fixture.maxQueuedBytes}`)
     await Promise.all([a.close(), b.close()])
   }
 }
@@ -181,7 +181,7 @@ async function keepsControlApart(fixture: TransportFixture): Promise<void> {
   const { a, second } = await pair(fixture)
   for (let number = 0; number * 8192 < fixture.maxQueuedBytes * 2; number++) a.send(two, 'append', numbered(number, 8192))
   a.send(two, 'control', numbered(1_000_000, 10))
-  await fixture.until(() => second.messages.some(({ bytes }) => numberOf(bytes) === 1_000_000), 'a heart-beat beside a full append lane')
+  await fixture.until(() => second.messages.some(({ bytes }) => numberOf(bytes) === 1_000_000), 'a heartbeat while the append lane is full')
 }
 
 async function leavesNothing(fixture: TransportFixture): Promise<void> {
@@ -205,13 +205,13 @@ const CASES: readonly (readonly [string, (fixture: TransportFixture) => Promise<
   ['delivers whole messages in the order of their lane', deliversInOrder],
   ['delivers messages of every size, empty and big ones too', deliversEverySize],
   ['carries every lane, each in order', usesEveryLane],
-  ['gives the receiver bytes of its own', copiesSentBytes],
+  ['gives the receiver its own copy of the bytes', copiesSentBytes],
   ['drops messages to unknown peers and to itself silently', dropsUnknownPeers],
   ['never throws for a peer that cannot be reached', toleratesDeadPeers],
-  ['never throws for an address that makes no sense', ignoresBadAddresses],
+  ['never throws for an invalid address', ignoresBadAddresses],
   ['follows a member to its new address and forgets a removed one', followsAddresses],
   ['drops from a full queue instead of letting it grow', boundsQueues],
-  ['delivers control messages beside a full append lane', keepsControlApart],
+  ['delivers control messages while the append lane is full', keepsControlApart],
   ['leaves nothing running after close, and may be closed twice', leavesNothing],
 ]
 

@@ -114,7 +114,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     node.nowMs += 1
     node.flush()
     expect(commitBy(node, [2])).toEqual({ 2: 1 })
-    expect(node.core.commitIndex, 'the own disk is needed now').toBe(3)
+    expect(node.core.commitIndex, "the leader's disk is now needed for the quorum").toBe(3)
     node.flush()
     expect(node.core.commitIndex).toBe(4)
   })

@@ -30,7 +30,7 @@ function busyRefusal(state: CoreState, leadership: Leadership): ChangeRefusal | 
   }
   // Otherwise changes by two successive leaders could both take effect, with quorums that do not overlap.
   if (state.log.termAt(state.commitIndex) !== state.term) {
-    return { refused: 'UNAVAILABLE', reason: 'the leader is new: it does not know yet what is committed' }
+    return { refused: 'UNAVAILABLE', reason: 'the new leader has not committed an entry of its term yet' }
   }
   if (state.membership.activeIndex > state.commitIndex || isJoint(state.configuration)) {
     return { refused: 'MEMBERSHIP_PENDING', reason: 'the previous membership change is still in progress' }

@@ -120,7 +120,7 @@ export class Invariants {
       if (first !== undefined) this.#checkEntries(persist.entries, member.core?.termAt(asIndexOf(first.index - 1)) ?? null)
       if (member.core?.role === 'leader') this.#checkConfigurations(member.core, member.disk, persist.entries)
       const stripped = persist.entries.some(({ type }) => type === EntryType.stripped) || persist.installSnapshot?.sizeBytes === 0
-      if (stripped && member.core?.isWitness === false) this.fail(`${member.id} lacks data that it is counted on for`)
+      if (stripped && member.core?.isWitness === false) this.fail(`${member.id} counts towards a quorum for data that it lacks`)
       if (persist.installSnapshot !== null) this.#checkSnapshot(persist.installSnapshot)
     }
     for (const message of effects.messages) this.#checkMessage(member, message)
@@ -137,14 +137,14 @@ export class Invariants {
         ({ type, index }) => type === EntryType.configuration && index > core.commitIndex && index < change.index,
       )
       if (open !== undefined)
-        this.fail(`leader ${core.id} changed the configuration at ${change.index} while that of ${open.index} was open`)
+        this.fail(`leader ${core.id} changed the configuration at ${change.index} while the change at ${open.index} was uncommitted`)
     }
   }
 
   /** After a commit, a removed member never returns, and no member changes to or from a witness. */
   #checkMembers(next: Configuration): void {
     for (const { id } of next.members) {
-      if (this.#removed.has(id)) this.fail(`member ${id} was removed and comes back`)
+      if (this.#removed.has(id)) this.fail(`member ${id} was removed and added again`)
       const kind = this.#kinds.get(id)
       if (kind !== undefined && kind !== next.witnesses.includes(id)) this.fail(`member ${id} turns from or into a witness`)
     }
@@ -216,7 +216,7 @@ export class Invariants {
   #requireVote(disk: TestDisk, id: number, term: number, candidate: number): void {
     const { hardState } = disk
     if (hardState.term < term || (hardState.term === term && hardState.votedFor !== candidate)) {
-      this.fail(`${id} showed its vote for ${candidate} in term ${term} before it was durable`)
+      this.fail(`${id} sent its vote for ${candidate} in term ${term} before it was durable`)
     }
   }
 
@@ -245,7 +245,7 @@ export class Invariants {
     const { core, id } = member
     if (core === null) return
     const shown = this.#shownTerms.get(id) ?? 0
-    if (core.term < shown) this.fail(`${id} restarted in term ${core.term} although it had spoken in term ${shown}`)
+    if (core.term < shown) this.fail(`${id} restarted in term ${core.term} although it had sent messages in term ${shown}`)
     this.#commitOf.set(id, core.commitIndex)
   }
 

@@ -181,7 +181,7 @@ export class Simulation {
   #keepOutcomes(node: Node, effects: Effects): void {
     for (const outcome of effects.reads) {
       const required = node.reads.get(outcome.ref)
-      if (required === undefined) this.invariants.fail(`${node.id} answered read ${outcome.ref} twice, or nobody asked`)
+      if (required === undefined) this.invariants.fail(`${node.id} answered read ${outcome.ref} twice, or without a request`)
       node.reads.delete(outcome.ref)
       if (!('index' in outcome)) continue
       this.count('read')
@@ -189,11 +189,12 @@ export class Simulation {
         this.invariants.fail(`linearizable reads: ${node.id} got ${outcome.index}, but ${required} was acknowledged before`)
     }
     for (const outcome of effects.transfers) {
-      if (!node.transfers.delete(outcome.ref)) this.invariants.fail(`${node.id} answered transfer ${outcome.ref} twice, or nobody asked`)
+      if (!node.transfers.delete(outcome.ref))
+        this.invariants.fail(`${node.id} answered transfer ${outcome.ref} twice, or without a request`)
       this.count('target' in outcome ? 'transfer' : 'transfer refused')
     }
     for (const outcome of effects.changes) {
-      if (!node.changes.delete(outcome.ref)) this.invariants.fail(`${node.id} answered change ${outcome.ref} twice, or nobody asked`)
+      if (!node.changes.delete(outcome.ref)) this.invariants.fail(`${node.id} answered change ${outcome.ref} twice, or without a request`)
       if ('refused' in outcome) this.count(`change ${outcome.refused}`)
       else this.#changed(outcome)
     }
@@ -241,7 +242,7 @@ export class Simulation {
     if (node.partial === null || !isSameSnapshot(node.partial.meta, meta)) node.partial = { meta, bytes: 0 }
     const { partial } = node
     if (offset <= partial.bytes) partial.bytes = Math.max(partial.bytes, offset + data.length)
-    if (done !== offset + data.length >= meta.sizeBytes) this.invariants.fail('a chunk is marked as the last one wrongly')
+    if (done !== offset + data.length >= meta.sizeBytes) this.invariants.fail('a chunk is wrongly marked as the last')
     if (partial.bytes >= meta.sizeBytes) this.#step(node, { type: 'snapshotReceived', meta })
     else this.#step(node, { type: 'chunkStored', meta, nextOffset: partial.bytes })
   }
@@ -525,7 +526,7 @@ export class Simulation {
       if (this.#network.length > 0) this.#deliver()
       else if (quiet) return
     }
-    this.invariants.fail(`messages never cease: ${this.describe()}`)
+    this.invariants.fail(`messages never stop: ${this.describe()}`)
   }
 
   #converged(): RaftCore | undefined {

@@ -215,7 +215,7 @@ function peerRole(configuration: Configuration, id: MemberId): PeerRole {
 function receive(state: CoreState, message: Message): void {
   // Read each field once: messages have many shapes, so these property accesses are slow.
   const { to, type, term } = message
-  if (to !== state.id) invariant(false, 'messages reach whom they are meant for', { to, id: state.id })
+  if (to !== state.id) invariant(false, 'a message is addressed to this member', { to, id: state.id })
   if (type === 'requestVote' && term > state.term && isSticky(state, message)) {
     // A real vote request is ignored, because adopting its term would depose a live leader (thesis, section 4.2.3).
     if (message.preVote) refuseVote(state, message)

@@ -6,7 +6,7 @@ describe('FreshnessLog', () => {
   it('dates the state by the newest confirmed timestamp whose index is applied', () => {
     const log = new FreshnessLog(1000)
     const first = log.stamp(10, 5)
-    expect(log.stamp(14, 5), 'one mark serves for a while').toBe(first)
+    expect(log.stamp(14, 5), 'one timestamp is reused for a while').toBe(first)
     const second = log.stamp(20, 5)
     expect(log.asOfMs(asIndex(9))).toBe(-Infinity)
     log.heard({ stamp: first, index: asIndex(3) }, asIndex(0))

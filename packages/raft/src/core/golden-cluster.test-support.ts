@@ -229,7 +229,7 @@ export class GoldenCluster {
     const member = this.#member(id)
     const core = this.core(id)
     const term = core.termAt(asIndex(index))
-    if (term === null || index > core.commitIndex) throw new Error(`${id} can not take a snapshot of ${index}`)
+    if (term === null || index > core.commitIndex) throw new Error(`${id} cannot take a snapshot of ${index}`)
     const configuration = core.configurationAt(asIndex(index))
     const timeMs = member.disk.view.at(index)?.timeMs ?? 0
     const meta: SnapshotMeta = {
@@ -248,7 +248,7 @@ export class GoldenCluster {
   deliver(filter: Filter, last: boolean): void {
     let chosen = this.#network.filter((message) => matches(filter, message))
     if (last) chosen = chosen.slice(-1)
-    if (chosen.length === 0) throw new Error('no such message is under way')
+    if (chosen.length === 0) throw new Error('no such message is in flight')
     this.#network = this.#network.filter((message) => !chosen.includes(message))
     for (const message of chosen) this.#receive(message)
   }
@@ -266,7 +266,7 @@ export class GoldenCluster {
 
   save(name: string, filter: Filter): void {
     const saved = this.#network.filter((message) => matches(filter, message))
-    if (saved.length === 0) throw new Error('no such message is under way')
+    if (saved.length === 0) throw new Error('no such message is in flight')
     this.#saved.set(name, saved)
   }
 
@@ -301,7 +301,7 @@ export class GoldenCluster {
       else if (this.#member(message.to).core === null) this.say(`lost, ${message.to} is down: ${showMessage(message)}`)
       else this.#receive(message)
     }
-    throw new Error('the cluster does not come to rest')
+    throw new Error('the cluster does not settle')
   }
 
   #canWrite({ core, disk, diskHeld }: GoldenMember): boolean {

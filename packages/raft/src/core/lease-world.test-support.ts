@@ -143,7 +143,7 @@ export class LeaseWorld {
       const committed = this.#commits.findLast(({ atMs }) => atMs < trueMs - 1e-6)?.index ?? 0
       if (committed > core.appliedIndex) {
         this.#fail(
-          `member ${node.id} with ${core.appliedIndex} applied says that it holds all of ${trueMs} ms, when ${committed} was committed`,
+          `member ${node.id} has applied ${core.appliedIndex} and claims to be current as of ${trueMs} ms, when ${committed} was committed`,
         )
       }
     }

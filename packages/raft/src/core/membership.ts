@@ -44,7 +44,7 @@ export class Membership {
   /** Drops the configurations of the truncated entries, from `index` on. Returns whether the active one changed. */
   truncateFrom(index: LogIndex): boolean {
     const before = this.#stack.length
-    invariant(this.#base.index < index || this.#base.index === ZERO_INDEX, 'the base configuration is never cut off', { index })
+    invariant(this.#base.index < index || this.#base.index === ZERO_INDEX, 'the base configuration is never truncated', { index })
     this.#stack = this.#stack.filter((entry, position) => position === 0 || entry.index < index)
     return this.#stack.length !== before
   }

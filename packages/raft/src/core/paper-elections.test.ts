@@ -17,10 +17,10 @@ const plain = { preVote: false, checkQuorum: false } as const
 
 describe('5.1 terms', () => {
   it.each([
-    ['a request for a vote', voteRequest(2, 7, { last: [9, 9] })],
+    ['a vote request', voteRequest(2, 7, { last: [9, 9] })],
     ['an append', appendFrom(2, 7)],
     ['a heartbeat', heartbeatFrom(2, 7)],
-    ['an answer to an append', ackFrom(2, 7, 0)],
+    ['an append response', ackFrom(2, 7, 0)],
     ['a refused vote', voteFrom(2, 7, { granted: false })],
     ['a refused pre-vote', voteFrom(2, 7, { granted: false, preVote: true })],
   ])('%s of a later term makes a leader a follower of that term', (_name, message) => {
@@ -271,7 +271,7 @@ describe('5.2 the election timer is reset only by', () => {
     ['a granted pre-vote', voteRequest(3, 4, { last: [5, 3], preVote: true }), false],
     ['a heartbeat of an older leader', heartbeatFrom(3, 2), false],
     ['an append of an older leader', appendFrom(3, 2), false],
-    ['an answer of a later term', ackFrom(3, 9, 0), false],
+    ['a response from a later term', ackFrom(3, 9, 0), false],
   ])('%s', (_name, message, resets) => expect(deadlineAfter(message)).toBe(resets))
 })
 

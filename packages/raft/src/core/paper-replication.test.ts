@@ -48,7 +48,7 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
   it.each([
     ['an old append with fewer entries', [1, 1], [1]],
     ['an empty append', [1, 1], []],
-    ['an append that is here already', [1, 1], [1, 1]],
+    ['a duplicate append', [1, 1], [1, 1]],
     ['an append from the very beginning', [0, 0], [1, 1]],
   ] as const)('3. keeps later entries after %s', (_name, prev, terms) => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
@@ -156,10 +156,10 @@ describe('5.3 leaders', () => {
   })
 
   it.each([
-    ['too short: to its end', [1, 1, 1, 1], { from: 3, last: 2 }, 3],
-    ['the leader knows the term: behind its last entry of it', [1, 1, 2, 2], { term: 1, from: 1, last: 4 }, 3],
-    ['the leader does not know the term: to its first entry', [1, 1, 3, 3], { term: 2, from: 2, last: 4 }, 2],
-    ['never forwards, whatever the refusal says', [1, 1, 1, 1], { from: 9, last: 8 }, 4],
+    ['a short log: to its end', [1, 1, 1, 1], { from: 3, last: 2 }, 3],
+    ['the leader has the term: past its last entry of that term', [1, 1, 2, 2], { term: 1, from: 1, last: 4 }, 3],
+    ['the leader lacks the term: to the first entry of that term', [1, 1, 3, 3], { term: 2, from: 2, last: 4 }, 2],
+    ['never forwards, whatever the rejection hints', [1, 1, 1, 1], { from: 9, last: 8 }, 4],
     ['never below 1', [2, 2, 2, 2], { term: 1, from: 0, last: 4 }, 1],
   ] as const)('go back by whole terms: %s', (_name, log, conflict, next) => {
     const node = new IsolatedCore({ ...plain, log }).lead()

@@ -43,7 +43,7 @@ const compactedLeader = (snapshotWindowBytes = 4): IsolatedCore => {
 /** Completes the latest pending chunk read. */
 const readChunk = (node: IsolatedCore): void => {
   const read = node.snapshotReads.pop()
-  if (read === undefined) throw new Error('no chunk was asked for')
+  if (read === undefined) throw new Error('no chunk was requested')
   const data = new Uint8Array(Math.min(read.maxBytes, read.meta.sizeBytes - read.offset))
   node.step({
     type: 'snapshotRead',

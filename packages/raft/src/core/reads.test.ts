@@ -102,7 +102,7 @@ describe('reads on a follower', () => {
               expect(asked.every((earlier) => earlier.request < request)).toBe(true)
               asked.push({ request, arrived: refs })
             }
-            expect(reads.retryAtMs(retryAfterMs), 'a question is asked anew later, not at once').toBeGreaterThan(nowMs)
+            expect(reads.retryAtMs(retryAfterMs), 'a request is retried later, not at once').toBeGreaterThan(nowMs)
           } else if (step.kind === 'answer') {
             const readRequest = asked[step.pick]
             const answered = readRequest === undefined ? null : reads.answered(readRequest.request)
@@ -131,7 +131,7 @@ describe('reads on a follower', () => {
     const third = reads.nextRequest(200, 100) ?? 0
     expect(reads.answered(first)).toEqual({ refs: [1], sentMs: 0 })
     expect(reads.answered(second)).toEqual({ refs: [2], sentMs: 100 })
-    expect(reads.answered(third), 'nobody waits for it').toBeNull()
+    expect(reads.answered(third), 'no read waits for it').toBeNull()
     expect(reads.retryAtMs(100)).toBe(Infinity)
   })
 

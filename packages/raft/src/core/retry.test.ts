@@ -60,7 +60,7 @@ describe('retransmission', () => {
     const appends = c.queue.filter((message) => message.type === 'appendEntries')
     expect(appends.map((message) => message.entries.length)).toEqual([2])
     c.propose(1, 'c')
-    expect(taken(c), 'nothing more until it is heard').toEqual(['1->2 appendEntries'])
+    expect(taken(c), 'sends nothing more until the peer responds').toEqual(['1->2 appendEntries'])
     c.advance(2 * RETRY_MS)
     c.settle()
     expect(c.core(2).lastIndex).toBe(c.core(1).lastIndex)
@@ -78,7 +78,7 @@ describe('retransmission', () => {
     }
     c.advance(50 * RETRY_MS)
     expect(taken(c)).toEqual([])
-    expect(c.core(1).deadlineMs(), 'and does not tick for nothing').toBeGreaterThan(c.nowMs)
+    expect(c.core(1).deadlineMs(), 'schedules no needless tick').toBeGreaterThan(c.nowMs)
   })
 
   it('is off by default', () => {

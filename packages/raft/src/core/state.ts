@@ -249,7 +249,7 @@ export class CoreState {
 
   commitTo(index: LogIndex): void {
     if (index <= this.commitIndex) return
-    invariant(index <= this.log.lastIndex, 'only entries that are here are committed', { index, lastIndex: this.log.lastIndex })
+    invariant(index <= this.log.lastIndex, 'only entries in the log are committed', { index, lastIndex: this.log.lastIndex })
     this.commitIndex = index
   }
 

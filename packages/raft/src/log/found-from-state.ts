@@ -81,6 +81,6 @@ export async function foundFromState(options: FoundOptions): Promise<void> {
   await writer.close()
   const stored = { ...identity, incarnation, home: HOME }
   const { log, snapshot } = await readHome({ fileSystem, directory: home, crc32 }, stored)
-  invariant(log.state.lastIndex === index && snapshot?.meta.index === index && !log.discard, 'the new store is whole', { index })
+  invariant(log.state.lastIndex === index && snapshot?.meta.index === index && !log.discard, 'the new store is complete', { index })
   await writeIdentity(fileSystem, directory, stored, crc32)
 }

@@ -229,7 +229,7 @@ class Recovery {
     const state = this.#requireState(where)
     const { term, votedFor } = state.hardState
     if (next.term < term || (next.term === term && votedFor !== null && next.votedFor !== votedFor)) {
-      throw new BalsaError('CORRUPT', `hard state of term ${next.term} behind one of term ${term} in ${where}`)
+      throw new BalsaError('CORRUPT', `hard state of term ${next.term} after one of term ${term} in ${where}`)
     }
     state.hardState = next
   }

@@ -142,7 +142,7 @@ async function verify(options: RefoundOptions, old: ReadStore, home: string, sto
   const runs = old.log.discard ? [] : old.log.state.runs
   const wanted = { lastIndex: lastIndexOf(old), runs: trimmed(runs, behind, lastIndexOf(old)), snapshot: behind }
   invariant(JSON.stringify(found) === JSON.stringify(wanted), 'the new store holds what the old one held', { found, wanted })
-  invariant(!log.discard && log.configurations.length === 0 && log.tornAt === null, 'the new store is whole')
+  invariant(!log.discard && log.configurations.length === 0 && log.tornAt === null, 'the new store is complete')
 }
 
 /** The term runs after `index`. */

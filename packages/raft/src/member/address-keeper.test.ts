@@ -61,9 +61,9 @@ describe('the address keeper', () => {
   })
 
   it.each([
-    { what: 'tells the cluster of members that have exchanged their addresses', now: ['b:1', 'c:1', 'a:1'], listed: ['b:1', 'c:1', 'a:1'] },
+    { what: 'updates the addresses of members that have swapped them', now: ['b:1', 'c:1', 'a:1'], listed: ['b:1', 'c:1', 'a:1'] },
     {
-      what: 'leaves its right address in the log when it is told that of another member',
+      what: "keeps its logged address if it is configured with another member's",
       now: ['b:1', 'b:1', 'c:1'],
       listed: ['a:1', 'b:1', 'c:1'],
     },
@@ -76,7 +76,7 @@ describe('the address keeper', () => {
       if (change?.type !== 'update') throw new Error('only updates')
       const { id, address } = change.member
       if (members.some((other) => other.id !== id && other.address === address))
-        return Promise.reject(new BalsaError('MEMBER_EXISTS', `somebody has the address ${address} already`))
+        return Promise.reject(new BalsaError('MEMBER_EXISTS', `another member has the address ${address} already`))
       members = members.map((other) => (other.id === id ? change.member : other))
       return Promise.resolve({ index: 1, ids: [] })
     }

@@ -99,7 +99,7 @@ export class ManualClock implements Clock {
   async until(condition: () => boolean, limitMs = DEFAULT_LIMIT_MS): Promise<void> {
     const endMs = this.#nowMs + limitMs
     while (!condition()) {
-      if (this.#nowMs >= endMs) throw new Error(`nothing came of it within ${limitMs} ms of virtual time`)
+      if (this.#nowMs >= endMs) throw new Error(`not settled within ${limitMs} ms of virtual time`)
       await this.advanceAsync(1)
     }
   }

@@ -251,7 +251,7 @@ describe('one iteration of the driver', () => {
     core.role = 'leader'
     await clock.advanceAsync(DEFAULT_HEARTBEAT_INTERVAL_MS / 2)
     await applied(5)
-    expect(questions(), 'a leader has nobody to ask').toBe(2)
+    expect(questions(), 'a leader sends no ReadIndex request').toBe(2)
   })
 
   it('serves load requests of the core from storage', async () => {

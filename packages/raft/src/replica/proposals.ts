@@ -217,10 +217,10 @@ export class ProposalTable<Result> {
   outcomes(outcomes: readonly ProposalOutcome[], term: Term, describe: DescribeMember): void {
     for (const outcome of outcomes) {
       const proposal = this.#submitted[outcome.ref - this.#submittedBase]
-      invariant(proposal !== undefined, 'the core answers proposals that it was given', { ref: outcome.ref })
+      invariant(proposal !== undefined, 'the core reports outcomes only for submitted proposals', { ref: outcome.ref })
       this.#unanswered--
       if (proposal.stage === 'done') continue
-      invariant(proposal.stage === 'submitted', 'a proposal is answered once', { ref: outcome.ref, stage: proposal.stage })
+      invariant(proposal.stage === 'submitted', 'a proposal has one outcome', { ref: outcome.ref, stage: proposal.stage })
       if ('refused' in outcome) this.#refuse(proposal, outcome.refused, outcome.leaderId, term, describe)
       else this.#accept(proposal, outcome.index, outcome.term)
     }

@@ -97,10 +97,10 @@ describe('TransferDecider', () => {
   })
 
   it.each<[string, readonly Candidate[]]>([
-    ['everybody is slow', [peer(2, { health: 'slow' }), peer(3, { health: 'slow' })]],
-    ['nobody is known to be healthy', [peer(2, { health: 'unknown' })]],
-    ['the healthy ones cannot lead', [peer(2, { eligible: false })]],
-    ['the healthy ones have not been heard', [peer(2, { lastContactMs: coolDownMs - windowMs })]],
+    ['all members are slow', [peer(2, { health: 'slow' }), peer(3, { health: 'slow' })]],
+    ['no member is known to be healthy', [peer(2, { health: 'unknown' })]],
+    ['the healthy members cannot lead', [peer(2, { eligible: false })]],
+    ['the healthy members have not responded', [peer(2, { lastContactMs: coolDownMs - windowMs })]],
     ['it is alone', []],
   ])('keeps the leader when %s', (_, peers) => {
     const decider = new TransferDecider(DEFAULT_SLOWNESS)

@@ -24,7 +24,7 @@ export async function startMachine(machine: StateMachine, storage: Storage): Pro
   if (held === below.index) return { index: below.index, term: below.term, timeMs: below.timeMs }
   const index = asIndex(held)
   const [entry] = await storage.readEntries(index, index, 1)
-  invariant(entry !== undefined, 'what the state holds behind the snapshot is in the log', { index })
+  invariant(entry !== undefined, 'the entries that the state has applied after the snapshot are in the log', { index })
   return { index, term: entry.term, timeMs: entry.timeMs }
 }
 

@@ -65,7 +65,7 @@ describe('peer handshake', () => {
     ['incarnation 0', encodeHello({ ...hello, incarnation: 0 })],
     ['member 0', encodeHello({ ...hello, memberId: asMemberId(0) })],
     ['an unknown lane', Uint8Array.of(1, 7, 1, 2, 3, 1, 0, 1, 0)],
-    ['versions upside down', encodeHello({ ...hello, protocol: { min: 2, max: 1 } })],
+    ['a reversed version range', encodeHello({ ...hello, protocol: { min: 2, max: 1 } })],
     ['an unknown refusal', Uint8Array.of(3, 99, 0, 0)],
     ['a truncated welcome', encodeWelcome({ clusterId: 1, memberId: asMemberId(1), protocol: 1, incarnation: 1 }).subarray(0, 3)],
   ])('refuses %s', (_name, body) => {

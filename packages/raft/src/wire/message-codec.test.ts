@@ -345,7 +345,7 @@ describe('invalid outgoing messages', () => {
   it.each<[string, Entry[]]>([
     ['a gap before the first', [entry(2, 1, 0)]],
     ['a gap', [entry(1, 1, 0), entry(3, 1, 0)]],
-    ['a falling term', [entry(1, 2, 0), entry(2, 1, 0)]],
+    ['a decreasing term', [entry(1, 2, 0), entry(2, 1, 0)]],
     ['a term above the message', [entry(1, 4, 0)]],
     ['falling time', [entry(1, 1, 5), entry(2, 1, 4)]],
   ])('entries with %s are not encoded', (_name, entries) => {
@@ -378,17 +378,17 @@ describe('invalid incoming messages', () => {
     ['an entry term above its own', message(3, 2, 0, 0, 0, 0, 0, 0, 1, 1, 3, 0, 0), 'entries.term'],
     ['an entry of term 0', message(3, 2, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0), 'entries.term'],
     ['an unknown entry type', message(3, 2, 0, 0, 0, 0, 0, 0, 1, 4, 1, 0, 0), 'entries.type'],
-    ['a stripped entry that is none', message(3, 2, 0, 0, 0, 0, 0, 0, 1, 3, 1, 0, 1, 9), 'entries.payload'],
+    ['a stripped entry with a payload', message(3, 2, 0, 0, 0, 0, 0, 0, 1, 3, 1, 0, 1, 9), 'entries.payload'],
     ['an entry time beyond 2^53', message(3, 2, 0, 0, 0, 0, 0, 0, 2, 1, 1, MAX, 0, 1, 0, 1, 0), 'entries.timeMs'],
     ['indexes beyond 2^53', message(3, 2, MAX, 1, 0, 0, 0, 0, 1, 1, 0, 0, 0), 'entries'],
     ['more entries than bytes', message(3, 2, 0, 0, 0, 0, 0, 0, 1_000_000), 'entries'],
     ['a payload longer than the message', message(3, 2, 0, 0, 0, 0, 0, 0, 1, 1, 1, 0, 9), 'entries.payload'],
-    ['a mark of time that is none', message(5, 2, 0, 0, 1, 0, 0), 'fresh.stamp'],
+    ['an invalid timestamp', message(5, 2, 0, 0, 1, 0, 0), 'fresh.stamp'],
     ['an unknown refusal of a read', message(11, 2, 1, 3), 'result'],
     ['trailing bytes', message(9, 1, 0, 0), 'end'],
-    ['a half boolean', message(2, 1, 2, 0), 'preVote'],
+    ['an invalid boolean', message(2, 1, 2, 0), 'preVote'],
     ['a conflict term above its own', message(4, 2, 0, 0, 0, 1, 5, 3, 1, 1), 'rejected.conflictTerm'],
-    ['a snapshot of nothing', message(7, 2, 0, 0), 'snapshot.index'],
+    ['a snapshot at index 0', message(7, 2, 0, 0), 'snapshot.index'],
   ])('%s is malformed', (_name, bytes, field) => {
     refuses(bytes, field)
   })

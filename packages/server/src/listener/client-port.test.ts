@@ -591,7 +591,7 @@ it('reports UNAVAILABLE, which is retriable, for requests sent before authentica
   while (handler.waiting.length < 2) await new Promise((resolve) => setImmediate(resolve))
   native.recheck()
   const [read, written] = handler.waiting
-  read?.answer({ type: 'error', id: 1, error: wireError(new BalsaError('UNAUTHENTICATED', 'nobody knows who asks')) })
+  read?.answer({ type: 'error', id: 1, error: wireError(new BalsaError('UNAUTHENTICATED', 'the caller is unknown')) })
   written?.answer({ type: 'result', id: 2, result: { type: 'refused', code: 'UNAUTHENTICATED' } })
   await unknown.closed
   expect(unknown.responses.slice(1)).toMatchObject([1, 2].map((id) => ({ id, type: 'error', error: { code: 'UNAVAILABLE' } })))

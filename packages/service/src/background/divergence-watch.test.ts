@@ -26,7 +26,7 @@ function watch(size: number, marks: readonly HashMark[]) {
     onVerdict: ({ suspect }) => void verdicts.push(suspect),
     ask: (id): Promise<AdminAnswer> => {
       const answer = answers.get(`c:${id}`) ?? marks
-      if (answer === 'silent') return Promise.reject(new BalsaError('UNAVAILABLE', 'nobody is there'))
+      if (answer === 'silent') return Promise.reject(new BalsaError('UNAVAILABLE', 'unreachable'))
       const memberId = answer === 'another' ? 99 : id
       return Promise.resolve({ type: 'stateHashes', memberId, marks: answer === 'another' ? [mark(5, 'x')] : answer })
     },

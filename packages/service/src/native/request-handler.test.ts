@@ -156,7 +156,7 @@ describe('MemberRequests', () => {
   })
 
   it("replaces member ids with names in errors, and gives the leader's address or a hint", async () => {
-    fails = new BalsaError('NOT_LEADER', 'member 1234567 is the leader', { leaderId: 1234567, hint: 'For who has the replica.' })
+    fails = new BalsaError('NOT_LEADER', 'member 1234567 is the leader', { leaderId: 1234567, hint: 'A hint for callers of Replica.' })
     expect(await ask(write())).toMatchObject({
       error: { message: 'member n3 is the leader', leaderAddress: '', hint: expect.stringMatching(/all members in the endpoints/) },
     })
@@ -174,12 +174,12 @@ describe('MemberRequests', () => {
     }
     expect(await from(client)).toBe('NOT_LEADER')
     clock.advance(249)
-    expect(await from(client), 'it may have been on its way').toBe('NOT_LEADER')
+    expect(await from(client), 'the request may have been sent').toBe('NOT_LEADER')
     clock.advance(1)
     expect([await from(client), await from(other)]).toEqual(['result', 'NOT_LEADER'])
     fails = new BalsaError('NOT_LEADER', 'member 5 is the leader', { leaderId: 5 })
     status = { ...status, leaderId: 5 }
-    expect(await from(client), 'another leader may be within reach').toBe('NOT_LEADER')
+    expect(await from(client), 'another leader may be reachable').toBe('NOT_LEADER')
     clock.advance(59_999)
     expect(await from(client)).toBe('result')
     clock.advance(1)

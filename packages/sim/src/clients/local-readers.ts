@@ -62,7 +62,7 @@ export class LocalReaders {
         const virtualMs = life.clock.virtualMs(nowMs - Math.min(ageMs, maxStaleMs)) - ROUNDING_MS
         const committed = this.#ledger.committedBy(virtualMs)
         if (appliedIndex >= committed && ageMs <= maxStaleMs) return
-        const message = `member ${life.member.id} answers at ${appliedIndex} and calls that ${ageMs} ms old (${maxStaleMs} asked for), ${committed} was committed by then`
+        const message = `member ${life.member.id} served a read at ${appliedIndex} with a reported age of ${ageMs} ms (limit ${maxStaleMs}), but ${committed} was committed by then`
         world.fail(new Violation('stale-bound', message))
       },
       (error: unknown) => world.coverage.hit(`stale read ${error instanceof BalsaError ? error.code : 'failed'}`),
@@ -78,7 +78,7 @@ export class LocalReaders {
         this.#world.coverage.hit(kind === 'lease' ? 'local lease read' : 'local read')
         const appliedIndex = life.replica?.status().appliedIndex ?? 0
         if (!life.alive || appliedIndex >= committed) return
-        const message = `member ${id} answers a read at ${appliedIndex}, ${committed} was committed when it came`
+        const message = `member ${id} served a read at ${appliedIndex}, but ${committed} was committed when the read arrived`
         this.#world.fail(new Violation('read-freshness', message))
       },
       () => undefined,

@@ -183,7 +183,8 @@ export class MirrorWorkload {
       if (entry.lease === 0n) continue
       if (!shownAtMs.has(entry.lease)) shownAtMs.set(entry.lease, nowMs)
       const shownMs = nowMs - Math.max(shownAtMs.get(entry.lease) ?? nowMs, this.#lookedUpAtMs.get(client)?.get(entry.lease) ?? 0)
-      if (shownMs > MAX_SHOWN_MS) this.#violate('mirror-expiry', `${entry.keyText()} is shown ${shownMs} ms after the last news of its TTL`)
+      if (shownMs > MAX_SHOWN_MS)
+        this.#violate('mirror-expiry', `${entry.keyText()} is shown ${shownMs} ms after its TTL was last confirmed`)
     }
   }
 

@@ -304,7 +304,7 @@ export class StoreWorkload {
     if (event.revision <= seen.revision) this.#violate('watch-order', `revision ${event.revision} came after ${seen.revision}`)
     const [first] = seen.parts
     if (first !== undefined && first.revision !== event.revision)
-      this.#violate('watch-order', `revision ${first.revision} was not whole when ${event.revision} came`)
+      this.#violate('watch-order', `revision ${first.revision} was incomplete when ${event.revision} arrived`)
     seen.parts.push(event)
     if (event.more) return
     this.#whole(seen, seen.parts)

@@ -305,7 +305,7 @@ export class Workload {
     if (found === null) return
     const tokens = found.text().match(/\.*\d+;/g) ?? []
     const made = tokens.every((token) => this.tokens.get(token)?.key === key)
-    if (!made) this.#world.fail(new Violation('stale-reads', `a stale read saw ${found.text()}, which nobody wrote to ${key}`))
+    if (!made) this.#world.fail(new Violation('stale-reads', `a stale read saw ${found.text()}, which no client wrote to ${key}`))
   }
 
   /** Reads every key linearizably, records the reads in the history, and returns the values. */

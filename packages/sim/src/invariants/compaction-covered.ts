@@ -18,7 +18,7 @@ export class CompactionCovered implements Observer {
       violate(
         member.world,
         this.name,
-        `a snapshot of member ${member.id} refers to its state at ${index}, which is durable up to ${member.tables.appliedIndex} only`,
+        `a snapshot of member ${member.id} refers to its state at ${index}, which is durable only up to ${member.tables.appliedIndex}`,
       )
     const cuts = this.#cuts.get(life)
     if (cuts === undefined) this.#cuts.set(life, [index])
@@ -35,7 +35,7 @@ export class CompactionCovered implements Observer {
     violate(
       life.member.world,
       this.name,
-      `member ${life.member.id} calls a snapshot ${input.meta.index}, the state in it has applied entry ${index}`,
+      `member ${life.member.id} labels a snapshot with index ${input.meta.index}, but its state has applied entry ${index}`,
     )
   }
 

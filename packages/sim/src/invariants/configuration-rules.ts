@@ -51,7 +51,7 @@ export class ConfigurationRules implements Observer {
     if (input.type !== 'snapshotTaken') return
     const { index, configuration } = input.meta
     if (this.#isRight(life.member, core, index, configuration)) return
-    violate(life.member.world, this.name, `the snapshot of member ${life.member.id} at ${index} carries another configuration than its log`)
+    violate(life.member.world, this.name, `the snapshot of member ${life.member.id} at ${index} has a different configuration from its log`)
   }
 
   effects(life: Life, core: RaftCore, { persist, events, restore }: Effects): void {

@@ -80,7 +80,7 @@ export class DurableCommit implements Observer {
     for (const { index, term } of log.cut.splice(0)) {
       // An entry that was truncated and rewritten in one step was never lost.
       if (this.#ledger.committed[index] !== term || member.damaged || log.holds(index, term)) continue
-      const what = `the disk of member ${member.id} lost the committed entry ${index} of term ${term}: it was cut off`
+      const what = `the disk of member ${member.id} lost the committed entry ${index} of term ${term}: it was truncated`
       // A delayed append from an earlier leader may truncate the entry on a member that was not counted towards its commit.
       const isLate = (log.termAt(index) ?? Infinity) < (this.#ledger.committedIn[index] ?? 0)
       if (!isLate || this.#configuration === null) violate(member.world, this.name, what)

@@ -65,7 +65,7 @@ export class DurableStart implements Observer {
     if (generation !== (this.#generations.get(id) ?? 0)) this.#promised.delete(id)
     this.#generations.set(id, generation)
     const { term, vote, stableIndex, stableTerm } = this.#of(id)
-    if (core.term < term) violate(world, this.name, `member ${id} starts in term ${core.term}, it has said ${term}`)
+    if (core.term < term) violate(world, this.name, `member ${id} starts in term ${core.term}, but has sent messages in term ${term}`)
     if (vote !== null && vote.term === core.term && core.votedFor !== vote.candidate)
       violate(
         world,

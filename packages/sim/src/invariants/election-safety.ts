@@ -24,7 +24,7 @@ export class ElectionSafety implements Observer {
       violate(
         member.world,
         this.name,
-        `members ${earlier.member} (life ${earlier.life}) and ${member.id} (life ${number}) both lead term ${core.term}`,
+        `members ${earlier.member} (start ${earlier.life}) and ${member.id} (start ${number}) both lead term ${core.term}`,
       )
     }
     this.#leaders.set(core.term, { member: member.id, life: number })

@@ -17,7 +17,7 @@ export function checkExactlyOnce(world: World, workload: Workload, values: Reado
     if (!key.startsWith('list')) continue
     const times = seen.get(token) ?? 0
     if (times > 1) violate(world, name, `${token} appears ${times} times in ${key} (outcome: ${outcome})`)
-    if (outcome === 'ok' && times === 0) violate(world, name, `${token} was appended to ${key} with success and is gone`)
-    if (outcome === 'fail' && times > 0) violate(world, name, `${token} was refused and stands in ${key}`)
+    if (outcome === 'ok' && times === 0) violate(world, name, `the append of ${token} to ${key} was acknowledged, but is missing`)
+    if (outcome === 'fail' && times > 0) violate(world, name, `${token} was refused, but appears in ${key}`)
   }
 }

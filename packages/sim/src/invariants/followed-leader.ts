@@ -21,7 +21,7 @@ export class FollowedLeader implements Observer {
     violate(
       life.member.world,
       this.name,
-      `member ${life.member.id} takes ${leaderId} for the leader of term ${core.term}, which ${elected === undefined ? 'nobody' : elected} leads`,
+      `member ${life.member.id} follows ${leaderId} in term ${core.term}, whose leader is ${elected === undefined ? 'nobody' : elected}`,
     )
   }
 }

@@ -44,7 +44,7 @@ export class LeaderCompleteness implements Observer {
       const { world, id } = life.member
       world.coverage.hit('log cut')
       if (event.lastIndex - event.fromIndex >= 9) world.coverage.hit('log cut of 10 entries or more')
-      if (core.role === 'leader') violate(world, 'leader-append-only', `member ${id} cut its log at ${event.fromIndex} and leads`)
+      if (core.role === 'leader') violate(world, 'leader-append-only', `member ${id} truncated its log at ${event.fromIndex} while leading`)
     }
   }
 }

@@ -49,7 +49,7 @@ function checkList(world: World, key: string, operations: readonly Each[], final
       if (place !== undefined) placed.push({ operation, place })
     } else if (input.f === 'get' && output !== null && output !== 'done' && 'value' in output) {
       const seen = output.value ?? ''
-      if (!(finalValue ?? '').startsWith(seen)) violate(world, name, `${key}: a read saw ${seen}, which is no beginning of ${finalValue}`)
+      if (!(finalValue ?? '').startsWith(seen)) violate(world, name, `${key}: a read saw ${seen}, which is not a prefix of ${finalValue}`)
       placed.push({ operation, place: (seen.match(TOKEN) ?? []).length + 0.5 })
     }
   }
@@ -67,7 +67,7 @@ function checkList(world: World, key: string, operations: readonly Each[], final
     if (furthest !== null && furthest.place > each.place) {
       const tell = ({ operation }: { readonly operation: Each }): string =>
         `${registerModel.describe(operation.input, operation.output)} (${operation.calledMs}..${operation.returnedMs})`
-      violate(world, name, `${key}: ${tell(each)} began after ${tell(furthest)} had ended, but stands before it in ${finalValue}`)
+      violate(world, name, `${key}: ${tell(each)} began after ${tell(furthest)} had ended, but precedes it in ${finalValue}`)
     }
   }
 }

@@ -23,16 +23,15 @@ export class LogMatching implements Observer {
     let expected: number = persist.entries[0]?.index ?? 0
     for (const entry of persist.entries) {
       const { index, term } = entry
-      if (index !== expected++) violate(world, this.name, `member ${id} writes entry ${index} behind entry ${expected - 2}`)
+      if (index !== expected++) violate(world, this.name, `member ${id} writes entry ${index} after entry ${expected - 2}`)
       if (previousTerm !== null && term < previousTerm)
-        violate(world, this.name, `member ${id} writes entry ${index} of term ${term} behind one of term ${previousTerm}`)
+        violate(world, this.name, `member ${id} writes entry ${index} of term ${term} after one of term ${previousTerm}`)
       const known = this.#ledger.find(index, term)
       if (known === undefined) {
         if (this.#ledger.at(index).length >= 2) world.coverage.hit('entries of three or more leaders at one index')
         this.#ledger.add(index, { term, hash: bytesOf(entry), headHash: hashHead(entry), previousTerm })
       } else {
-        if (!isSame(known, entry))
-          violate(world, this.name, `entry ${index} of term ${term} has other bytes on member ${id} than elsewhere`)
+        if (!isSame(known, entry)) violate(world, this.name, `entry ${index} of term ${term} has different bytes on member ${id}`)
         known.hash ??= bytesOf(entry)
         if (known.previousTerm === null) known.previousTerm = previousTerm
         else if (previousTerm !== null && known.previousTerm !== previousTerm) {

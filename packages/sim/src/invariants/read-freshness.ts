@@ -38,7 +38,7 @@ export class ReadFreshness implements Observer {
       violate(
         life.member.world,
         this.name,
-        `${core.role} ${life.member.id} gives index ${outcome.index} to a read, ${committed} was committed when it was asked`,
+        `${core.role} ${life.member.id} gives index ${outcome.index} to a read, but ${committed} was committed when the read was requested`,
       )
     }
   }

@@ -23,7 +23,7 @@ export class SnapshotReplay implements Observer {
       violate(
         life.member.world,
         this.name,
-        `member ${life.member.id} cut a snapshot at ${index} in state ${fingerprint}, another in ${known}`,
+        `member ${life.member.id} took a snapshot at ${index} in state ${fingerprint}, another member in state ${known}`,
       )
     }
     this.#cuts.set(index, fingerprint)

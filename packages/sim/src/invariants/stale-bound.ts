@@ -30,7 +30,7 @@ export class StaleBound implements Observer {
       violate(
         world,
         this.name,
-        `${core.role} ${id} has applied ${core.appliedIndex} and calls that the state of ${virtualMs.toFixed(1)} ms, when ${committed} was committed`,
+        `${core.role} ${id} has applied ${core.appliedIndex} and claims to be current as of ${virtualMs.toFixed(1)} ms, when ${committed} was committed`,
       )
     }
   }

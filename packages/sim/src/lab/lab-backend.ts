@@ -40,7 +40,7 @@ export class LabBackend implements StoreBackend {
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
     const endpoint = this.#finder.target
     const link = this.#links.get(endpoint)
-    if (link === undefined || request.type === 'status' || request.type === 'admin') throw new TypeError(`nothing to ask at ${endpoint}`)
+    if (link === undefined || request.type === 'status' || request.type === 'admin') throw new TypeError(`no server at ${endpoint}`)
     const id = this.#nextId++
     const bytes =
       request.type === 'write'
@@ -62,13 +62,13 @@ export class LabBackend implements StoreBackend {
   }
 
   watch(): WatchAttempt {
-    throw new TypeError('the lab’s network carries single answers only')
+    throw new TypeError('the lab’s network carries only unary responses')
   }
 
   #lost(endpoint: string, handlers: AttemptHandlers): void {
     const nowMs = this.#clock.now()
     const there = nowMs - (this.#answeredMs.get(endpoint) ?? -Infinity) < STILL_THERE_MS
-    const error = new BalsaError('OUTCOME_UNKNOWN', 'the request or its answer was lost')
+    const error = new BalsaError('OUTCOME_UNKNOWN', 'the request or its response was lost')
     handlers.onError(error, there ? 0 : this.#finder.failed(endpoint, undefined, nowMs))
   }
 
@@ -101,5 +101,5 @@ function answerOf(response: ReturnType<typeof decodeResponse>): StoreAnswer {
     const { revision, ageMs, record } = response
     return { type: 'value', revision, ageMs, record }
   }
-  throw new TypeError(`a ${response.type} answers no call`)
+  throw new TypeError(`a ${response.type} is not a response to a call`)
 }

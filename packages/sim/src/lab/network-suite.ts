@@ -72,7 +72,7 @@ async function unreliable(lab: Lab): Promise<void> {
   const answered = replies.filter((reply) => reply !== null).length
   check(answered > 0 && answered < 300, `${answered} of 300 calls on an unreliable network were answered`)
   // 81% should get a reply. Allow five standard deviations on either side.
-  check(answered > 209 && answered < 277, `${answered} of 300 answered is not what losing one in ten requests and replies gives`)
+  check(answered > 209 && answered < 277, `${answered} replies to 300 calls do not match a 10% loss of requests and replies`)
 }
 
 /** Calls that fail slowly must not delay later ones on the same link. */
@@ -123,7 +123,7 @@ async function killed(lab: Lab): Promise<void> {
     call.atMs = lab.clock.now()
   })
   await lab.sleep(1100)
-  check(call.reply === undefined && handled === 1, 'the handler is at work')
+  check(call.reply === undefined && handled === 1, 'the handler is running')
   const removedMs = lab.clock.now()
   lab.network.removeServer(SERVER)
   await ended
@@ -147,7 +147,7 @@ async function replaced(lab: Lab): Promise<void> {
   release = release as (() => void) | null
   release?.()
   check((await reply) === null, 'a reply of a replaced server is never seen')
-  check(effects === 1, 'but what its handler did stays')
+  check(effects === 1, 'the effects of its handler remain')
 }
 
 async function longReordering(lab: Lab): Promise<void> {
@@ -156,14 +156,14 @@ async function longReordering(lab: Lab): Promise<void> {
   const times = await Promise.all(
     Array.from({ length: 300 }, async (_, i) => {
       const reply = await lab.network.call(linked(lab, CALLER + i), bytesOf('call'))
-      check(reply !== null, 'late is not lost')
+      check(reply !== null, 'late replies still arrive')
       return lab.clock.now()
     }),
   )
   const late = times.filter((ms) => ms >= 200)
   const mean = late.reduce((sum, ms) => sum + ms, 0) / late.length
-  check(late.length > 150 && late.length < 250, `${late.length} of 300 replies were late, expected are two of three`)
-  check(mean > 550 && mean < 850 && Math.max(...late) < 2201, `late replies took ${mean.toFixed(0)} ms, expected are about 700`)
+  check(late.length > 150 && late.length < 250, `${late.length} of 300 replies were late, expected two in three`)
+  check(mean > 550 && mean < 850 && Math.max(...late) < 2201, `late replies took ${mean.toFixed(0)} ms, expected about 700`)
 }
 
 const scenario = (name: string, run: (lab: Lab) => Promise<void>): Scenario => ({ name, suite: 'network', servers: 1, run })

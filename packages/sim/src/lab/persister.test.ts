@@ -57,7 +57,7 @@ describe('the persister', () => {
     const persister = new Persister(founding)
     const target = new LabStorage(persister)
     expect(await target.snapshots.receive(meta, 0, bytes.slice(0, 4), false)).toBe(4)
-    expect(await target.snapshots.receive(meta, 0, bytes.slice(0, 4), false), 'a repeated piece').toBe(4)
+    expect(await target.snapshots.receive(meta, 0, bytes.slice(0, 4), false), 'a repeated chunk').toBe(4)
     expect(await target.snapshots.receive(meta, 4, bytes.slice(4), true)).toBe('complete')
     expect(target.snapshots.latest).toBeNull()
     await target.persist({ ...nothing, installSnapshot: meta })

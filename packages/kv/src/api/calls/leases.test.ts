@@ -7,7 +7,7 @@ function answering(answers: readonly ClientQueryAnswer[]) {
   const asked: ClientQuery[] = []
   const ask = async <Result>(query: () => ClientQuery, map: (answer: ClientQueryAnswer) => Result): Promise<Result> => {
     const answer = answers[asked.push(query()) - 1]
-    if (answer === undefined) throw new Error('asked too often')
+    if (answer === undefined) throw new Error('too many queries')
     return map(answer)
   }
   return { asked, ask }

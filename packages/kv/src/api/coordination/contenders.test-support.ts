@@ -158,7 +158,7 @@ export class Process implements EmbeddedReplica {
           do await this.#travel()
           while (this.cutOff || this.log.fault === 'silent')
           await new Promise<void>((resolve) => this.#whenRunning(resolve))
-        } else if (delivery.type === 'compacted') throw new BalsaError('COMPACTED', 'as the store says')
+        } else if (delivery.type === 'compacted') throw new BalsaError('COMPACTED', 'injected store failure')
         else {
           for (const { key, record, revision } of delivery.events) {
             if (record === null) yield { type: 'delete', key, previous: null, revision, more: false }
@@ -174,7 +174,7 @@ export class Process implements EmbeddedReplica {
   /** Simulates a round trip of a few ms each way. */
   async #call<T>(run: () => T): Promise<T> {
     await this.#travel()
-    if (this.log.fault === 'refuses' || this.log.fault === 'away') throw new BalsaError('NO_LEADER', 'as the test says')
+    if (this.log.fault === 'refuses' || this.log.fault === 'away') throw new BalsaError('NO_LEADER', 'aborted by the test')
     if (this.log.fault === 'silent' || this.cutOff) await new Promise<void>(() => undefined)
     const answer = run()
     await this.#travel()

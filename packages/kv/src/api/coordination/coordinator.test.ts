@@ -293,7 +293,7 @@ describe('an election', () => {
     const [second, third] = pair(contenders.slice(1))
     const { seen, end } = observe(third)
     await log.pass(100)
-    await log.run(first.store.put('boss/notes', 'of somebody else'))
+    await log.run(first.store.put('boss/notes', 'of another caller'))
     await log.pass(100)
     const leadership = await log.run(first.coordinator.election('boss').campaign('first'))
     await log.pass(100)

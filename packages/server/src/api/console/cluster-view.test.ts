@@ -68,7 +68,7 @@ describe('ClusterView', () => {
       peers: {
         status: (id) => {
           counts.asked++
-          return answers[`c:${id}`]?.() ?? Promise.reject(new BalsaError('DEADLINE', 'the time was over'))
+          return answers[`c:${id}`]?.() ?? Promise.reject(new BalsaError('DEADLINE', 'timed out'))
         },
         admin: () => Promise.reject(new BalsaError('NOT_LEADER', 'it does not lead')),
       },

@@ -314,7 +314,7 @@ describe('leases', () => {
     await service().grant({ TTL: 10, ID: 1n })
     const member = etcdMember(store)
     const sink = new TestSink<{ readonly TTL?: number | undefined }>()
-    const lost = vi.spyOn(store, 'execute').mockRejectedValueOnce(new BalsaError('LEADERSHIP_LOST', 'another one leads'))
+    const lost = vi.spyOn(store, 'execute').mockRejectedValueOnce(new BalsaError('LEADERSHIP_LOST', 'another member leads'))
     const requests = (async function* () {
       yield { ID: 1n }
       await new Promise(() => {})
