@@ -34,7 +34,7 @@ describe('which survivor to keep', () => {
     })
     expect(planRecovery([survivor(1, 4, 9), survivor(2, 4, 9)], false).reason).toMatch(/^no other log goes further/)
     const withSnapshot = planRecovery([survivor(1, 4, 9, { snapshotIndex: asIndex(7) })], false)
-    expect(withSnapshot.reason).toMatch(/up to index 7, where its snapshot ends, it is certain/)
+    expect(withSnapshot.reason).toMatch(/up to index 7, where its snapshot ends, are known to be committed/)
   })
 
   it('makes the kept member the only voter, and marks all others as removed', () => {
