@@ -71,7 +71,7 @@ describe('Membership', () => {
   it('refuses to append below the newest configuration, or to truncate its base', () => {
     const membership = new Membership(numbered(1), asIndex(5), [])
     expect(() => membership.append(asIndex(5), numbered(2))).toThrow(/above the newest/)
-    expect(() => membership.truncateFrom(asIndex(5))).toThrow(/never cut off/)
+    expect(() => membership.truncateFrom(asIndex(5))).toThrow(/never truncated/)
   })
 })
 
