@@ -5,18 +5,9 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { appDirectory } from './apps.mjs'
+import { PROGRAMS } from './entry-programs.mjs'
 
 const OPTIONS = { timeout: 120_000, skip: process.platform === 'win32' && 'needs a FIFO' }
-
-/** Each defines `write(value)` and `close()`. @type {Record<string, string>} */
-const PROGRAMS = {
-  'a single node': `const store = await balsa.openStore({ dataDir })
-    const [write, close] = [(value) => store.put('key', value), () => store.close()]`,
-  'a cluster member': `const store = await balsa.openStore({ dataDir, ...place })
-    const [write, close] = [(value) => store.put('key', value), () => store.close()]`,
-  replicate: `const app = await balsa.replicate({ dataDir, ...place, initial: { value: '' }, commands: { set: (state, value) => void (state.value = value) } })
-    const [write, close] = [(value) => app.commands.set(value), () => app.close()]`,
-}
 
 for (const [name, program] of Object.entries(PROGRAMS)) {
   test(`${name} writes across log segments while the pool is blocked`, OPTIONS, async (context) => {

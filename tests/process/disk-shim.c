@@ -1,9 +1,11 @@
 /*
- * LD_PRELOAD library for tables-disk.test.mjs. While the file named by DISK_FAIL_WRITE, DISK_FAIL_SYNC or DISK_FAIL_READ exists, those
- * calls fail for *.seg files: reads with EIO, the others with ENOSPC.
+ * LD_PRELOAD library for disk faults. While the file named by DISK_FAIL_WRITE, DISK_FAIL_SYNC or DISK_FAIL_READ exists, those
+ * calls fail for *.seg files: reads with EIO, the others with ENOSPC. While the file named by DISK_REFUSE exists, renames fail with EPERM
+ * and each appends a byte to that file.
  */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,3 +32,13 @@ ssize_t pread64(int fd, void *bytes, size_t length, off64_t offset) {
 }
 
 int fdatasync(int fd) { return fails(fd, "DISK_FAIL_SYNC", ENOSPC) ? -1 : syscall(SYS_fdatasync, fd); }
+
+int rename(const char *from, const char *to) {
+  const char *flag = getenv("DISK_REFUSE");
+  int fd = flag ? open(flag, O_WRONLY | O_APPEND) : -1;
+  if (fd < 0) return renameat(AT_FDCWD, from, AT_FDCWD, to);
+  if (write(fd, ".", 1) < 0) abort();
+  close(fd);
+  errno = EPERM;
+  return -1;
+}

@@ -41,6 +41,9 @@ const AUTHORITIES = {
   noUsage: { by: 'root', with: { keyUsage: '' } },
   noSigning: { by: 'root', with: { keyUsage: 'digitalSignature' } },
   noCa: { by: 'root', with: { basicConstraints: 'CA:FALSE', keyUsage: '' } },
+  unconstrained: { with: { basicConstraints: '' } },
+  explicit: { by: 'root', with: { policyConstraints: 'requireExplicitPolicy:0' } },
+  selfIssued: { by: 'last', cn: 'last' },
 }
 
 /** @type {Record<string, Omit<Case, 'etcd'>>} */
@@ -98,6 +101,10 @@ export const CASES = {
   'P-521': { key: 'ec -pkeyopt ec_paramgen_curve:P-521', sign: 'sha512', etcd: ALL },
   Ed25519: { key: 'ed25519', etcd: ALL },
   'a SHA-1 signature': { sign: 'sha1', etcd: '' },
+  'a SHA-224 signature': { sign: 'sha224', etcd: '', balsa: ALL },
+  'a root without basic constraints': { by: 'unconstrained', trust: 'unconstrained', etcd: '', balsa: ALL },
+  'an unmet requireExplicitPolicy': { by: 'explicit', send: 'explicit', etcd: '', balsa: ALL },
+  'a self-issued CA below pathlen:0': { by: 'selfIssued', send: 'selfIssued last', etcd: '', balsa: ALL },
   'no extended key usage': { with: { extendedKeyUsage: '' }, etcd: ALL },
   'no key identifiers': { with: { authorityKeyIdentifier: 'none', subjectKeyIdentifier: 'none' }, etcd: ALL },
   'for servers only': { with: { extendedKeyUsage: 'serverAuth' }, etcd: 'server' },
