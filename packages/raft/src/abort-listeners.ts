@@ -11,9 +11,8 @@ export interface AbortSignalLike {
 }
 
 /**
- * One signal, such as that of a program's end, may be given to any number of calls. Node.js takes more than ten listeners of a signal for a
- * leak, and says so; therefore each signal has a single one here, which tells everybody who waits. It goes with the last of them: signals
- * with listeners are not collected.
+ * The callbacks that wait for one signal. Any number of calls may share a signal, but Node.js warns of a leak above ten listeners, so each
+ * signal gets a single listener. It is removed with the last callback, because a signal with listeners is not garbage-collected.
  */
 interface Listened {
   readonly callbacks: Set<() => void>
@@ -22,7 +21,7 @@ interface Listened {
 
 const listened = new WeakMap<AbortSignalLike, Listened>()
 
-/** Calls back when the signal fires; not for one that has fired already. */
+/** Calls `callback` when the signal aborts. Does nothing if it has already aborted. */
 export function onAbort(signal: AbortSignalLike, callback: () => void): void {
   const known = listened.get(signal)
   if (known !== undefined) return void known.callbacks.add(callback)
@@ -34,7 +33,7 @@ export function onAbort(signal: AbortSignalLike, callback: () => void): void {
   signal.addEventListener('abort', listener)
 }
 
-/** Not any more. */
+/** Removes a callback that {@link onAbort} added. */
 export function offAbort(signal: AbortSignalLike, callback: () => void): void {
   const known = listened.get(signal)
   if (known === undefined || !known.callbacks.delete(callback) || known.callbacks.size > 0) return

@@ -1,7 +1,7 @@
-/** Behind so many gaps the rest moves up. */
+/** The array is compacted once this many slots at its start are unused, and they are more than half of it. */
 const COMPACT_ABOVE = 1024
 
-/** First in, first out. An array does it too, but with some ten thousand items each `shift` moves all that are left. */
+/** A first-in, first-out queue. A plain array is too slow: above about ten thousand items, each `shift` moves all the others. */
 export class Fifo<Item extends object> {
   #items: (Item | undefined)[] = []
   #head = 0
@@ -10,7 +10,7 @@ export class Fifo<Item extends object> {
     return this.#items.length - this.#head
   }
 
-  /** The oldest one. */
+  /** The oldest item. */
   get first(): Item | undefined {
     return this.#items[this.#head]
   }
@@ -22,7 +22,7 @@ export class Fifo<Item extends object> {
   shift(): Item | undefined {
     const item = this.#items[this.#head]
     if (item === undefined) return undefined
-    // A queue that is hardly ever empty would keep a thousand of them until it tidies up.
+    // Release the item now. A queue that is rarely empty would otherwise retain a thousand of them until it is compacted.
     this.#items[this.#head] = undefined
     this.#head += 1
     if (this.#head === this.#items.length) this.clear()

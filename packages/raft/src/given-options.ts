@@ -1,25 +1,24 @@
 import { BalsaError, type ErrorCode } from './errors.js'
 import { nearest } from './nearest.js'
 
-/** What `typeof` says of an option; or an AbortSignal; or anything, for those that are looked at elsewhere. */
+/** The expected type of an option: a `typeof` result, `signal` for an AbortSignal, or `any` if it is validated elsewhere. */
 export type OptionKind = 'string' | 'number' | 'boolean' | 'bigint' | 'object' | 'signal' | 'any'
 
-/** All options of a call: the compiler wants each of them listed. */
+/** The expected type of every option of a call. The compiler rejects a table that omits one. */
 export type OptionKinds<Options> = { readonly [Name in keyof Required<Options>]: OptionKind }
 
 type Kinds = Readonly<Record<string, OptionKind>>
 
 /**
- * Says at run time what the compiler says to those who use it: JavaScript would pass over a misspelt option in silence. Throws `code` for
- * what is no object, for names that the call does not know (with the nearest one that it does), and for values of another type; NaN is no
- * number.
+ * Validates options at run time, because plain JavaScript would silently ignore a misspelt one. Throws `code` if `given` is not an object,
+ * has an unknown name (the message suggests the nearest one), or has a value of the wrong type. NaN does not count as a number.
  */
 export function checkOptions(call: string, given: unknown, kinds: Kinds, code: ErrorCode = 'INVALID'): void {
   const refusal = optionsRefusal(call, given, kinds, code)
   if (refusal !== null) throw refusal
 }
 
-/** What {@link checkOptions} throws, or null. */
+/** Returns the error that {@link checkOptions} would throw, or null. */
 export function optionsRefusal(call: string, given: unknown, kinds: Kinds, code: ErrorCode = 'INVALID'): BalsaError | null {
   const refuse = (reason: string): BalsaError =>
     new BalsaError(code, `${call}: ${reason}`, { hint: `Its options are ${Object.keys(kinds).join(', ')}.` })
@@ -38,7 +37,7 @@ export function optionsRefusal(call: string, given: unknown, kinds: Kinds, code:
   return null
 }
 
-/** The same for options that all have a default. */
+/** Validates options against the names and types of their defaults. Throws CONFIG. */
 export function checkAgainst(defaults: object, what: string, given: object | undefined): void {
   if (given === undefined) return
   const kinds: Record<string, OptionKind> = {}
@@ -49,5 +48,5 @@ export function checkAgainst(defaults: object, what: string, given: object | und
 const isSignal = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && 'aborted' in value && 'addEventListener' in value
 
-/** Never the value itself: it may be a password. */
+/** Names only the type, because the value may be a password. */
 const typeName = (value: unknown): string => (value === null || Number.isNaN(value) ? String(value) : typeof value)

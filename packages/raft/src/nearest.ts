@@ -17,7 +17,7 @@ function distance(a: string, b: string): number {
   return last[b.length] ?? 0
 }
 
-/** Longer input is never a slip of the pen, and comparing it would only cost time. */
+/** Longer input is not a typo, and comparing it would only cost time. */
 const LONGEST_WORD = 64
 
 /** The known word that was probably meant, or null when none is close. */

@@ -7,12 +7,12 @@ const MIN_CAPACITY = 8
 const KEPT_CAPACITY = 1024
 
 /**
- * A map from integers >= 0 to values, for those who add and remove one with every request: open addressing, linear probing (Knuth, TAOCP
- * vol. 3, 6.4).
+ * A map from integers >= 0 to values, for tables that add and remove an entry with every request. It uses open addressing with linear
+ * probing (Knuth, TAOCP vol. 3, 6.4).
  *
- * A Map of the engine replaces its hash table after as many removals as it has slots, and each retired table points to the next one. Once
- * one of them is in the old generation, all that follow it survive young collections, with every value that they held when they were
- * retired: measured, that was two thirds of what a leader promoted. Here a removal leaves nothing behind.
+ * V8's Map replaces its hash table after as many removals as it has slots, and each retired table points to the next. Once one of them is
+ * in the old generation, all later ones survive young collections, with every value that they held. That was measured as two thirds of what
+ * a leader promoted. Here a removal leaves nothing behind.
  */
 export class NumberMap<Value> {
   #keys: number[] = freeSlots(MIN_CAPACITY)
@@ -37,7 +37,7 @@ export class NumberMap<Value> {
     if (this.#size * 2 > this.#keys.length) this.#resize(this.#keys.length * 2)
   }
 
-  /** False when it was not there. */
+  /** Returns false if the key was absent. */
   delete(key: number): boolean {
     const slot = this.#slotOf(key)
     if (this.#keys[slot] !== key) return false
@@ -47,24 +47,24 @@ export class NumberMap<Value> {
     return true
   }
 
-  /** Those that are here now, by ascending key. */
+  /** The current values, by ascending key. */
   values(): Value[] {
     return this.keys().map((key) => this.get(key) as Value)
   }
 
-  /** Ascending. */
+  /** The current keys, ascending. */
   keys(): number[] {
     return this.#keys.filter((key) => key !== FREE).sort((a, b) => a - b)
   }
 
   /**
-   * Where the search for `key` begins. Multiplication by 2^32 / golden ratio spreads consecutive keys and those with a common factor alike.
+   * The slot where the search for `key` begins. Multiplying by 2^32 / golden ratio spreads both consecutive keys and multiples of a number.
    */
   #idealSlot(key: number): number {
     return Math.imul(key | 0, 0x9e3779b1) >>> this.#shift
   }
 
-  /** Slot of `key`, or the free one where it would go. There is always one: the table is at most half full. */
+  /** The slot of `key`, or the free slot where it would go. One always exists, because the table is at most half full. */
   #slotOf(key: number): number {
     const keys = this.#keys
     const mask = keys.length - 1
@@ -73,7 +73,7 @@ export class NumberMap<Value> {
     return slot
   }
 
-  /** Moves up what the search would not reach any more across the gap. */
+  /** Frees a slot, and moves back the later entries that a search would no longer reach across the gap. */
   #free(slot: number): void {
     const keys = this.#keys
     const values = this.#values

@@ -154,7 +154,7 @@ export class Dispatcher {
   #lose(attempts: readonly Attempt[], delivery: Delivery, error: BalsaError): void {
     for (const attempt of attempts) {
       if (attempt.isAbandoned === true) continue
-      // A runner that only looks a call up cannot be harmed by it.
+      // A lookup does not run the command, so it cannot have caused the loss.
       if (attempt.precaution !== 'lookup' && !this.#routing.isLegacy(delivery.member)) this.#suspects.lost(attempt.call.sequence, delivery)
       attempt.end(error)
     }

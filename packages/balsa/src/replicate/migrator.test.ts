@@ -36,7 +36,7 @@ describe('a new field of initial', () => {
     expect([await call(3, 'mean'), errors]).toEqual([[0, NaN], []])
   })
 
-  it('is not added if its key is generated anew at each start', async () => {
+  it('is not added if each start generates a different key', async () => {
     const release = () => ({ initial: { users: { [crypto.randomUUID()]: { name: 'admin' } } } })
     const first = release()
     const { deploy, errors } = await deployed(first)

@@ -83,7 +83,7 @@ export class ScriptedStream implements Http2Stream {
     this.status(0)
   }
 
-  /** Sends the response in `pieces` chunks, with a pause before each. */
+  /** Sends the response in `chunks` parts, with a pause before each. */
   answerSlowly(message: Uint8Array, chunks: number, pauseMs: number): void {
     this.#later(() => this.#handlers.onHeaders({ ':status': '200' }))
     const bytes = framed(message)

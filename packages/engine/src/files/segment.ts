@@ -7,7 +7,7 @@ export interface SegmentInfo {
   readonly id: number
   readonly holdsNodes: boolean
   readonly length: number
-  /** Of the first `length` bytes, so that the scrub and a state transfer can read sequentially. */
+  /** The checksum of the first `length` bytes, so that the scrub and a state transfer can read sequentially. */
   readonly crc: number
   /** Bytes that the checkpoint refers to. */
   readonly liveBytes: number

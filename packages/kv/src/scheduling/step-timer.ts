@@ -26,7 +26,7 @@ export class StepTimer {
 
 export const UNTIMED: StepTimer = new StepTimer(null)
 
-/** Returns a function that runs the next step, with the timer started anew. */
+/** Returns a function that restarts the timer and runs the next step. */
 export const timedSteps =
   <Result>(steps: Steps<Result>, timer: StepTimer) =>
   (): IteratorResult<void, Result> => {

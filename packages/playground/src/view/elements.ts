@@ -1,4 +1,4 @@
-/** Small pieces that several panels use. Text is only ever a text node or an attribute, never markup. */
+/** Small elements that several panels use. Text is only ever a text node or an attribute, never markup. */
 import { type ComponentChild, h } from 'preact'
 import type { Fields, MemberView } from '../protocol.js'
 

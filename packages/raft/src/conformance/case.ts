@@ -6,7 +6,7 @@ export interface ConformanceCase {
   run(): Promise<void>
 }
 
-/** Fails the case with this text. */
+/** Fails the case with this message unless the condition holds. */
 export function demand(condition: boolean, text: string): asserts condition {
   if (!condition) throw new Error(text)
 }

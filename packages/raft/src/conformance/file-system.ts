@@ -24,7 +24,7 @@ type Check = (fixture: FileSystemFixture) => Promise<void>
 
 const bytesOf = (...values: readonly number[]): Uint8Array => Uint8Array.from(values)
 
-/** `length` bytes, each depending on its place. */
+/** Returns `length` bytes whose values depend on their offset. */
 function pattern(length: number, seed = 1): Uint8Array {
   const bytes = new Uint8Array(length)
   for (let at = 0; at < length; at++) bytes[at] = (at * 7 + seed * 31 + (at >>> 8)) & 0xff

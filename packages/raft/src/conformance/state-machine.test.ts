@@ -16,7 +16,7 @@ describe('WordList conforms to StateMachine', () => {
   for (const { name, run } of stateMachineConformance(fixtureOf(() => new WordList()))) it(name, run)
 })
 
-/** Names of the cases that this machine fails. */
+/** Returns the names of the cases that this machine fails. */
 async function failed(create: () => Words, as = (command: Uint8Array): Uint8Array => command): Promise<readonly string[]> {
   const names: string[] = []
   const fixture = fixtureOf(create)

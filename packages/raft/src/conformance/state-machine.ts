@@ -11,7 +11,7 @@ export interface StateMachineFixture<Result, Query, Answer> {
   readonly commands: readonly Uint8Array[]
   /** Queries that together return the whole state. The suite cannot compare what no query returns. */
   readonly queries: readonly Query[]
-  /** Equality of results and of answers. Default: structural. */
+  /** Compares command results and query results. Default: structural equality. */
   equal?(a: Result | Answer, b: Result | Answer): boolean
   /** Releases a machine's resources after a case. */
   dispose?(machine: StateMachine<Result, Query, Answer>): Promise<void>
@@ -21,10 +21,10 @@ const SMALLEST_COMMANDS = 20
 const COMMANDS_PER_TERM = 7
 const MS_PER_COMMAND = 250
 
-/** Plain bytes, as a replica gives them. The `slice` of a Buffer would be no copy, and a Buffer again. */
+/** Copies into a plain Uint8Array, as a replica passes it. `slice` on a Buffer would return a Buffer that shares its memory. */
 const copyOf = (bytes: ArrayLike<number>): Uint8Array => new Uint8Array(bytes)
 
-/** Applies, snapshots and compares machines of one fixture; remembers them, so that all are disposed of. */
+/** Applies, snapshots and compares the machines of one fixture, and tracks them for disposal. */
 class Bench<Result, Query, Answer> {
   readonly fixture: StateMachineFixture<Result, Query, Answer>
   readonly commands: readonly AppliedCommand[]
@@ -33,7 +33,7 @@ class Bench<Result, Query, Answer> {
   constructor(fixture: StateMachineFixture<Result, Query, Answer>) {
     this.fixture = fixture
     this.commands = fixture.commands.map((command, position) => ({
-      // Indexes with gaps: entries that are no commands never reach the machine.
+      // Leave gaps in the indexes, because entries other than commands never reach the machine.
       index: asIndex(2 + position + Math.floor(position / COMMANDS_PER_TERM)),
       term: asTerm(1 + Math.floor(position / COMMANDS_PER_TERM)),
       timeMs: 1000 + position * MS_PER_COMMAND,
@@ -109,7 +109,7 @@ async function* stream(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array
 
 async function chunksOf(source: AsyncIterable<Uint8Array>): Promise<readonly Uint8Array[]> {
   const chunks: Uint8Array[] = []
-  // Copied at once: a machine may use its buffer again for the next chunk.
+  // Copy at once, because a machine may reuse its buffer for the next chunk.
   for await (const chunk of source) chunks.push(copyOf(chunk))
   return chunks
 }
@@ -176,7 +176,7 @@ async function snapshotIsFrozen<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {
   const { half, commands } = bench
   const machine = await bench.at(half)
   const chunks = machine.snapshot()[Symbol.asyncIterator]()
-  // As the replica does: asked for at once, read later.
+  // Like the replica, request the first chunk at once and read the rest later.
   const taken: Uint8Array[] = []
   let next = chunks.next()
   await bench.apply(machine, half, commands.length, 1)

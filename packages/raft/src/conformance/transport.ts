@@ -12,7 +12,7 @@ export interface TransportFixture {
   readonly maxQueuedBytes: number
   /** Lets time pass until the condition holds. Rejects, naming `what`, when it does not within reasonable time. */
   until(condition: () => boolean, what: string): Promise<void>
-  /** Timers, sockets and the like that this fixture's transports have open now. */
+  /** The number of timers, sockets and other handles that this fixture's transports have open. */
   leftRunning(): number
   /** Releases everything, also after a failed case. */
   dispose(): Promise<void>
@@ -34,7 +34,7 @@ function inbox(): Inbox {
   return { messages, handlers: { onMessage: (from, bytes) => messages.push({ from, bytes }) } }
 }
 
-/** Message number `number` of `length` bytes, each byte of which depends on the number. */
+/** Builds a message of `length` bytes whose content depends on `number`. */
 function numbered(number: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length)
   for (let at = 0; at < length; at++) bytes[at] = (number * 31 + at * 7) & 0xff
@@ -44,7 +44,7 @@ function numbered(number: number, length: number): Uint8Array {
 
 const numberOf = (bytes: Uint8Array): number => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getUint32(0, true)
 
-/** Members 1 and 2, who know each other. */
+/** Starts members 1 and 2 as peers of each other. */
 async function pair(fixture: TransportFixture) {
   const first = inbox()
   const second = inbox()
@@ -144,7 +144,7 @@ async function followsAddresses(fixture: TransportFixture): Promise<void> {
   a.setPeers(newMembers)
   let number = 2
   await fixture.until(() => {
-    // The contract allows loss around a change of address: what matters is that the way is found.
+    // The contract allows losses around an address change, so keep sending until a message arrives.
     if (moved.messages.length === 0) a.send(two, 'append', numbered(number++, 10))
     return moved.messages.length > 0
   }, 'a message at the new address')
@@ -160,7 +160,7 @@ async function followsAddresses(fixture: TransportFixture): Promise<void> {
   demand(!moved.messages.some(({ bytes }) => numberOf(bytes) === 1_000_000), 'a message to a removed member arrived')
 }
 
-/** More than the queue holds, sent before anything can leave it: the bulk lanes keep the oldest, control keeps the newest. */
+/** Overfills each queue before it can drain. The bulk lanes must keep the oldest messages, and the control lane the newest. */
 async function boundsQueues(fixture: TransportFixture): Promise<void> {
   for (const lane of ['append', 'snapshot', 'control'] as const) {
     const { a, b, second } = await pair(fixture)

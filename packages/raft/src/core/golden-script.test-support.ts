@@ -17,7 +17,7 @@ import type { CoreOptions } from './options.js'
  *   > deliver [from=1] [to=2] [type=appendEntries] [last=1]        queued messages that match arrive (only the last one of them)
  *   > drop [from=] [to=] [type=] · save NAME [from=] [to=] [type=] · replay NAME        a message may be lost, or come again much later
  *   > stabilize [1 2] [lose=FROM>TO,TYPE,...]                      until idle; messages to others wait; `*` matches any member
- *   > tick 300 [1 2]                                               time passes foreverybody; timers fire at all, or at these
+ *   > tick 300 [1 2]                                               time passes for all; timers fire on all members, or on these
  *   > run 600 [lose=...]                                           time passes for all in small steps; only decisions are shown
  *   > hold-disk 1 · persist 1 · release-disk 1                     writes wait; the oldest completes; they complete by themselves again
  *   > crash 1 [steps=2] · restart 1                                `steps` of the pending writes survive

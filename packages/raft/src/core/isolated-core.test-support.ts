@@ -25,7 +25,7 @@ export const command = (index: number, term: number, text = `${index}/${term}`):
   payload: new TextEncoder().encode(text),
 })
 
-/** Entries of these terms, from `first` on. */
+/** Builds entries with these terms, starting at index `first`. */
 export const commands = (first: number, terms: readonly number[]): readonly Entry[] =>
   terms.map((term, position) => command(first + position, term))
 

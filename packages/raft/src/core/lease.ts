@@ -21,7 +21,7 @@ import type { CoreState, Leadership } from './state.js'
  * All members need the same `electionTimeoutMs`, check-quorum and `leaseReads`.
  */
 
-/** What a leader remembers of a round. */
+/** The leader's record of one heartbeat round. */
 export interface RoundRecord {
   readonly number: number
   readonly startedMs: number

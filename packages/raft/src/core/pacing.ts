@@ -11,7 +11,7 @@ export class Pacing {
   readsUntilMs = -Infinity
   /** A client of the follower waits for this entry: a forwarded write or a read index. Entries and commits up to it are never delayed. */
   neededIndex = 0
-  /** The last append did not reach the end of the log. Delaying the rest could keep the follower behind for ever. */
+  /** The last append did not reach the end of the log. Delaying the rest could keep the follower behind forever. */
   isBehind = false
   /** The highest commit index sent to the follower. */
   sentCommit: LogIndex = ZERO_INDEX

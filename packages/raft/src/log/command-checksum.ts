@@ -7,7 +7,7 @@ export const LONG_COMMAND_BYTES: number = 16 * 1024
 const POLYNOMIAL = 0xedb8_8320
 const logged = new WeakMap<Uint8Array, number>()
 
-/** For the log, which always reads the bytes. */
+/** Computes a command's checksum for the log from its bytes, and caches it for {@link commandChecksum}. */
 export function checksumForLog(crc32: Crc32, command: Uint8Array): number {
   const checksum = crc32(command)
   logged.set(command, checksum)

@@ -1,8 +1,8 @@
-/** The newest entries of the log, contiguous, by reference: the bytes are those that the core holds anyway. */
+/** A contiguous cache of the newest log entries. It holds references to the core's payloads, not copies. */
 import { invariant } from '../errors.js'
 import type { Entry } from '../types.js'
 
-/** Entries dropped from the front are freed in groups: shifting the array each time would cost its length. */
+/** Dropped entries are removed from the array in groups, because each shift takes time proportional to its length. */
 const DROP_GROUP = 1024
 
 export class EntryCache {
@@ -31,7 +31,7 @@ export class EntryCache {
     this.#bytes += size
   }
 
-  /** Entries from..to (inclusive), at least one, about `maxBytes` of payload; null when `from` is not here. */
+  /** Returns the entries from..to (inclusive), limited to about `maxBytes` of payload but at least one. Null if `from` is not cached. */
   read(from: number, to: number, maxBytes: number): Entry[] | null {
     const first = this.firstIndex
     if (this.length === 0 || from < first || from >= first + this.length) return null

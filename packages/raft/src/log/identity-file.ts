@@ -66,7 +66,7 @@ export interface StoredIdentity extends Identity {
 /** Where log and snapshots are. */
 export const homeOf = (directory: string, home: number): string => (home === 0 ? directory : `${directory}/store-${home}`)
 
-/** An empty folder for a new store, whatever an earlier attempt has left in it. */
+/** Creates an empty folder for a new store, removing any leftovers of an earlier attempt. */
 export async function makeHome(fileSystem: FileSystem, directory: string, number: number): Promise<string> {
   const home = homeOf(directory, number)
   await fileSystem.makeDirectory(home)

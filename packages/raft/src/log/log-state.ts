@@ -12,7 +12,7 @@ export interface TermRun {
 
 export class LogState {
   hardState: HardState
-  /** Cluster time of the last entry; never that of one which was replaced. */
+  /** The cluster time of the last entry. It is never the time of a truncated entry. */
   timeMs: number
   #firstIndex: number
   #lastIndex: number

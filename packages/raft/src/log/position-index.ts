@@ -4,7 +4,7 @@
  * A log of 1 GiB needs about 16,000 checkpoints.
  */
 
-/** Log bytes between two checkpoints: what a read may have to skip. */
+/** The log bytes between two checkpoints, which is the most that a read has to skip. */
 const CHECKPOINT_EVERY_BYTES = 64 * 1024
 
 export interface Checkpoint {

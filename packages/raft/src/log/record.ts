@@ -121,7 +121,7 @@ export function setU64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, Math.floor(value / TWO_32), true)
 }
 
-/** A number above 2^53 - 1 comes back as NaN, which no comparison accepts. */
+/** Returns NaN for a number above 2^53 - 1, so that every comparison with it fails. */
 export function getU64(view: DataView, at: number): number {
   const high = view.getUint32(at + 4, true)
   // V8 would represent the product as a double, and so every index and term computed from it after a restart.
@@ -138,7 +138,7 @@ export class BatchEncoder {
   #end = BATCH_HEADER_BYTES
   #records = 0
   #firstSequence = 0
-  /** Where the newest record starts: its checksum waits until it is known whether it is the last. */
+  /** The offset of the newest record. Its checksum is computed only once it is known whether the record is the last. */
   #newest = 0
   /** The long payloads in the batch, whose checksums are known. */
   #hashed: { readonly start: number; readonly length: number; readonly crc: number }[] = []

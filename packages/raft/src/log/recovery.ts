@@ -266,7 +266,7 @@ class Recovery {
     this.#segments.push({ number: segment, salt, capacity, headLastIndex: head.lastIndex, readers: 0, hasSafeName: this.#hasSafeName })
   }
 
-  /** Throws when it is a snapshot that is missing. */
+  /** Returns the error for a gap before `segment`. Throws instead if the missing file is a snapshot. */
   #missingBefore(segment: number, head: LogHead, where: string): BalsaError {
     const snapshot = this.#options.snapshot
     const have = snapshot === null ? 'there is no snapshot' : `the newest snapshot ends at ${snapshot.index}`
@@ -331,7 +331,7 @@ function tailOf(state: LogState | null): Tail {
   return { lastIndex: state.lastIndex, lastTerm: state.lastTerm ?? ZERO_TERM, timeMs: state.timeMs, hardState: state.hardState }
 }
 
-/** Throws IDENTITY_MISMATCH (fatal) naming both. */
+/** Throws IDENTITY_MISMATCH (fatal), naming both identities, unless they are equal. */
 export function checkIdentity(expected: Identity, found: Identity, path: string): void {
   if (expected.clusterId === found.clusterId && expected.memberId === found.memberId) return
   throw new BalsaError(

@@ -1,7 +1,7 @@
 import type { FileSystem } from '../ports/file-system.js'
 import { syncOrFail } from './spare-pool.js'
 
-/** Writes a small file as a whole: after a crash there is the old one or the new one. */
+/** Replaces a small file atomically: a crash leaves either the old or the new contents. */
 export async function replaceFile(fileSystem: FileSystem, directory: string, name: string, bytes: Uint8Array): Promise<void> {
   const path = `${directory}/${name}`
   const temporary = `${path}.tmp`

@@ -79,7 +79,7 @@ export class SegmentScanner {
     return null
   }
 
-  /** Makes sure that the window holds `length` bytes from `position` on (fewer at the file's end); returns where they are in it. */
+  /** Loads `length` bytes at `position` into the window, or fewer at the end of the file. Returns their offset in the window. */
   async #load(position: number, length: number): Promise<number> {
     const at = position - this.#windowAt
     if (at >= 0 && at + length <= this.#window.length) return at

@@ -20,7 +20,7 @@ import {
 import { encodeSegmentHeader, FIRST_BATCH_OFFSET, segmentName } from './segment.js'
 import { type SparePool, syncOrFail } from './spare-pool.js'
 
-/** More than this does not go into one batch: recovery holds one batch in memory. A larger entry is a batch of its own. */
+/** The size limit of a batch, because recovery holds one batch in memory. A larger entry is a batch of its own. */
 export const MAX_BATCH_BYTES = 4 * 1024 * 1024
 const INITIAL_ENCODER_BYTES = 64 * 1024
 /** Offsets in a segment are u32. */
@@ -86,7 +86,7 @@ interface ActiveSegment {
 
 type MutableTail = { -readonly [Key in keyof Tail]: Tail[Key] }
 
-/** How far the log is durable. The pair (term, sequence) never decreases over the life of a data directory. */
+/** How far the log is durable. The pair (term, sequence) never decreases for a data directory. */
 export interface DurablePosition {
   readonly term: number
   /** Sequence number of the next record. */
@@ -120,7 +120,7 @@ export class SegmentWriter {
     this.#encoder.begin(this.#nextSequence)
   }
 
-  /** A new log: the first segment with its head, durable. */
+  /** Creates a log, and makes its first segment and head durable. */
   static async create(options: WriterOptions, head: LogHead): Promise<SegmentWriter> {
     const place = { segments: [], positions: new PositionIndex(), offset: 0, nextBatch: 1, nextSequence: 1, tail: head, redo: null }
     const writer = new SegmentWriter(options, place)
@@ -232,7 +232,7 @@ export class SegmentWriter {
     return { ...this.#tail, origin: HeadOrigin.continued, configuration: this.#options.baseConfiguration() }
   }
 
-  /** Collects a record. Returns a promise only when something had to be written first: most often there is nothing to wait for. */
+  /** Adds an entry to the batch. Returns a promise only in the rare case that earlier records must be written first. */
   addEntry(entry: Entry): Promise<void> | null {
     const bytes = entryRecordBytes(entry)
     if (this.#fits(bytes)) {
@@ -268,7 +268,7 @@ export class SegmentWriter {
     this.#tail.hardState = hardState
   }
 
-  /** Collects the records of an effect if there is room for all of them: then nothing has to be written first. */
+  /** Adds all records of an effect to the batch if they fit without a write. Returns whether it did. */
   collect(hardState: HardState | null, entries: readonly Entry[]): boolean {
     let bytes = hardState === null ? 0 : HARD_STATE_RECORD_BYTES
     for (const entry of entries) bytes += entryRecordBytes(entry)
@@ -278,7 +278,7 @@ export class SegmentWriter {
     return true
   }
 
-  /** Writes what was collected as one batch and makes it durable; null when it is already. */
+  /** Writes the collected records as one batch and syncs it. Returns null if they are durable on return. */
   flush(): Promise<void> | null {
     if (this.#encoder.records === 0) return null
     const active = this.#requireActive()

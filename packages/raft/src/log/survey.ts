@@ -60,7 +60,7 @@ export async function readStore({ fileSystem, directory, crc32 }: StoreOptions):
   return readHome({ fileSystem, directory: home, crc32 }, identity)
 }
 
-/** The same for log and snapshots in a folder that no identity file points at (yet). */
+/** Like {@link readStore}, for a folder that no identity file refers to yet. */
 export async function readHome({ fileSystem, directory: home, crc32 }: StoreOptions, identity: StoredIdentity): Promise<ReadStore> {
   const names = await fileSystem.list(home)
   const snapshot = await findNewestSnapshot({ fileSystem, directory: home, identity, crc32 }, names)

@@ -83,7 +83,7 @@ async function claim(fileSystem: FileSystem, directory: string, owner: string): 
   await fileSystem.makeDirectory(directory)
   const path = `${directory}/${owner}`
   if (!(await fileSystem.exists(path))) await (await fileSystem.open(path, 'create')).close()
-  // Of two members that claim it at the same moment, at least one sees the other now.
+  // If two members claim the directory at the same time, at least one sees the other here.
   await refuseForeignLog(fileSystem, directory, owner)
 }
 

@@ -71,7 +71,7 @@ export interface WalHooks {
 export class Wal {
   readonly #writer: SegmentWriter
   readonly #hooks: WalHooks
-  /** The log as accepted: including what still waits for its sync. */
+  /** The log's state, including effects that are not durable yet. */
   #state: LogState
   readonly #newState: (meta: SnapshotMeta, hardState: HardState) => LogState
   #queue: Waiting[] = []
@@ -145,7 +145,7 @@ export class Wal {
     this.#state.hardState = next
   }
 
-  /** Most effects find the log idle and room in the segment: they need neither the queue nor anything to be written before them. */
+  /** The fast path: adds an effect directly to the idle log's batch if it needs no other work and fits. Returns whether it did. */
   #collects({ installSnapshot, compactBelow, hardState, entries }: PersistEffect): boolean {
     return installSnapshot === null && compactBelow === null && this.#writer.collect(hardState, entries)
   }
@@ -215,7 +215,7 @@ export class Wal {
     this.#state.evict(0, this.#firstUnwritten())
   }
 
-  /** Effects up to about one batch. A snapshot's installation begins a group: everything before it is durable first. */
+  /** The number of queued effects that fill about one batch. A snapshot installation starts a group, so all before it is durable first. */
   #groupLength(): number {
     let bytes = 0
     let count = 0

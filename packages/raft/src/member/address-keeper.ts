@@ -1,7 +1,4 @@
-/**
- * A member that came back under another address, or was added without a name, tells the cluster, so that the log, and everybody who reads
- * it, knows where and who it is.
- */
+/** Updates this member's entry in the configuration after it restarts at another address, or if it was added without a name. */
 import type { MembershipChange } from '../core/membership-change.js'
 import { messageOf } from '../errors.js'
 import type { Clock, Timer } from '../ports/clock.js'
@@ -12,13 +9,13 @@ import type { MemberLogger } from './options.js'
 export interface AddressKeeperOptions {
   readonly clock: Clock
   readonly logger: Pick<MemberLogger, 'info' | 'warn'>
-  /** Of this member. */
+  /** Returns this member's status. */
   readonly status: () => Pick<ReplicaStatus, 'id' | 'configuration'>
-  /** Whether another member is known to be elsewhere than the log has it. */
+  /** Whether another member is known to have left the address in its configuration entry. */
   readonly hasMoved: (id: MemberId) => boolean
-  /** Empty: keep the name that the log has. */
+  /** Empty keeps the name in the configuration. */
   readonly name: string
-  /** Under which the other members reach this one. */
+  /** The address at which the other members reach this one. */
   readonly advertisePeer: string
   readonly advertiseClient: string
   readonly admin: { changeMembership(changes: readonly MembershipChange[], options: { readonly deadlineMs: number }): Promise<unknown> }
@@ -27,22 +24,22 @@ export interface AddressKeeperOptions {
 const FIRST_RETRY_MS = 500
 const LONGEST_RETRY_MS = 30_000
 const CALL_DEADLINE_MS = 10_000
-/** Whoever has its address in the log may only be slower to tell that it has moved, too. */
+/** The member that holds this address in the configuration may have moved too, and not have updated its entry yet. */
 const FAILURES_BEFORE_VACATING = 2
 
-/** What the log should say of this member; null when it does, or when it does not know the member at all (yet, or any more). */
+/** Returns the entry that the configuration should have for this member. Null if it is current, or if this is not a member. */
 export function addressUpdate({ status, name: ownName, advertisePeer, advertiseClient }: AddressKeeperOptions): Member | null {
   const { id, configuration } = status()
   const own = configuration.members.find((member) => member.id === id)
   if (own === undefined) return null
-  // Where clients reach a member is told between members with every connection: the log need not know it, but must not be wrong.
+  // Peers exchange client addresses in every handshake, so the configuration may omit it, but must not hold a wrong one.
   const clientAddress = own.clientAddress === '' ? '' : advertiseClient
   const name = ownName || own.name
   if (own.address === advertisePeer && own.clientAddress === clientAddress && own.name === name) return null
   return { ...own, name, address: advertisePeer, clientAddress }
 }
 
-/** Asks the leader for the change until the log says what is true. Ends by itself, or when it is stopped. */
+/** Asks the leader for the update, and retries until the configuration is correct or `stop` is called. */
 export class AddressKeeper {
   readonly #options: AddressKeeperOptions
   #timer: Timer | null = null
@@ -53,7 +50,7 @@ export class AddressKeeper {
     this.#options = options
   }
 
-  /** To be called once the member serves. */
+  /** Call this once the member serves. */
   async run(): Promise<void> {
     const member = addressUpdate(this.#options)
     if (this.#stopped || member === null) return
@@ -82,14 +79,14 @@ export class AddressKeeper {
   }
 
   /**
-   * Members that have exchanged their addresses would wait for each other for ever: each gives up the one in the log, where it is not any
-   * more. In its place stands, for a moment, one that belongs to no other member: that for its clients. Not when the other one is where the
-   * log has it: then the flag is wrong, and the log right.
+   * Members that have swapped addresses would wait for each other forever, because an address must be unique. So each releases its old one
+   * by temporarily listing its client address instead. This is not done if the other member has not moved: then this member's flag is
+   * wrong.
    */
   async #vacate(member: Member): Promise<void> {
     const { admin, advertiseClient } = this.#options
     const elsewhere = { ...member, address: advertiseClient }
-    // When that fails, too, the next attempt says why.
+    // If this fails too, the next attempt logs the reason.
     await admin.changeMembership([{ type: 'update', member: elsewhere }], { deadlineMs: CALL_DEADLINE_MS }).catch(() => undefined)
   }
 

@@ -108,7 +108,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     await stop?.()
   }
 
-  /** Of the newest run. It is closed while the member repairs itself. */
+  /** The facade of the newest run. It is closed while the member repairs itself. */
   get front(): Front {
     return this.#current.front
   }

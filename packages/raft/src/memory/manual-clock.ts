@@ -29,7 +29,7 @@ export class ManualClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    // Rounding at great times must not move a timer into the past; NaN would never fire.
+    // Rounding at large times must not move a timer into the past, and NaN would never fire.
     const event = this.#insert(this.#nowMs + (delayMs > 0 ? delayMs : 0), callback)
     return {
       cancel: () => {
@@ -59,12 +59,12 @@ export class ManualClock implements Clock {
     return this.#runUntil(Number.POSITIVE_INFINITY)
   }
 
-  /** Runs everything that is due now, and what that makes due now. */
+  /** Runs all events that are due now, including those that they schedule for now. */
   runDue(): void {
     while (this.#runUntil(this.#nowMs));
   }
 
-  /** Moves time forward by `ms`, running what becomes due on the way, each at its own time. */
+  /** Advances time by `ms`, and runs each event at its due time. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms
     while (this.#runUntil(endMs));
@@ -72,8 +72,9 @@ export class ManualClock implements Clock {
   }
 
   /**
-   * Like {@link advance}, for code with promises: after each event `settle` is awaited, so that what the event started can go on
-   * before the next one. The default settles a chain of about a hundred promises.
+   * Like {@link advance}, for code with promises. It awaits `settle` after each event, so that the event's continuations run before the
+   * next
+   * event. The default settles a chain of about a hundred promises.
    */
   async advanceAsync(ms: number, settle: () => Promise<void> = settlePromises): Promise<void> {
     const endMs = this.#nowMs + ms
@@ -88,7 +89,7 @@ export class ManualClock implements Clock {
     const watched = work.finally(() => {
       settled = true
     })
-    // It is awaited below; until then its failure is nobody's surprise.
+    // Avoid an unhandled rejection until it is awaited below.
     watched.catch(() => undefined)
     await this.advanceAsync(0)
     await this.until(() => settled, limitMs)

@@ -6,13 +6,13 @@ import type { Connection, ConnectionHandlers, Dialer } from '../ports/connection
 export type Acceptor = (connection: Connection) => ConnectionHandlers
 
 export interface StreamConditions {
-  /** Each piece of a stream takes this long; the order stays. */
+  /** The delay of each chunk of a stream. Chunks stay in order. */
   readonly delayMs: number
-  /** Streams arrive in pieces of random size up to this, as TCP may cut them anywhere. */
+  /** Streams arrive in chunks of random size up to this, because TCP may split them anywhere. */
   readonly maxPieceBytes: number
 }
 
-/** Byte streams between dialers and listeners in one process, over a clock: what TCP is to a client and its server. */
+/** An in-memory stand-in for TCP: byte streams between dialers and listeners in one process, driven by a clock. */
 export class MemoryStreams {
   readonly #clock: Clock
   readonly #random: Random
@@ -26,7 +26,7 @@ export class MemoryStreams {
     this.conditions = { delayMs: 0, maxPieceBytes: Number.MAX_SAFE_INTEGER, ...conditions }
   }
 
-  /** Throws INVALID (refused) when somebody listens there already. */
+  /** Throws INVALID (refused) if the endpoint already has a listener. */
   listen(endpoint: string, acceptor: Acceptor): MemoryListener {
     if (this.#listeners.has(endpoint)) throw new BalsaError('INVALID', `${endpoint} is already in use`)
     const listener = new MemoryListener(acceptor, () => this.#listeners.delete(endpoint))
@@ -38,12 +38,12 @@ export class MemoryStreams {
     return { dial: (endpoint, handlers) => this.#dial(endpoint, handlers) }
   }
 
-  /** From now on nothing reaches this endpoint or comes from it, and nobody is told: as a dead machine or a lost route. */
+  /** Silently drops all traffic to and from this endpoint, as a dead machine or a lost route would. */
   silence(endpoint: string): void {
     this.#silent.add(endpoint)
   }
 
-  /** Ends the silence. What was sent in between is lost for ever, so existing connections should be closed. */
+  /** Ends the silence. The bytes sent meanwhile are lost, so existing connections should be closed. */
   unsilence(endpoint: string): void {
     this.#silent.delete(endpoint)
   }
@@ -98,7 +98,7 @@ export class MemoryListener {
     return this.#connections.size
   }
 
-  /** Breaks all connections and goes on listening. */
+  /** Breaks all connections and keeps listening. */
   breakConnections(): void {
     for (const connection of [...this.#connections]) connection.close()
   }
@@ -121,9 +121,9 @@ export class MemoryListener {
 }
 
 interface Wire {
-  /** Runs at the other end, when what is sent now arrives there. */
+  /** Runs the callback when data sent now would arrive at the other end. */
   carry(run: () => void): void
-  /** Runs at this end, soon. */
+  /** Runs the callback soon, without the network delay. */
   defer(run: () => void): void
   cutUp(bytes: Uint8Array): Uint8Array[]
 }
@@ -154,7 +154,7 @@ class MemoryConnection implements Connection {
     else this.#transmit(this.#other, bytes)
   }
 
-  /** Bytes written before still arrive; then the other side sees the end. */
+  /** Bytes that were already written still arrive before the other side sees the close. */
   close(): void {
     const other = this.#other
     if (this.closed) return
@@ -184,7 +184,7 @@ class MemoryConnection implements Connection {
     this.closed = true
     this.#early = []
     this.onEnd()
-    // Never from inside the caller's own close, as with a real socket.
+    // As with a real socket, `onClose` never runs inside the call to `close`.
     this.#wire.defer(() => this.#handlers?.onClose(reason))
   }
 

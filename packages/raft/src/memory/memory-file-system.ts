@@ -1,7 +1,7 @@
 /**
- * Files in memory with the durability of a real disk: what is written is visible at once and durable only after `datasync`; names
- * are durable only after `syncDirectory`; a crash may lose, keep, reorder or tear everything in between. Directories themselves are
- * durable at once. Deterministic: nothing happens that the caller or the given Random did not decide.
+ * An in-memory file system with the durability of a real disk. Writes are visible at once but durable only after `datasync`, and names
+ * only after `syncDirectory`. A crash may lose, keep, reorder or tear anything that is not durable. Directories themselves are durable at
+ * once. It is deterministic: only the caller and the given Random decide what happens.
  */
 import { BalsaError } from '../errors.js'
 import type { Random } from '../ports/clock.js'
@@ -28,7 +28,7 @@ export type FileOperation =
 export interface FileSystemEvent {
   readonly operation: FileOperation
   readonly path: string
-  /** Counted from 1 over the life of the file system. */
+  /** The operation's number, counted from 1 since the file system was created. */
   readonly number: number
 }
 
@@ -46,7 +46,7 @@ export interface FileFault {
 
 /** Options of {@link MemoryFileSystem}. */
 export interface MemoryFileSystemOptions {
-  /** Bytes that fit, counted by the length of the files; a write beyond is DISK_FULL after the part that fits. Default: no limit. */
+  /** The limit on the total length of all files. A write beyond it stores what fits, and fails with DISK_FULL. Default: no limit. */
   readonly capacityBytes?: number
   /** Makes `datasync` complete synchronously. By default it returns a promise. */
   readonly syncsAtOnce?: boolean
@@ -69,7 +69,7 @@ export class MemoryFileSystem implements FileSystem {
   readonly syncsAtOnce: boolean
   #faults: ActiveFault[] = []
   #operations = 0
-  /** Grows with every crash: handles of an earlier life are dead. */
+  /** Incremented at every crash, which invalidates all open handles. */
   #life = 1
 
   constructor(options: MemoryFileSystemOptions = {}) {
@@ -87,7 +87,7 @@ export class MemoryFileSystem implements FileSystem {
     return this.#life
   }
 
-  /** Makes coming operations fail. Faults are tried in the order in which they were added. */
+  /** Makes future operations fail. Faults are matched in the order in which they were added. */
   failNext(fault: FileFault): void {
     this.#faults.push({ fault, left: fault.times ?? 1 })
   }
@@ -122,7 +122,7 @@ export class MemoryFileSystem implements FileSystem {
     return this.#volume.open(path).read(0, Infinity)
   }
 
-  /** An independent copy with everything that is not synced yet, without hooks and faults: one run can be crashed at many points. */
+  /** Returns an independent copy, with unsynced changes but without hooks and faults, so that one run can be crashed at many points. */
   fork(): MemoryFileSystem {
     const copy = new MemoryFileSystem({ capacityBytes: this.#capacityBytes })
     copy.#volume.copyFrom(this.#volume)
@@ -244,7 +244,7 @@ class MemoryFileHandle implements FileHandle {
     try {
       this.#enter('write')
     } catch (error) {
-      // A write that fails may have been done in part.
+      // A failed write may have been partly applied.
       if (error instanceof BalsaError && !this.#closed && !this.#readOnly) this.#put(position, data.subarray(0, data.length >>> 1))
       throw error
     }

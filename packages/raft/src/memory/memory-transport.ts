@@ -15,8 +15,9 @@ export interface NetworkConditions {
   /** The longest delay of a message. */
   readonly maxDelayMs: number
   /**
-   * True: a lane keeps its order, as a TCP connection does (a duplicate comes behind the original). False: messages with a shorter delay
-   * overtake others.
+   * If true, a lane keeps its order as TCP does, and a duplicate arrives after the original. Otherwise messages with a shorter delay
+   * overtake
+   * others.
    */
   readonly ordered: boolean
   /** The most bytes in flight per sender, receiver and lane. Beyond that a message is dropped; in the control lane, the oldest one. */
@@ -38,11 +39,11 @@ export interface TransportCounters {
   sentBytes: number
   delivered: number
   deliveredBytes: number
-  /** Lost by chance, cut, filter, full queue, or because nobody listened. */
+  /** Messages lost to the drop rate, a partition, a filter, a full queue or a missing listener. */
   dropped: number
 }
 
-/** A message on its way, as filters see it. */
+/** A message in flight, as filters see it. */
 export interface PacketView {
   readonly from: MemberId
   readonly to: MemberId
@@ -50,7 +51,7 @@ export interface PacketView {
   readonly message: Uint8Array
 }
 
-/** Returns false to lose the message. */
+/** Returns false to drop the message. */
 export type PacketFilter = (packet: PacketView) => boolean
 
 interface Packet extends PacketView {
@@ -67,8 +68,8 @@ interface LaneQueue {
 const zeroCounters = (): TransportCounters => ({ sent: 0, sentBytes: 0, delivered: 0, deliveredBytes: 0, dropped: 0 })
 
 /**
- * The network between in-memory transports: over a clock and a random source, so the same seed gives the same run. Members are
- * found by id; the address matters only for a transport that was created with one.
+ * The network between in-memory transports. It runs on a clock and a random source, so the same seed gives the same run. Members are found
+ * by id. The address matters only for a transport that was created with one.
  */
 export class MemoryNetwork {
   readonly #clock: Clock
@@ -136,7 +137,7 @@ export class MemoryNetwork {
     return () => this.#filters.delete(filter)
   }
 
-  /** Counts of what this member sent and received; of all members without an id. */
+  /** The traffic counters of one member, or of all members if `id` is omitted. */
   counters(id?: MemberId): Readonly<TransportCounters> {
     if (id !== undefined) return { ...this.#countersOf(id) }
     const total = zeroCounters()
@@ -158,7 +159,7 @@ export class MemoryNetwork {
     if (this.#transports.get(transport.id) === transport) this.#transports.delete(transport.id)
   }
 
-  /** @internal Where a member that called says that it is. */
+  /** @internal The address that a connecting member advertises. */
   addressOf(id: MemberId): string | undefined {
     const transport = this.#transports.get(id)
     return transport === undefined ? undefined : (transport.address ?? '')
@@ -206,7 +207,7 @@ export class MemoryNetwork {
     this.#clock.setTimer(arrivalMs - nowMs, () => this.#arrive(queue, packet))
   }
 
-  /** The newest control message matters most; of appends the oldest, as those behind a gap would be refused anyway. */
+  /** The control lane drops its oldest messages. Other lanes drop the newest, because appends after a gap would be rejected anyway. */
   #makeQueueSpace(queue: LaneQueue, packet: Packet, maxQueuedBytes: number): boolean {
     if (packet.lane === 'control') {
       for (const oldest of queue.packets) {
@@ -269,7 +270,7 @@ class MemoryTransport implements Transport {
   readonly #network: MemoryNetwork
   #peers = new Map<MemberId, string>()
   #removed = new Set<MemberId>()
-  /** Heard, and in neither list: answered where they are. */
+  /** Members that have sent a message but are neither peers nor removed. Responses go to their advertised address. */
   readonly #callers = new Set<MemberId>()
   #handlers: TransportHandlers | null = null
   #closed = false

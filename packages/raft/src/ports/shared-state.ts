@@ -1,45 +1,42 @@
 import type { LogIndex } from '../types.js'
 
 /**
- * A durable state on its way to another member, as it lies on the disk: nobody takes it apart and puts it together again. What the bytes
- * mean only the state machine knows; sender and receiver are of the same kind.
+ * Transfers a durable state to another member in its on-disk form, without decoding it. Only the state machine interprets the bytes, so
+ * sender and receiver must run the same kind.
  */
 export interface StateTransfer {
   /**
-   * The state of one moment, which stays readable while the state goes on changing. Resolves when everything up to its index is durable
-   * here. Closing is required: an open one may hold space.
+   * Returns a point-in-time view, which stays readable while the state changes. Resolves once everything up to its index is durable here.
+   * The caller must close it, because an open view may hold disk space.
    */
   share(): Promise<SharedState>
   /**
-   * A place beside the own state for one of another member. One at a time: an earlier one that is not finished is given up.
-   * `DISK_FULL` and `IO_ERROR` (fatal) leave the own state as it is.
+   * Starts receiving another member's state beside this one, and abandons any unfinished earlier transfer. `DISK_FULL` and `IO_ERROR`
+   * (fatal) leave this member's state unchanged.
    */
   receive(index: LogIndex): Promise<IncomingState>
 }
 
 export interface SharedState {
-  /** Everything up to this index of the log is in it, and nothing behind it. */
+  /** The state includes exactly the log entries up to this index. */
   readonly index: number
   readonly sizeBytes: number
-  /**
-   * Some bytes at an offset; exactly `length` of them. The same place may be read again, with the same meaning though not always the same
-   * bytes.
-   */
+  /** Reads exactly `length` bytes at `offset`. A range may be read again, and then gives equivalent but not always identical bytes. */
   read(offset: number, length: number): Promise<Uint8Array>
-  /** What `read` has answered with was sent: its memory may be used for the next bytes. */
+  /** Returns a buffer from `read` that has been sent, so that its memory can be reused. */
   giveBack?(data: Uint8Array): void
-  /** May be called again. */
+  /** Releases the view. May be called again. */
   close(): void
 }
 
 export interface IncomingState {
-  /** The next bytes. They may be kept, and do not change any more. */
+  /** Appends the next bytes. The receiver may keep them, because the caller never changes them. */
   write(data: Uint8Array): Promise<void>
   /**
-   * All of it is there. True when it is whole and durable: from here on `restore` with a reference to its index takes it over, also after a
-   * restart. False when it is not what it should be; then nothing is left of it.
+   * Ends the transfer. Returns true once the state is complete and durable: `restore` with a reference to its index then adopts it, even
+   * after a restart. Returns false, and deletes what was received, if it is invalid.
    */
   finish(): Promise<boolean>
-  /** Throws it away. May be called again, and after `finish` (then without effect). */
+  /** Discards what was received. May be called again, and has no effect after `finish`. */
   abort(): Promise<void>
 }

@@ -77,7 +77,7 @@ export class ApplyLoop<Result> {
   readonly #hooks: ApplyHooks
 
   #position: LogPosition
-  /** The entry before it. */
+  /** The position of the entry before the last applied one. */
   #before: LogPosition | null = null
   /** The applied index at start. The core's commit index may still be lower. */
   readonly #startIndex: LogIndex

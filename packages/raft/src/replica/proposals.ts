@@ -117,7 +117,7 @@ export class ProposalTable<Result> {
     return this.#queued + this.#unanswered + this.#accepted.size
   }
 
-  /** Those that the core has not seen yet. */
+  /** The number of proposals that the core has not seen yet. */
   get queued(): number {
     return this.#queued
   }

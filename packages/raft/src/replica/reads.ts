@@ -85,7 +85,7 @@ export class ReadTable {
     return this.#pending
   }
 
-  /** Those for which the core has not been asked yet. */
+  /** The number of reads that have not been passed to the core yet. */
   get queued(): number {
     return this.#queue.length
   }

@@ -76,7 +76,7 @@ export class SlownessMeter {
     return true
   }
 
-  /** Null when nothing was measured. */
+  /** Returns why the window was slow, false if it was not, or null if nothing was measured. */
   #judge(nowMs: number): string | false | null {
     const { slowDiskMs, slowTimerMs } = this.#policy
     let writes = this.#writes

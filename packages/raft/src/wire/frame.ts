@@ -12,15 +12,15 @@ import type { Crc32 } from '../ports/checksum.js'
 import { ByteWriter } from './bytes.js'
 
 export const FRAME_HEADER_BYTES = 8
-/** The first 8 bytes of a connection: 6 letters that tell the protocol, then its version (u16, big-endian). */
+/** The length of a connection's preamble: 6 letters that identify the protocol, then its version (u16, big-endian). */
 export const MAGIC_BYTES = 8
 const MAGIC_LETTERS = 6
-/** What a socket hands over at once. */
+/** The most that one socket read delivers. */
 const CHUNK_BYTES = 64 * 1024
 const MAX_GROWTH = 16
 const NOTHING = new Uint8Array(0)
 
-/** Starts a frame in `writer`. Write the body behind it, then call {@link endFrame} with the returned position. */
+/** Starts a frame in `writer`. Write the body next, then call {@link endFrame} with the returned position. */
 export function beginFrame(writer: ByteWriter): number {
   const start = writer.length
   writer.u32(0)
@@ -46,7 +46,7 @@ export function writeFrame(writer: ByteWriter, type: number, content: Uint8Array
   endFrame(writer, start, crc32)
 }
 
-/** Header and type byte of such a frame, for content that is too big to be copied: it must follow at once. */
+/** Returns only the header and type byte of a frame, for content that is too large to copy. The content must be sent right after it. */
 export function frameHead(type: number, content: Uint8Array, crc32: Crc32): Uint8Array {
   const head = new Uint8Array(FRAME_HEADER_BYTES + 1)
   head[FRAME_HEADER_BYTES] = type
@@ -61,7 +61,7 @@ export function encodeFrame(body: Uint8Array, crc32: Crc32): Uint8Array {
   return encodeFrames([body], crc32)
 }
 
-/** Several frames behind each other, to leave in one write. */
+/** Encodes several frames into one buffer, for a single write. */
 export function encodeFrames(bodies: readonly Uint8Array[], crc32: Crc32): Uint8Array {
   const writer = new ByteWriter(bodies.reduce((sum, body) => sum + FRAME_HEADER_BYTES + body.length, 0))
   for (const body of bodies) {
@@ -81,9 +81,9 @@ export interface FrameDecoderOptions {
 }
 
 /**
- * Cuts a stream into frames. `push` bytes as they arrive, then call `next` until it says null. A frame that lies whole in one piece is
- * handed out as a view of it. A partial one is gathered in a buffer that grows with the bytes that have really arrived (at most 16 times as
- * large), not by the number on the wire alone. After an error the decoder stays failed.
+ * Splits a stream into frames. `push` bytes as they arrive, then call `next` until it returns null. A frame that lies within one chunk is
+ * returned as a view of it. A partial frame is collected in a buffer of at most 16 times the bytes received, whatever length it announces.
+ * After an error the decoder stays failed.
  */
 export class FrameDecoder {
   readonly #crc32: Crc32
@@ -94,7 +94,7 @@ export class FrameDecoder {
   #buffer: Uint8Array = NOTHING
   #start = 0
   #end = 0
-  /** True when `#buffer` is memory of this decoder with room to grow, not a piece from outside. */
+  /** Whether `#buffer` was allocated by this decoder and can be appended to. Otherwise it is a caller's chunk. */
   #owned = false
   #failure: BalsaError | null = null
 
@@ -109,12 +109,12 @@ export class FrameDecoder {
     return this.#end - this.#start
   }
 
-  /** True when the magic was read, or none was asked for. */
+  /** Whether the magic has been read, or none is expected. */
   get started(): boolean {
     return this.#magicMatched === this.#magic.length
   }
 
-  /** Another limit from the next frame on, for example once the other side is known. */
+  /** Changes the limit from the next frame on, for example after the handshake. */
   set maxBodyBytes(value: number) {
     this.#maxBodyBytes = value
   }
@@ -175,8 +175,9 @@ export class FrameDecoder {
   }
 
   /**
-   * For the whole frame, and what may come with its end: then a large one is copied once. But not for much more than what has really come,
-   * for somebody who only announces large frames.
+   * The buffer size for a partial frame: the whole frame plus one more chunk, so that a large frame is copied once. It is capped at a
+   * multiple
+   * of the bytes received, so that a sender cannot allocate memory just by announcing a large frame.
    */
   #capacityFor(have: number): number {
     const length = have < 4 ? 0 : readU32(this.#buffer, this.#start)

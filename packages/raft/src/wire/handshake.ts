@@ -1,7 +1,8 @@
 /**
- * How a connection between members begins. Both sides send {@link PEER_MAGIC} and then frames; the first frame is the
- * dialler's hello, answered by a welcome or by a refusal that says why with both values, after which the connection ends.
- * A connection carries messages in one direction only: from the dialler to the acceptor, of one lane.
+ * The handshake between members. Both sides send {@link PEER_MAGIC} and then frames. The dialer's first frame is a hello. The acceptor
+ * responds with a welcome, or with a refusal that gives both sides' values and ends the connection. A connection carries the messages of
+ * one
+ * lane, from the dialer to the acceptor only.
  */
 import { LATEST_VERSION } from '../version-rules.js'
 import { BalsaError, type ErrorCode } from '../errors.js'
@@ -22,23 +23,24 @@ export const CLIENT_MAGIC: Uint8Array = magic('BALSAC', 1)
 export const PEER_PROTOCOL: VersionRange = { min: 1, max: LATEST_VERSION }
 
 /**
- * First byte of a frame's body on the peer port. A ping goes with messages and is answered by a pong, so that the dialler notices a
- * dead way long before TCP does; both are the type byte alone.
+ * The first byte of a frame's body on the peer port. The dialer sends pings along with messages and expects pongs, so that it detects a
+ * dead
+ * connection long before TCP does. Both consist of the type byte alone.
  */
 export const PeerFrame = { hello: 1, welcome: 2, refusal: 3, message: 4, ping: 5, pong: 6 } as const
 
 export interface PeerHello {
   readonly clusterId: number
   readonly memberId: MemberId
-  /** Whom the dialler believes to have reached. */
+  /** The member that the dialer expects to reach. */
   readonly expectedPeer: MemberId
   readonly lane: Lane
   readonly protocol: VersionRange
-  /** Where clients reach the dialler, so that its peers can send them there; empty when it serves none. */
+  /** The dialer's client address, for redirects. Empty if it serves no clients. */
   readonly clientAddress: string
-  /** Which data directory speaks: drawn when it was made. Another one under the same id has lost what the first promised. */
+  /** The random id of the dialer's data directory. A different one under the same member id means that its votes and log were lost. */
   readonly incarnation: number
-  /** Where the dialler wants to be reached by its peers: it may have moved since the log was told. */
+  /** The dialer's advertised peer address, which may be newer than the one in the configuration. */
   readonly peerAddress: string
 }
 
@@ -47,7 +49,7 @@ export interface PeerWelcome {
   readonly memberId: MemberId
   /** The version to speak from now on. */
   readonly protocol: number
-  /** Which data directory answers; see {@link PeerHello}. */
+  /** The random id of the acceptor's data directory; see {@link PeerHello}. */
   readonly incarnation: number
 }
 
@@ -64,17 +66,20 @@ const REFUSAL_CODES = {
 } as const satisfies Partial<Record<ErrorCode, number>>
 
 /**
- * - `CLUSTER_MISMATCH`: another cluster. `IDENTITY_MISMATCH`: not the expected member, or the same member on both sides.
- * - `VERSION_MISMATCH`: no common version. `UNAVAILABLE`: the acceptor has no room for a member that it does not know.
- * - `MEMBER_REMOVED`: the cluster has removed the dialler for ever. `DISK_REPLACED`: the acceptor has met it with another data directory.
+ * - `CLUSTER_MISMATCH`: another cluster.
+ * - `IDENTITY_MISMATCH`: not the expected member, or the same member on both sides.
+ * - `VERSION_MISMATCH`: no common version.
+ * - `UNAVAILABLE`: the acceptor cannot admit another unknown member.
+ * - `MEMBER_REMOVED`: the cluster has removed the dialer permanently.
+ * - `DISK_REPLACED`: the acceptor knows the dialer with another data directory.
  */
 export type RefusalCode = keyof typeof REFUSAL_CODES
 
 export interface PeerRefusal {
   readonly code: RefusalCode
-  /** What the refusing side is or wants, for people. */
+  /** The value that the refusing side has or expects, as readable text. */
   readonly ours: string
-  /** What the refused side said, for people. */
+  /** The value that the refused side sent, as readable text. */
   readonly theirs: string
 }
 
@@ -83,7 +88,7 @@ export type PeerHandshakeFrame =
   | { readonly type: 'welcome'; readonly welcome: PeerWelcome }
   | { readonly type: 'refusal'; readonly refusal: PeerRefusal }
 
-/** Position = number on the wire: only ever append. */
+/** A lane's index is its number on the wire, so only ever append. */
 const LANE_NUMBERS: readonly Lane[] = ['control', 'append', 'snapshot']
 const MAX_REFUSAL_TEXT = 200
 /** A host name has at most 253 characters. */
@@ -131,7 +136,7 @@ export function encodeRefusal(refusal: PeerRefusal): Uint8Array {
   return writer.take()
 }
 
-/** Throws MALFORMED (refused) for everything that is not exactly one handshake frame. */
+/** Throws MALFORMED (refused) unless the body is exactly one handshake frame. */
 export function decodePeerHandshake(body: Uint8Array): PeerHandshakeFrame {
   const reader = new ByteReader(body, 'handshake')
   const type = reader.u8('frame type')
@@ -155,7 +160,7 @@ export function decodePeerHandshake(body: Uint8Array): PeerHandshakeFrame {
   }
 }
 
-/** The error that a refusal means to the side that got it. */
+/** Converts a received refusal to an error. */
 export function refusalError(refusal: PeerRefusal, peer: MemberId): BalsaError {
   const text = `member ${formatId(peer)} refused the connection: it has ${refusal.ours}, this node said ${refusal.theirs}`
   const hint = 'All initial members need the same names and addresses in --initial-cluster (or members), and the same cluster token.'
@@ -173,7 +178,7 @@ function readHello(reader: ByteReader): PeerHello {
   const clientAddress = reader.string('clientAddress')
   const incarnation = readId(reader, 'incarnation')
   const peerAddress = reader.string('peerAddress')
-  // A newer version may say more behind this; what it adds must not be needed to refuse or to accept.
+  // A newer version may append fields, which must not be needed to accept or refuse the connection.
   if (protocol.max <= PEER_PROTOCOL.max) reader.end()
   return { clusterId, memberId, expectedPeer, lane, protocol, clientAddress, incarnation, peerAddress }
 }

@@ -1,11 +1,11 @@
 /**
- * What members say to each other, as bytes:
+ * The encoding of Raft messages:
  *
  *   u8 type | varint from | varint to | varint term | the type's own fields, in the order of its interface
  *
- * Entries of an AppendEntries carry neither index (they follow prevLogIndex) nor whole terms and times, but the difference to
- * the entry before: so indexes that jump and terms or times that fall cannot even be written down.
- * Decoding believes nothing a peer says: MALFORMED (refused) names the field. A decoded message may hold views of the given bytes.
+ * The entries of an AppendEntries omit their index, which follows from prevLogIndex, and carry term and time as deltas from the previous
+ * entry. So index gaps, and terms or times that decrease, cannot be encoded. The decoder validates every field, and throws MALFORMED
+ * (refused) with its name. A decoded message may hold views of the given bytes.
  */
 import type {
   AppendEntries,
@@ -44,18 +44,18 @@ for (const [type, code] of Object.entries(MESSAGE_TYPE_CODES)) TYPES[code] = typ
 
 const FLAG_PRE_VOTE = 1
 const FLAG_TRANSFER = 2
-/** The code on the wire is the position here, from 1; 0 = not refused. */
+/** The wire code is the index in this list plus 1. 0 means not refused. */
 const READ_REFUSALS = ['NOT_LEADER', 'OVERLOADED'] as const
-/** The code on the wire is the position here. */
+/** The wire code is the index in this list. */
 const HEALTH: readonly Health[] = ['unknown', 'healthy', 'slow']
 /** Slow because the disk is full. Needs cluster version 2. */
 const HEALTH_DISK_FULL = 3
 /** Type, term difference, time difference, length of the payload. */
 const SMALLEST_ENTRY_BYTES = 4
-/** Beside its payload an entry needs at most this: type, two varints of 8 bytes, a length of 5. */
+/** The most bytes that an entry needs besides its payload: type, two varints of 8 bytes, and a length of 5. */
 const ENTRY_OVERHEAD_BYTES = 22
 const ENVELOPE_BYTES = 128
-/** Below this a copy out of the shared writer is cheaper than memory of its own. */
+/** Below this size, copying out of the shared writer is cheaper than allocating a new one. */
 const COPY_LIMIT_BYTES = 16 * 1024
 
 /** Shared by all calls: encoding is synchronous and every call leaves it empty. */
@@ -96,14 +96,15 @@ function encoded(message: Message): Uint8Array {
   return writer.detach()
 }
 
-/** Of messages that carry pieces of a snapshot. */
+/** Reusable buffers of messages that carried snapshot chunks. */
 const sentMemory: Uint8Array[] = []
-/** As many pieces as are under way to one peer. */
+/** The number of chunks that may be in flight to one peer. */
 const MAX_SENT_BUFFERS = 16
 
 /**
- * A transport is done with a message of its snapshot lane, and so is everybody else: its memory is used for the next one. A state on its
- * way to a peer is gigabytes, and new memory for every piece makes the garbage collector go through everything several times a second.
+ * Releases a message of the snapshot lane for reuse. No other reference to it may remain. A state transfer can be gigabytes, and a new
+ * buffer
+ * for every chunk causes several full garbage collections per second.
  */
 export function reuseMessage({ buffer }: Uint8Array): void {
   if (buffer.byteLength > COPY_LIMIT_BYTES && sentMemory.length < MAX_SENT_BUFFERS) sentMemory.push(new Uint8Array(buffer))
@@ -193,11 +194,11 @@ function writeAppendEntries(writer: ByteWriter, message: AppendEntries): void {
   writeEntries(writer, message)
 }
 
-/** What was encoded last: the peers of a leader are mostly sent the same entries, one after the other. */
+/** The most recently encoded entries, cached because a leader usually sends the same ones to each peer in turn. */
 let last: { readonly entries: readonly Entry[]; readonly prevLogTerm: Term; readonly bytes: Uint8Array } | null = null
-/** Where the entries of the message that was written last begin. */
+/** The offset of the entries in the most recently written message. */
 let entriesStart = 0
-/** Fewer are encoded as fast as copied. */
+/** Fewer entries than this are encoded as fast as they are copied. */
 const MIN_REPEATED = 4
 
 function remember(message: AppendEntries, bytes: Uint8Array): void {
@@ -206,7 +207,7 @@ function remember(message: AppendEntries, bytes: Uint8Array): void {
 }
 
 /**
- * The bytes of the entries, when they are those of the last message. Each one is compared: a witness is sent others between the same ones.
+ * Returns the cached encoding if the entries are those of the last message. It compares each one, because some are stripped for a witness.
  */
 function remembered({ entries, prevLogTerm, prevLogIndex, term }: AppendEntries): Uint8Array | null {
   const count = entries.length
@@ -339,19 +340,19 @@ const readMemberId = (reader: ByteReader, field: string): MemberId => {
 const readTerm = (reader: ByteReader, field: string): Term => asTerm(reader.varint(field))
 const readIndex = (reader: ByteReader, field: string): LogIndex => asIndex(reader.varint(field))
 
-/** A term of the sender's log: never above its current term. */
+/** Reads a term of the sender's log, which cannot exceed its current term. */
 function readLogTerm(reader: ByteReader, field: string, term: Term): Term {
   const value = readTerm(reader, field)
   if (value > term) reader.fail(field, `term ${value} is above the message's term ${term}`)
   return value
 }
 
-/** Term 0 belongs to index 0 and to nothing else. */
+/** Requires that the term is 0 exactly if the index is 0. */
 function requirePosition(reader: ByteReader, field: string, index: LogIndex, term: Term): void {
   if ((index === 0) !== (term === 0)) reader.fail(field, `index ${index} with term ${term}`)
 }
 
-/** Terms begin with an election: nobody leads term 0. */
+/** Rejects term 0, which has no leader. */
 function requireLeaderTerm(reader: ByteReader, term: Term): void {
   if (term === 0) reader.fail('term', 'term 0 has no leader')
 }

@@ -154,7 +154,7 @@ function readOutcome(reader: ByteReader): ForwardResponse['outcomes'][number] {
   return { sequence, outcome: index === 0 ? readError(reader) : asIndex(index) }
 }
 
-/** A code from a newer release says nothing here about the outcome. */
+/** An unknown code from a newer release leaves the outcome unknown. */
 function readError(reader: ByteReader): BalsaError {
   const code = reader.string('code')
   return new BalsaError(isErrorCode(code) ? code : 'OUTCOME_UNKNOWN', reader.string('message'), {

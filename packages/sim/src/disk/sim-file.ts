@@ -102,7 +102,7 @@ export class SimFile extends MemoryFile {
     if (hasChanged) this.rescan()
   }
 
-  /** Reads the platter anew: after a crash anything between the old and the new content may be there. */
+  /** Rereads the durable bytes, because a crash may have left any mix of old and new content. */
   rescan(): void {
     const bytes = this.durable.view()
     this.#version.value++

@@ -143,7 +143,7 @@ export class SimMember {
   /** Whether it was created as a witness. The change that adds it must agree. */
   readonly isWitness: boolean
   #timesRemoved = 0
-  /** The members that this one has accepted with their original disk, in any life. */
+  /** The members that this one has accepted with their original disk, across restarts. */
   readonly #met = new Set<number>()
   /** It stays down permanently, because of unrepairable corruption or a fault. */
   out = false

@@ -4,8 +4,8 @@ import { isObject } from '../values.js'
 const MAX_OBJECTS = 10_000
 
 /**
- * Replaces the views that an error holds by copies. A view would show the state as it is when the caller looks, not as the command saw it.
- * `copyOf` returns undefined for any other object. Returns what to throw.
+ * Replaces the views that an error holds with copies. A view would show the state when the caller reads it, not as the command saw it.
+ * `copyOf` returns undefined for any other object. Returns the value to throw.
  */
 export function detachThrown(thrown: unknown, copyOf: (object: object) => unknown): unknown {
   const holder = { thrown }

@@ -146,5 +146,5 @@ export function positive(value: number, name: string): number {
   throw new BalsaError('INVALID', `${name} must be greater than 0, not ${value}`)
 }
 
-/** Names a rejected number. A string is called one, because "0" and 0 look alike. */
+/** Describes a rejected number. Strings are labelled, because "0" and 0 look alike. */
 export const describeValue = (value: unknown): string => (typeof value === 'string' ? `the string ${JSON.stringify(value)}` : String(value))

@@ -7,7 +7,7 @@ import { type Command, decodeCommand, encodeCommand } from '../../model/command.
 import type { CommandResult } from '../../model/result.js'
 import { EmbeddedStore } from '../embedded-store.js'
 
-/** The fate of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */
+/** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */
 type Route = number | 'refused' | 'unknown' | 'lost'
 
 /** A store on a state machine, with a scripted route between them. */

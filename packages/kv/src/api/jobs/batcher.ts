@@ -34,7 +34,7 @@ const MAX_ITEMS = 64
 const CHUNK_OPERATIONS = 48
 const MAX_BYTES = 256 * 1024
 
-/** Sends operations in order, as many in each transaction as have gathered while the previous one was in flight. */
+/** Sends operations in order. Each transaction batches those that were queued while the previous one was in flight. */
 export class Batcher {
   readonly #store: Pick<KeyValueStore, 'transaction'>
   readonly #clock: Clock

@@ -21,7 +21,7 @@ export interface PickInput {
 
 export interface Pick {
   readonly chosen: readonly Candidate[]
-  /** When to look again if nothing changes. */
+  /** The delay until the next poll, if nothing changes. */
   readonly waitMs: number
 }
 
