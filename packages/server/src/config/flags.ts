@@ -91,7 +91,7 @@ const CLUSTER = {
       'version',
       [1, MAX_CLUSTER_VERSION],
       MAX_CLUSTER_VERSION,
-      'Highest cluster version to announce. 3 allows a rollback to 0.3.0, 2 to 0.2.0, 1 to 0.1.0.',
+      'Highest cluster version to announce. Lower it to allow a rollback: docs/upgrading.md maps versions to releases.',
     ),
   ),
   'heartbeat-interval': integer('ms', [5, 10_000], DEFAULT_HEARTBEAT_INTERVAL_MS, "Time between an idle leader's heartbeats."),
