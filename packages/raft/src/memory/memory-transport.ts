@@ -270,7 +270,7 @@ class MemoryTransport implements Transport {
   readonly #network: MemoryNetwork
   #peers = new Map<MemberId, string>()
   #removed = new Set<MemberId>()
-  /** Members that have sent a message but are neither peers nor removed. Responses go to their advertised address. */
+  /** Members that have sent a message but are not peers. Responses go to their advertised address, unless they were removed. */
   readonly #callers = new Set<MemberId>()
   #handlers: TransportHandlers | null = null
   #closed = false
