@@ -5,7 +5,7 @@ import { simulatedSite } from './simulated-site.js'
 import { ENTRY_POINTS, type EntryPoint, type Node, nodeSite, type Site } from './sites.js'
 
 const REAL = Object.keys(ENTRY_POINTS) as EntryPoint[]
-const PATIENT = { timeout: 60_000 }
+const LONG_TIMEOUT = { timeout: 60_000 }
 
 /** Starts three members and increments the counter on each, which ensures that all have joined the same cluster. */
 async function startAll(site: Site) {
@@ -18,11 +18,11 @@ async function startAll(site: Site) {
 async function starve(site: Site, node: Node, code: 'ENOSPC' | 'EMFILE', logged: string) {
   const sums = [Promise.resolve(await node.add())]
   site.starve(code)
-  const writeAndLook = () => {
+  const writeAndInspect = () => {
     sums.push(node.add().catch(() => 0))
     return site.log()
   }
-  await expect.poll(writeAndLook, PATIENT).toContain(logged)
+  await expect.poll(writeAndInspect, LONG_TIMEOUT).toContain(logged)
   return { highest: Promise.all(sums).then((all) => Math.max(...all)) }
 }
 
@@ -31,7 +31,7 @@ async function survives(site: Site, nodes: readonly [Node, ...Node[]], code: 'EN
   const { highest } = await starve(site, nodes[0], code, logged)
   site.starve(null)
   const acknowledged = await highest
-  for (const node of nodes) await expect.poll(() => node.add(), PATIENT).toBeGreaterThan(acknowledged)
+  for (const node of nodes) await expect.poll(() => node.add(), LONG_TIMEOUT).toBeGreaterThan(acknowledged)
   return site.log()
 }
 
@@ -62,7 +62,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     await second.close()
     await rollBack()
     const third = await site.start('m3')
-    await expect.poll(() => site.log(), PATIENT).toContain('repair: fetching the state')
+    await expect.poll(() => site.log(), LONG_TIMEOUT).toContain('repair: fetching the state')
     expect(await third.add()).toBe(6)
   })
 
@@ -91,7 +91,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     const [m1, , m3] = await startAll(site)
     await m3.close()
     await site.start('m3', { members: { m3: site.spare } })
-    await expect.poll(async () => (await m1.view()).addresses, PATIENT).toContain(site.spare)
+    await expect.poll(async () => (await m1.view()).addresses, LONG_TIMEOUT).toContain(site.spare)
   })
 
   it('probes its peers before it bootstraps, and writes nothing if they know it with another disk', async () => {
@@ -107,7 +107,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     const site = await openSite()
     const [m1, m2, m3] = await startAll(site)
     await ((await m1.view()).isLeader ? m2 : m1).addLearner(site.spare)
-    await expect.poll(async () => (await m3.view()).addresses, PATIENT).toContain(site.spare)
+    await expect.poll(async () => (await m3.view()).addresses, LONG_TIMEOUT).toContain(site.spare)
   })
 })
 
@@ -139,7 +139,7 @@ describe.each(REAL)('%s', (entryPoint) => {
   it('reports two histories after two lost volumes, and advises keeping every directory', async () => {
     const site = await nodeSite(entryPoint)
     const nodes = await startAll(site)
-    await expect.poll(() => site.log().match(/peer connected/g)?.length, PATIENT).toBeGreaterThanOrEqual(6)
+    await expect.poll(() => site.log().match(/peer connected/g)?.length, LONG_TIMEOUT).toBeGreaterThanOrEqual(6)
     await Promise.all(nodes.map((node) => node.close()))
     await Promise.all([site.erase('m1'), site.erase('m2')])
     const logged = site.log().length

@@ -226,8 +226,8 @@ export async function nodeSite(usual: EntryPoint) {
   const root = await mkdtemp(join(tmpdir(), 'balsa-lifecycle-'))
   const [m1 = '', m2 = '', m3 = '', spare = '', ...clients] = (await freePorts(7)).map((port) => `127.0.0.1:${port}`)
   const lines: string[] = []
-  const note = (fields: object, message: string) => void lines.push(`${message} ${JSON.stringify(fields)}`)
-  const logger = { debug: () => undefined, info: note, warn: note, error: note }
+  const record = (fields: object, message: string) => void lines.push(`${message} ${JSON.stringify(fields)}`)
+  const logger = { debug: () => undefined, info: record, warn: record, error: record }
   const nodes: Node[] = []
   const path = (...names: string[]) => join(root, ...names)
   const erase = (name: string) => rm(path(name), { recursive: true, force: true, maxRetries: 5 })

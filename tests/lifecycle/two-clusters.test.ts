@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { run } from '../../packages/balsa/src/cli/cli.test-support.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 
-const PATIENT = { timeout: 60_000 }
+const LONG_TIMEOUT = { timeout: 60_000 }
 const NO_WAIT = { waitForAllMembersMs: 0 }
 const ANOTHER_CLUSTER = { code: 'IDENTITY_MISMATCH', message: expect.stringContaining('another cluster') }
 
@@ -58,7 +58,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     for (const node of old) await node.add()
     // Peers count as met only once they have connected, and a write does not need every connection.
     const views = () => Promise.all(Object.values(site.members).map(async (address) => (await fetch(`http://${address}/members`)).text()))
-    await expect.poll(async () => (await views()).join().match(/"met":true/g)?.length, PATIENT).toBe(6)
+    await expect.poll(async () => (await views()).join().match(/"met":true/g)?.length, LONG_TIMEOUT).toBe(6)
     await Promise.all(old.map((node) => node.close()))
     const recover = ['recover', '--data-dir', site.path('m1'), '-o', 'json']
     const { clusterId } = JSON.parse((await run(recover)).out) as { clusterId: string }
@@ -78,7 +78,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     const site = await nodeSite(entryPoint)
     const all = { waitForAllMembersMs: Infinity }
     const early = Promise.all([site.start('m1', all), site.start('m2', all)])
-    await expect.poll(() => site.log(), PATIENT).toMatch(/waits for all members.*missing m3/)
+    await expect.poll(() => site.log(), LONG_TIMEOUT).toMatch(/waits for all members.*missing m3/)
     expect([await site.files('m1'), await site.files('m2')].flat().join()).not.toContain('identity')
     const m3 = await site.start('m3', all)
     await early
@@ -90,7 +90,7 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
   it('grows although it starts long after the others', async () => {
     const site = await siteWithData(entryPoint)
     const others = Promise.all([site.start('m2'), site.start('m3')])
-    await expect.poll(() => site.log(), PATIENT).toMatch(/is waiting: .*missing m1/)
+    await expect.poll(() => site.log(), LONG_TIMEOUT).toMatch(/is waiting: .*missing m1/)
     await site.start('m1')
     expect(await (await others)[1].add()).toBe(2)
   })
@@ -115,7 +115,7 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
     const previous = await site.start('m1', { single: true })
     const next = site.start('m1', { waitForDataDirMs: Infinity })
     const probe = async () => (await fetch(`http://${site.members.m1}/members`)).json()
-    await expect.poll(probe, PATIENT).toEqual({ starting: true, hasData: true })
+    await expect.poll(probe, LONG_TIMEOUT).toEqual({ starting: true, hasData: true })
     await previous.close()
     expect(await (await next).add()).toBe(2)
   })
@@ -125,6 +125,6 @@ it.each(['replicate', 'Replica'] as const)('a member of %s that has started alon
   const site = await siteWithData(entryPoint)
   const m2 = await site.start('m2')
   await site.start('m1')
-  await expect.poll(() => site.log(), PATIENT).toContain('starting again with the current')
+  await expect.poll(() => site.log(), LONG_TIMEOUT).toContain('starting again with the current')
   expect(await m2.add()).toBe(2)
 })

@@ -38,7 +38,7 @@ function start(args) {
 }
 
 test('the store example works on a new and on an existing data directory', async () => {
-  for (let life = 0; life < 2; life++) {
+  for (let run = 0; run < 2; run++) {
     const { exited, read } = start(['store.mjs'])
     assert.equal(await exited, 0, read())
     assert.equal(read(), 'hello, world\ntrue false\n')
@@ -46,8 +46,8 @@ test('the store example works on a new and on an existing data directory', async
 })
 
 test('the state machine example works as three processes, and survives a malformed command and restarts of all', async () => {
-  for (let life = 0; life < 3; life++) {
-    const members = ['a', 'b', 'c'].map((id) => start(['own-machine.mjs', id, ...(id === 'c' && life === 1 ? ['{'] : [])]))
+  for (let run = 0; run < 3; run++) {
+    const members = ['a', 'b', 'c'].map((id) => start(['own-machine.mjs', id, ...(id === 'c' && run === 1 ? ['{'] : [])]))
     // Each prints one line when its command is applied.
     await waitFor(
       () => members.every(({ read }) => read().includes('\n')),
@@ -55,9 +55,9 @@ test('the state machine example works as three processes, and survives a malform
     )
     const output = members.map(({ read }) => read()).join('')
     assert.match(output, /leader on/)
-    if (life === 1) assert.match(output, /^c malformed /m)
+    if (run === 1) assert.match(output, /^c malformed /m)
     // After the restart, every member reads what the first run wrote.
-    if (life === 1) assert.equal(output.match(/ on$/gm)?.length, 3, output)
+    if (run === 1) assert.equal(output.match(/ on$/gm)?.length, 3, output)
     for (const { child } of members) child.kill('SIGINT')
     for (const { exited } of members) assert.equal(await exited, 0)
   }

@@ -196,12 +196,12 @@ describe('Replica.open', () => {
     const [first, ...others] = await freePorts(3)
     const members = { a: `127.0.0.1:${first}` }
     const open = (id: string, own = {}) => Replica.open({ id, dataDir: join(directory, id), members, stateMachine: new Sum(), ...own })
-    await using founder = await open('a')
-    await founder.waitFor('is-leader')
-    await founder.propose(Uint8Array.of(7))
+    await using initialMember = await open('a')
+    await initialMember.waitFor('is-leader')
+    await initialMember.propose(Uint8Array.of(7))
     const [b, c] = others.map((port) => `127.0.0.1:${port}`)
     for (const [name, address = ''] of Object.entries({ b, c })) {
-      await founder.changeMembership([
+      await initialMember.changeMembership([
         { type: 'add', member: { id: Replica.idOf(name), name, address, clientAddress: '' }, promote: true, witness: false },
       ])
     }
@@ -225,15 +225,15 @@ describe('Replica.open', () => {
         stateMachine: new Sum(),
         core,
       })
-    const founder = await found({ aloneAfterMs: 0 })
-    await founder.waitFor('is-leader')
-    await founder.propose(Uint8Array.of(7))
+    const initialMember = await found({ aloneAfterMs: 0 })
+    await initialMember.waitFor('is-leader')
+    await initialMember.propose(Uint8Array.of(7))
     const b = { id: Replica.idOf('b'), name: 'b', address: `127.0.0.1:${second}`, clientAddress: '' }
-    await founder.changeMembership([{ type: 'add', member: b, promote: true, witness: false }])
+    await initialMember.changeMembership([{ type: 'add', member: b, promote: true, witness: false }])
     const members = { a: `0.0.0.0:${first}` }
     await using other = await Replica.open({ id: 'b', dataDir: join(directory, 'b'), members, joinAs: b.address, stateMachine: new Sum() })
     await other.waitFor('caught-up')
-    await founder.close()
+    await initialMember.close()
     await rm(join(directory, 'a'), { recursive: true })
     const wiped = await found()
     const roles: string[] = []

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { hurryAfterMs } from './peer-discovery.js'
+import { maxWaitForAllMs } from './peer-discovery.js'
 
 it.each([
   [30_000, undefined, 20_000],
@@ -8,5 +8,5 @@ it.each([
   [6000, 1000, 2000],
   [Infinity, 1000, Infinity],
 ])('leaves time for the first election: openTimeoutMs %d, electionTimeoutMs %s', (openTimeoutMs, electionTimeoutMs, expected) =>
-  expect(hurryAfterMs(openTimeoutMs, electionTimeoutMs)).toBe(expected),
+  expect(maxWaitForAllMs(openTimeoutMs, electionTimeoutMs)).toBe(expected),
 )

@@ -78,13 +78,13 @@ export async function lockAndAnnounce(
 }
 
 /** The latest time at which the default wait for all members ends, in ms from the start. */
-export const hurryAfterMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
+export const maxWaitForAllMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
   Math.min(WAIT_SHARE * openTimeoutMs, openTimeoutMs - ELECTION_TIMEOUTS * electionTimeoutMs)
 
 /** An explicit `waitForAllMembersMs` also delays bootstrapping alone, because two minorities could otherwise form separate clusters. */
 function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening, electionTimeoutMs }: Search) {
   if (given === undefined || joins)
-    return { waitForAllMs: WAIT_FOR_ALL_MS, hurryAfterMs: hurryAfterMs(opening.timeoutMs, electionTimeoutMs) }
+    return { waitForAllMs: WAIT_FOR_ALL_MS, maxWaitForAllMs: maxWaitForAllMs(opening.timeoutMs, electionTimeoutMs) }
   return { waitForAllMs: given, aloneAfterMs: Math.max(aloneAfterMs, given) }
 }
 

@@ -117,12 +117,12 @@ export const insecureWarning = (command: string): string | null =>
  * Builds the --join flag for a new member at `address`. Prefers the voters' client addresses to the given endpoints, and avoids loopback
  * ones for a remote member.
  */
-export function joinFlag({ members }: MembersView, asked: readonly string[], address: string): string {
+export function joinFlag({ members }: MembersView, givenEndpoints: readonly string[], address: string): string {
   const known = members
     .filter(({ role, stage, clientAddress }) => role === 'voter' && stage !== 'leaving' && clientAddress !== '')
     .map(({ clientAddress }) => clientAddress)
-  const reached = [known, asked].map((endpoints) => endpoints.filter((endpoint) => isLocal(address) || !isLocal(endpoint)))
-  const endpoints = [...reached, known, asked].find(({ length }) => length > 0) ?? []
+  const reached = [known, givenEndpoints].map((endpoints) => endpoints.filter((endpoint) => isLocal(address) || !isLocal(endpoint)))
+  const endpoints = [...reached, known, givenEndpoints].find(({ length }) => length > 0) ?? []
   return `--join ${endpoints.slice(0, 3).join(',')}`
 }
 

@@ -93,10 +93,10 @@ describe('startingPoint', () => {
   })
 
   it('learns its ID from the cluster that it joins, once that lists it', async () => {
-    const founder = row('1', 'n1', 'a:2380', 'voter')
+    const initialMember = row('1', 'n1', 'a:2380', 'voter')
     const pages = [
-      { clusterId: 'ab', members: [founder] },
-      { clusterId: 'ab', members: [founder, row('c3', 'n2', 'b:2380', 'learner')] },
+      { clusterId: 'ab', members: [initialMember] },
+      { clusterId: 'ab', members: [initialMember, row('c3', 'n2', 'b:2380', 'learner')] },
     ]
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     expect(await begin(joining, pages)).toEqual({ clusterId: 0xab, memberId: 0xc3, members: [] })

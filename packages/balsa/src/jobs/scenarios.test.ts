@@ -349,8 +349,8 @@ it.each([
     await site.until(() => !victim.alive)
     if (when === 'before') await site.done(queue.cancel(ids[cancelled] ?? ''))
     await site.pass(3 * FAST.ttlMs)
-    const heir = site.start()
-    heir.store.queue('q').work(() => heir.sleep(60_000), FAST)
+    const successor = site.start()
+    successor.store.queue('q').work(() => successor.sleep(60_000), FAST)
     await site.pass(500)
     if (when === 'after') await site.done(queue.cancel(ids[cancelled] ?? ''))
     await site.pass(3000)
@@ -403,11 +403,11 @@ it('runs a group one job at a time in commit order despite retries, without dela
 
 it('enforces a concurrency limit across instances', async () => {
   const site = new Deployment()
-  let [running, most, done] = [0, 0, 0]
+  let [running, peak, done] = [0, 0, 0]
   const queues = [site.start(), site.start(), site.start()].map((instance) => {
     const queue = instance.store.queue('q', { limit: 5 })
     const handler = async (): Promise<void> => {
-      most = Math.max(most, ++running)
+      peak = Math.max(peak, ++running)
       await instance.sleep(100 + (done % 7) * 20)
       running -= 1
       done += 1
@@ -418,7 +418,7 @@ it('enforces a concurrency limit across instances', async () => {
   await site.pass(3000)
   await site.done(Promise.all(Array.from({ length: 60 }, async (_, at) => queues[at % 3]?.add(at))))
   await site.until(() => done === 60)
-  expect(most).toBe(5)
+  expect(peak).toBe(5)
 })
 
 it('aborts a handler before its lease can expire', async () => {

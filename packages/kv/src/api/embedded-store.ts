@@ -169,8 +169,8 @@ export class DirectChannel implements LocalChannel {
   }
 
   async #query(query: ClientQuery, mode: ReadMode, caller: QueryCaller): Promise<StoreAnswer> {
-    const asked = { ...query, caller }
-    const { answer, ageMs } = await this.#replica.readWithAge(inSlices(asked), mode)
+    const request = { ...query, caller }
+    const { answer, ageMs } = await this.#replica.readWithAge(inSlices(request), mode)
     const found = await clientAnswer(answer)
     invariant(found.type === query.type, 'the response has the type of the query')
     return { type: 'answer', ageMs: knownAge(ageMs), answer: found }

@@ -38,7 +38,7 @@ describe('PlannedWrites', () => {
     rangeEnd: key.map(bytes),
     previous: fc.constant(false),
   })
-  const asked = fc.record({
+  const request = fc.record({
     limit: fc.nat(4),
     sortTarget: fc.constantFrom(...SORT_TARGETS),
     descending: fc.boolean(),
@@ -52,7 +52,7 @@ describe('PlannedWrites', () => {
         fc.array(fc.tuple(key, value), { maxLength: 12 }),
         fc.uniqueArray(fc.tuple(key, value), { maxLength: 3, selector: ([name]) => name }),
         fc.array(deletion, { maxLength: 3 }),
-        asked,
+        request,
         (before, puts, deletions, request) => {
           const store = new Store()
           for (const [name, present] of before) store.run([put(name, present)])

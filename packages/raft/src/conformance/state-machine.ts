@@ -121,9 +121,9 @@ function cutInto(chunks: readonly Uint8Array[], size: number): readonly Uint8Arr
     bytes.set(chunk, length)
     length += chunk.length
   }
-  const pieces: Uint8Array[] = []
-  for (let at = 0; at < length; at += size) pieces.push(bytes.slice(at, at + size))
-  return pieces
+  const parts: Uint8Array[] = []
+  for (let at = 0; at < length; at += size) parts.push(bytes.slice(at, at + size))
+  return parts
 }
 
 async function fixtureSees<R, Q, A>(bench: Bench<R, Q, A>): Promise<void> {

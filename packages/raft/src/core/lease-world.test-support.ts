@@ -42,7 +42,7 @@ export class LeaseWorld {
   readonly #commits: { readonly atMs: number; readonly index: number }[] = []
   /** The minimum valid index for each pending read. */
   readonly #reads = new Map<number, number>()
-  #asking = 0
+  #submittingRef = 0
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed)
@@ -92,7 +92,7 @@ export class LeaseWorld {
       const needed = this.#reads.get(outcome.ref) ?? 0
       this.#reads.delete(outcome.ref)
       if (!('index' in outcome)) continue
-      this.#count(outcome.ref === this.#asking ? 'lease read' : 'read')
+      this.#count(outcome.ref === this.#submittingRef ? 'lease read' : 'read')
       if (outcome.index < needed) this.#fail(`member ${node.id} answered a read with ${outcome.index}, but ${needed} was committed before`)
     }
     if (effects.persist !== null) {
@@ -154,10 +154,10 @@ export class LeaseWorld {
   }
 
   #read(node: Node): void {
-    this.#asking = ++this.#refs
-    this.#reads.set(this.#asking, this.#committed)
-    this.#step(node, { type: 'read', ref: this.#asking })
-    this.#asking = 0
+    this.#submittingRef = ++this.#refs
+    this.#reads.set(this.#submittingRef, this.#committed)
+    this.#step(node, { type: 'read', ref: this.#submittingRef })
+    this.#submittingRef = 0
   }
 
   /** Advances time a little, and may inject a fault. */

@@ -210,7 +210,7 @@ describe('the age of a leader’s state', () => {
     // A later timestamp proves nothing, because it may postdate the round.
     node.receive(heartbeatAnswer(2, 1, round, 78))
     beat(node)
-    const told = node.sent.filter((message) => message.type === 'heartbeat' && message.to === 2)
-    expect(told).toMatchObject([{ fresh: { stamp: 77, index: 1 } }])
+    const reported = node.sent.filter((message) => message.type === 'heartbeat' && message.to === 2)
+    expect(reported).toMatchObject([{ fresh: { stamp: 77, index: 1 } }])
   })
 })

@@ -21,17 +21,17 @@ describe('heartbeats are a separate message type', () => {
     cluster.settle()
     proposeMany(cluster, 1, 5)
     // Member 3 hears heartbeats, but no appends: the others commit without it.
-    const told: number[] = []
+    const reported: number[] = []
     const withoutAppends = (message: Message): boolean => {
-      if (message.type === 'heartbeat' && message.to === 3) told.push(message.commit)
+      if (message.type === 'heartbeat' && message.to === 3) reported.push(message.commit)
       return !(message.type === 'appendEntries' && message.to === 3)
     }
     cluster.settle(withoutAppends)
     cluster.advance(100)
     cluster.settle(withoutAppends)
     expect(cluster.core(1).commitIndex).toBe(6)
-    expect(told.length).toBeGreaterThan(0)
-    expect(Math.max(...told)).toBe(1)
+    expect(reported.length).toBeGreaterThan(0)
+    expect(Math.max(...reported)).toBe(1)
     expect(cluster.core(3).commitIndex).toBe(1)
   })
 

@@ -132,11 +132,11 @@ function confirmsLeadership(state: CoreState, { from, request }: ReadIndexReques
 /** Accepts only the current leader's response to a pending request. */
 export function handleReadIndexResponse(state: CoreState, message: ReadIndexResponse): void {
   if (message.from !== state.leaderId) return
-  const asked = state.reads.answered(message.request)
-  if (asked === null) return
+  const pending = state.reads.answered(message.request)
+  if (pending === null) return
   const { index } = message
-  if (typeof index === 'number') state.freshness.prove(asked.sentMs, index, state.appliedIndex)
-  for (const ref of asked.refs) {
+  if (typeof index === 'number') state.freshness.prove(pending.sentMs, index, state.appliedIndex)
+  for (const ref of pending.refs) {
     if (typeof index === 'number') state.readOutcome({ ref, index })
     else state.readOutcome({ ref, refused: index, leaderId: state.leaderId })
   }

@@ -57,8 +57,8 @@ export class Reads {
   }
 
   get pending(): number {
-    const asked = this.#requests.reduce((sum, { refs }) => sum + refs.length, 0)
-    return this.#waiting.length + (this.#active?.origins.length ?? 0) + this.#unsent.length + asked
+    const pending = this.#requests.reduce((sum, { refs }) => sum + refs.length, 0)
+    return this.#waiting.length + (this.#active?.origins.length ?? 0) + this.#unsent.length + pending
   }
 
   get hasWaiting(): boolean {

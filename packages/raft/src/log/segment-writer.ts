@@ -222,7 +222,7 @@ export class SegmentWriter {
     return offset + alignToSector(used) + SECTOR_BYTES <= info.capacity
   }
 
-  async #makeRoom(bytes: number): Promise<void> {
+  async #flushOrRollOver(bytes: number): Promise<void> {
     if (this.#encoder.records > 0) await this.flush()
     if (!this.#fits(bytes)) await this.startSegment(this.#continuedHead(), { bytes: this.#encoder.usedBytes + bytes })
     invariant(this.#fits(bytes), 'a new segment has room for the record', { bytes })
@@ -239,7 +239,7 @@ export class SegmentWriter {
       this.#putEntry(entry)
       return null
     }
-    return this.#makeRoom(bytes).then(() => this.#putEntry(entry))
+    return this.#flushOrRollOver(bytes).then(() => this.#putEntry(entry))
   }
 
   #putEntry(entry: Entry): void {
@@ -259,7 +259,7 @@ export class SegmentWriter {
   }
 
   async addHardState(hardState: HardState): Promise<void> {
-    if (!this.#fits(HARD_STATE_RECORD_BYTES)) await this.#makeRoom(HARD_STATE_RECORD_BYTES)
+    if (!this.#fits(HARD_STATE_RECORD_BYTES)) await this.#flushOrRollOver(HARD_STATE_RECORD_BYTES)
     this.#putHardState(hardState)
   }
 

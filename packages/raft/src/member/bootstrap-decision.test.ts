@@ -33,12 +33,12 @@ it('bootstraps at once with all members, and with a majority only after waiting 
 })
 
 it('prefers to wait for a silent member even if another started alone, and always waits for one that is opening its data', () => {
-  const patient = { waitForAllMs: 20_000 }
+  const waitForAll = { waitForAllMs: 20_000 }
   const alone = running({ established: false })
-  expect(decision(EMPTY, DOWN, patient)).toMatchObject({ afterMs: SETTLE_MS, preferredMs: 20_000 })
-  expect(decision(alone, DOWN, { ...patient, aloneAfterMs: 1000 })).toMatchObject({ preferredMs: 20_000, unheard: [{ name: 'c' }] })
+  expect(decision(EMPTY, DOWN, waitForAll)).toMatchObject({ afterMs: SETTLE_MS, preferredMs: 20_000 })
+  expect(decision(alone, DOWN, { ...waitForAll, aloneAfterMs: 1000 })).toMatchObject({ preferredMs: 20_000, unheard: [{ name: 'c' }] })
   expect(decision(alone, DOWN, { waitForAllMs: Infinity })).toMatchObject({ preferredMs: Infinity })
-  for (const ready of [decision(EMPTY, alone, patient), decision(alone, DOWN, patient), decision(running(), DOWN, patient)])
+  for (const ready of [decision(EMPTY, alone, waitForAll), decision(alone, DOWN, waitForAll), decision(running(), DOWN, waitForAll)])
     expect([ready.afterMs, ready.preferredMs]).toEqual([0, undefined])
   expect(decision(EMPTY, { type: 'starting', hasData: true }, { aloneAfterMs: 0 })).toMatchObject(waits('c (c:1) is opening'))
 })

@@ -29,7 +29,7 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
   answerProbes?(): Promise<() => Promise<void>>
   readonly announceData?: Discovery['announceData']
   /** After this long the wait for all members ends early, so that a bootstrap still fits into the caller's deadline. Default: never. */
-  readonly hurryAfterMs?: number
+  readonly maxWaitForAllMs?: number
   /** Called repeatedly while there is no decision. Throws to give up. */
   onWaiting?(reason: string): void
   /** Reports a bootstrap without all members. Default: the log. */
@@ -77,8 +77,8 @@ async function requireRivalsGone(options: BootstrapOptions, stored: StoredIdenti
   const stopAnswering = options.lock === undefined ? undefined : await options.announceData?.()
   try {
     for (const untilMs = clock.now() + RIVAL_WAIT_MS; ; ) {
-      const asked = await Promise.all(rivals.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
-      const remaining = asked.filter(({ state }) => !hasLeftRival(stored, name, state))
+      const probed = await Promise.all(rivals.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
+      const remaining = probed.filter(({ state }) => !hasLeftRival(stored, name, state))
       if (remaining.length === 0) return await forgetRivals(options)
       if (remaining.some(({ state }) => state.type === 'running')) throw rivalError(directory, remaining)
       if (clock.now() >= untilMs) throw rivalError(directory, remaining, 'ran')
@@ -114,8 +114,8 @@ async function discover(options: BootstrapOptions): Promise<StartingPoint> {
 }
 
 async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
-  const { clock, hurryAfterMs = Infinity } = options
-  const hurryAtMs = clock.now() + hurryAfterMs
+  const { clock, maxWaitForAllMs = Infinity } = options
+  const waitEndsAtMs = clock.now() + maxWaitForAllMs
   const peers = options.peers.map((peer) => ({ ...peer, state: null as Peer['state'], dueMs: -Infinity }))
   let wake = (): void => undefined
   const refresh = async (peer: (typeof peers)[number]): Promise<void> => {
@@ -129,7 +129,7 @@ async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
     const { afterMs, preferredMs = 0 } = decision
     const nowMs = clock.now()
     if (afterMs !== held.afterMs || preferredMs !== held.preferredMs) held = { afterMs, preferredMs, sinceMs: nowMs }
-    if (nowMs - held.sinceMs >= Math.max(afterMs, nowMs >= hurryAtMs ? 0 : preferredMs)) return decision
+    if (nowMs - held.sinceMs >= Math.max(afterMs, nowMs >= waitEndsAtMs ? 0 : preferredMs)) return decision
     options.onWaiting?.(decision.reason)
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(POLL_MS, resolve)

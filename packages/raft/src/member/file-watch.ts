@@ -154,7 +154,7 @@ export class FileWatch implements FileSystem {
     const isAtPath = file.held?.status(path)?.isAtPath === true
     const canRestore = touch === 'unlinked' || file.canRewrite
     const restore = () => (isAtPath ? file.rewrite(this.#inner).then(() => true) : file.relink(this.#inner, this.#hold))
-    if (!canRestore || !(await this.#patiently(restore))) {
+    if (!canRestore || !(await this.#retryOnShortage(restore))) {
       file.isIgnored = true
       file.isLost = true
       this.#losses = Promise.all([this.#losses, handlers.onLost(path)])
@@ -165,7 +165,7 @@ export class FileWatch implements FileSystem {
     logger.warn({ file: path }, `repair: wrote ${path} again after another program had ${what} it; no data is lost`)
   }
 
-  async #patiently<Result>(work: () => Promise<Result>): Promise<Result> {
+  async #retryOnShortage<Result>(work: () => Promise<Result>): Promise<Result> {
     for (;;) {
       try {
         return await work()

@@ -5,7 +5,7 @@ import type { Peer } from './bootstrap-decision.js'
 import { growthChanges } from './growth.js'
 import type { Discovery, MemberPorts } from './options.js'
 import { recordRivals, rivalError } from './rival-record.js'
-import { isLastVoter, isProvisional, judge, peersToAsk, type Standing, type Verdict } from './rivals.js'
+import { isLastVoter, isProvisional, verdictOf, peersToProbe, type OwnCluster, type Verdict } from './rivals.js'
 
 const INTERVAL_MS = 1000
 /** A peer that has just called may be reopening its port. */
@@ -15,25 +15,25 @@ type Ports = MemberPorts & { readonly discovery: Discovery }
 
 export class RivalWatch {
   readonly #ports: Ports
-  readonly #standing: () => Standing
+  readonly #ownCluster: () => OwnCluster
   /** By name: the peers that called as members of the other cluster, and how many probes they have left unanswered since. */
   readonly #callers = new Map<string, { silences: number }>()
   #timer: Timer | null = null
   #onVerdict: ((verdict: Verdict) => void) | null = null
 
-  constructor(ports: Ports, standing: () => Standing) {
+  constructor(ports: Ports, ownCluster: () => OwnCluster) {
     this.#ports = ports
-    this.#standing = standing
+    this.#ownCluster = ownCluster
   }
 
   /** Whether this member stops if it finds another cluster. */
   get yields(): boolean {
-    return isProvisional(this.#ports, this.#standing().configuration)
+    return isProvisional(this.#ports, this.#ownCluster().configuration)
   }
 
   /** Whether this member can serve without the listed peers, and so must ask them first. */
   get servesAlone(): boolean {
-    return this.yields || isLastVoter(this.#ports, this.#standing().configuration)
+    return this.yields || isLastVoter(this.#ports, this.#ownCluster().configuration)
   }
 
   /** Calls `onVerdict` at most once. */
@@ -63,8 +63,8 @@ export class RivalWatch {
   async check(): Promise<Verdict | null> {
     const ports = this.#ports
     const callers = new Map(this.#callers)
-    const peers = await ask(ports, this.#standing())
-    const verdict = judge(ports, this.#standing(), peers)
+    const peers = await probe(ports, this.#ownCluster())
+    const verdict = verdictOf(ports, this.#ownCluster(), peers)
     for (const { name, state } of peers) {
       const caller = callers.get(name)
       if (caller === undefined) continue
@@ -90,8 +90,8 @@ export class RivalWatch {
   }
 }
 
-const ask = (ports: Ports, standing: Standing): Promise<readonly Peer[]> =>
-  Promise.all(peersToAsk(ports, standing).map(async (peer) => ({ ...peer, state: await ports.discovery.probe(peer.address) })))
+const probe = (ports: Ports, ownCluster: OwnCluster): Promise<readonly Peer[]> =>
+  Promise.all(peersToProbe(ports, ownCluster).map(async (peer) => ({ ...peer, state: await ports.discovery.probe(peer.address) })))
 
 /** Throws IDENTITY_MISMATCH if the stopped member is to grow and a listed peer already belongs to a cluster. */
 export async function refuseRivals({ discovery, ...rest }: MemberPorts, configuration: Configuration): Promise<void> {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { asMemberId, type Configuration, foundingConfiguration } from '../types.js'
 import type { ClusterView, ListedMember } from './cluster-view.js'
-import { judge, peersToAsk, type RivalPorts, type Standing } from './rivals.js'
+import { verdictOf, peersToProbe, type RivalPorts, type OwnCluster } from './rivals.js'
 
 const [SINGLE, LISTED] = [1, 2]
 const member = (name: string, id: number) => ({ id: asMemberId(id), name, address: `${name}:1`, clientAddress: '' })
@@ -18,7 +18,7 @@ const portsOf = (own: typeof a, clusterId: number): RivalPorts => ({
   growth: { formerName: 'default', listedClusterId: LISTED },
   discovery: { peers: [a, b, c].filter(({ name }) => name !== own.name), addresses: [own.address] },
 })
-const standing = (voters: (typeof a)[], learners: (typeof a)[] = [], more: Partial<Configuration> = {}): Standing => ({
+const ownCluster = (voters: (typeof a)[], learners: (typeof a)[] = [], more: Partial<Configuration> = {}): OwnCluster => ({
   configuration: { ...foundingConfiguration(voters), members: [...voters, ...learners], learners: learners.map(({ id }) => id), ...more },
   established: true,
   hasMet: () => false,
@@ -28,30 +28,30 @@ const at = (peer: typeof a, view: Partial<ClusterView>) => ({
   state: { type: 'running', clusterId: LISTED, kind: 'store', established: true, members: [], ...view } as const,
 })
 
-const growing = standing([grown], [b, c])
+const growing = ownCluster([grown], [b, c])
 const bootstrapped = { members: [...listed('voter', false, a, b), ...listed('voter', true, c)] }
 const growingView = { clusterId: SINGLE, members: [...listed('voter', false, grown), ...listed('learner', false, b, c)] }
 
 it('stops a growing node for a cluster at a listed address, and names every member that is known to be in it', () => {
-  expect(judge(portsOf(grown, SINGLE), growing, [at(b, bootstrapped)])).toEqual({ type: 'rival', peers: [b, c] })
-  expect(judge(portsOf(grown, SINGLE), growing, [at(b, growingView)])).toBeNull()
+  expect(verdictOf(portsOf(grown, SINGLE), growing, [at(b, bootstrapped)])).toEqual({ type: 'rival', peers: [b, c] })
+  expect(verdictOf(portsOf(grown, SINGLE), growing, [at(b, growingView)])).toBeNull()
 })
 
 it('lets a node grow beside members without an election, unless they are a majority', () => {
   const [atB, atC] = [at(b, { ...bootstrapped, established: false }), at(c, { ...bootstrapped, established: false })]
-  expect(judge(portsOf(grown, SINGLE), growing, [atB])).toBeNull()
-  expect(judge(portsOf(grown, SINGLE), growing, [atB, atC])).toMatchObject({ type: 'rival' })
+  expect(verdictOf(portsOf(grown, SINGLE), growing, [atB])).toBeNull()
+  expect(verdictOf(portsOf(grown, SINGLE), growing, [atB, atC])).toMatchObject({ type: 'rival' })
 })
 
 it('distinguishes a second single node from a lagging learner, although both have the same cluster id', () => {
   const named = (name: string) => at(b, { clusterId: SINGLE, members: listed('voter', false, member(name, 9)) })
-  expect(judge(portsOf(grown, SINGLE), growing, [named('b')])).toMatchObject({ type: 'rival' })
-  expect(judge(portsOf(grown, SINGLE), growing, [named('default')])).toBeNull()
-  expect(judge(portsOf(grown, SINGLE), standing([member('default', 9)]), [named('default')])).toMatchObject({ type: 'rival' })
+  expect(verdictOf(portsOf(grown, SINGLE), growing, [named('b')])).toMatchObject({ type: 'rival' })
+  expect(verdictOf(portsOf(grown, SINGLE), growing, [named('default')])).toBeNull()
+  expect(verdictOf(portsOf(grown, SINGLE), ownCluster([member('default', 9)]), [named('default')])).toMatchObject({ type: 'rival' })
 })
 
 it('stops a bootstrapped cluster only for a growing node that does not stop itself', () => {
-  const verdict = (view: Partial<ClusterView>) => judge(portsOf(b, LISTED), standing([a, b, c]), [at(a, view)])
+  const verdict = (view: Partial<ClusterView>) => verdictOf(portsOf(b, LISTED), ownCluster([a, b, c]), [at(a, view)])
   expect(verdict({ ...growingView, yields: true })).toBeNull()
   expect(verdict(growingView)).toEqual({ type: 'rival', peers: [a] })
 })
@@ -61,28 +61,28 @@ it.each([
   ['the same names at other addresses', listed('learner', false, { ...b, address: 'elsewhere:1' })],
   ['the same list and another token', listed('voter', false, a, b, c)],
 ])('ignores a stray node with %s', (_, members) => {
-  expect(judge(portsOf(b, LISTED), standing([a, b, c]), [at(a, { clusterId: 5, members })])).toBeNull()
+  expect(verdictOf(portsOf(b, LISTED), ownCluster([a, b, c]), [at(a, { clusterId: 5, members })])).toBeNull()
 })
 
 it('does not stop a recovered member for the cluster that it was recovered from', () => {
-  const recovered = standing([a], [], { removed: [b.id, c.id] })
+  const recovered = ownCluster([a], [], { removed: [b.id, c.id] })
   for (const met of [true, undefined])
     for (const role of ['voter', 'learner'])
-      expect(judge(portsOf(a, 5), recovered, [at(b, { members: listed(role, met, a, b, c) })])).toBeNull()
-  expect(judge(portsOf(a, 5), recovered, [at(b, { members: listed('voter', false, b) })])).toBeNull()
-  expect(judge(portsOf(a, 5), recovered, [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
+      expect(verdictOf(portsOf(a, 5), recovered, [at(b, { members: listed(role, met, a, b, c) })])).toBeNull()
+  expect(verdictOf(portsOf(a, 5), recovered, [at(b, { members: listed('voter', false, b) })])).toBeNull()
+  expect(verdictOf(portsOf(a, 5), recovered, [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
 })
 
 it('invites a member without an election into the cluster that lists it', () => {
-  const unused = { ...standing([a, b, c]), established: false }
-  expect(judge(portsOf(b, LISTED), unused, [at(a, growingView)])).toMatchObject({ type: 'invited', id: b.id })
+  const unused = { ...ownCluster([a, b, c]), established: false }
+  expect(verdictOf(portsOf(b, LISTED), unused, [at(a, growingView)])).toMatchObject({ type: 'invited', id: b.id })
 })
 
 it('asks only peers that can be in another cluster', () => {
   const ports = portsOf(grown, SINGLE)
-  expect(peersToAsk(ports, growing)).toEqual([b, c])
-  expect(peersToAsk(ports, { ...standing([grown, b, c]), hasMet: (id) => id === b.id })).toEqual([c])
-  expect(peersToAsk(ports, { ...standing([grown, b], [c]), hasMet: (id) => id === b.id })).toEqual([])
-  expect(peersToAsk(ports, standing([grown], [], { removed: [b.id, c.id] }))).toEqual([b, c])
-  expect(peersToAsk(ports, standing([grown, member('d', 4)], [], { removed: [b.id, c.id] }))).toEqual([])
+  expect(peersToProbe(ports, growing)).toEqual([b, c])
+  expect(peersToProbe(ports, { ...ownCluster([grown, b, c]), hasMet: (id) => id === b.id })).toEqual([c])
+  expect(peersToProbe(ports, { ...ownCluster([grown, b], [c]), hasMet: (id) => id === b.id })).toEqual([])
+  expect(peersToProbe(ports, ownCluster([grown], [], { removed: [b.id, c.id] }))).toEqual([b, c])
+  expect(peersToProbe(ports, ownCluster([grown, member('d', 4)], [], { removed: [b.id, c.id] }))).toEqual([])
 })

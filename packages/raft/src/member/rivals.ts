@@ -23,7 +23,7 @@ export type RivalPorts = Pick<MemberPorts, 'identity' | 'name' | 'members' | 'gr
 }
 
 /** What a member knows about its own cluster. */
-export interface Standing {
+export interface OwnCluster {
   readonly configuration: Configuration
   /** Whether this member has seen an election. */
   readonly established: boolean
@@ -56,11 +56,11 @@ export const isGrowing = (ports: RivalPorts, configuration: Configuration): bool
   ports.growth !== undefined && isProvisional(ports, configuration) && configuration.voters.every((id) => id === ports.identity.memberId)
 
 /** The listed peers that may be in another cluster. None, once the cluster is complete. */
-export function peersToAsk(ports: RivalPorts, standing: Standing): readonly ListedPeer[] {
-  const { configuration, established } = standing
+export function peersToProbe(ports: RivalPorts, ownCluster: OwnCluster): readonly ListedPeer[] {
+  const { configuration, established } = ownCluster
   const { peers } = ports.discovery
   if (!established || isProvisional(ports, configuration) || isLastVoter(ports, configuration)) return peers
-  const unmet = configuration.members.filter(({ id }) => configuration.voters.includes(id) && !standing.hasMet(id))
+  const unmet = configuration.members.filter(({ id }) => configuration.voters.includes(id) && !ownCluster.hasMet(id))
   return peers.filter(({ name }) => unmet.some((member) => member.name === name))
 }
 
@@ -81,8 +81,8 @@ function entryIn({ name, discovery: { addresses, sameAddress = Object.is } }: Ri
   return view.members.findLast((member) => member.name === name && addresses.some((own) => sameAddress(own, member.address)))
 }
 
-export function judge(ports: RivalPorts, standing: Standing, peers: readonly Peer[]): Verdict | null {
-  const { configuration } = standing
+export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: readonly Peer[]): Verdict | null {
+  const { configuration } = ownCluster
   const others = peers.flatMap(({ state, ...peer }) =>
     state?.type === 'running' && isOtherCluster(ports, configuration, state) ? [{ ...peer, state }] : [],
   )
@@ -90,7 +90,7 @@ export function judge(ports: RivalPorts, standing: Standing, peers: readonly Pee
   if (isGrowing(ports, configuration)) {
     // Members without an election can still join this cluster, unless they are enough to elect a leader.
     const isMajority = 2 * namesOf(others).size > namesOf(ports.discovery.peers).size + 1
-    return rivalry(ports, isMajority ? others : established)
+    return rivalVerdict(ports, isMajority ? others : established)
   }
   const expecting = established.flatMap((peer) => {
     const entry = entryIn(ports, peer.state)
@@ -99,13 +99,13 @@ export function judge(ports: RivalPorts, standing: Standing, peers: readonly Pee
     return entry !== undefined && isUnmet ? [{ ...peer, entry }] : []
   })
   const inviting = expecting.filter(({ entry }) => entry.role === 'learner')
-  if (!standing.established) return inviting[0] === undefined ? null : { type: 'invited', peer: inviting[0], id: inviting[0].entry.id }
-  const strangers = expecting.filter(({ entry }) => entry.met === false)
-  if (isLastVoter(ports, configuration)) return rivalry(ports, strangers)
-  return rivalry(ports, isProvisional(ports, configuration) ? expecting : inviting.filter(({ state }) => state.yields !== true))
+  if (!ownCluster.established) return inviting[0] === undefined ? null : { type: 'invited', peer: inviting[0], id: inviting[0].entry.id }
+  const neverMet = expecting.filter(({ entry }) => entry.met === false)
+  if (isLastVoter(ports, configuration)) return rivalVerdict(ports, neverMet)
+  return rivalVerdict(ports, isProvisional(ports, configuration) ? expecting : inviting.filter(({ state }) => state.yields !== true))
 }
 
-function rivalry({ discovery }: RivalPorts, rivals: readonly Running[]): Verdict | null {
+function rivalVerdict({ discovery }: RivalPorts, rivals: readonly Running[]): Verdict | null {
   if (rivals.length === 0) return null
   const met = rivals.flatMap(({ state }) => state.members.filter((member) => member.met === true))
   const isRival = ({ name, address }: ListedPeer): boolean =>

@@ -16,7 +16,7 @@ export interface HeldFile {
 /** `unlinked`: removed or replaced, with its bytes intact. `changed`: cut or overwritten in place. */
 export type Touch = 'unlinked' | 'changed'
 
-interface Piece {
+interface Extent {
   readonly position: number
   readonly bytes: Uint8Array
 }
@@ -47,11 +47,11 @@ export class WatchedFile {
   #size = 0
   #contents: Uint8Array | null = null
   /** The beginnings of the last two writes. In the log, the last is a sync marker that the next batch overwrites. */
-  #recent: Piece[] = []
+  #recent: Extent[] = []
   /** Pieces from before the last inspection. An older copy of the file lacks them, whatever has been written to it since. */
-  #samples: Piece[] = []
+  #samples: Extent[] = []
   /** The writes since a copy began. */
-  #journal: Piece[] | null = null
+  #journal: Extent[] | null = null
 
   constructor(path: string) {
     this.path = path
@@ -87,7 +87,8 @@ export class WatchedFile {
   }
 
   write(writer: FileHandle, position: number, data: Uint8Array): void {
-    const isApart = (piece: Piece): boolean => piece.position >= position + data.length || piece.position + piece.bytes.length <= position
+    const isApart = (extent: Extent): boolean =>
+      extent.position >= position + data.length || extent.position + extent.bytes.length <= position
     // Before the write, because one that fails may have changed any part of its range.
     if (!this.#samples.every(isApart)) this.#samples = this.#samples.filter(isApart)
     this.#recent = this.#recent.filter(isApart)
@@ -105,12 +106,12 @@ export class WatchedFile {
     const status = this.busy > 0 || this.isIgnored ? null : held?.status(this.path)
     if (held === null || status === null || status === undefined) return null
     const contents = this.#contents
-    const pieces = contents === null ? [...this.#samples, ...this.#recent] : [{ position: 0, bytes: contents }]
-    const differs = ({ position, bytes }: Piece): boolean => {
+    const extents = contents === null ? [...this.#samples, ...this.#recent] : [{ position: 0, bytes: contents }]
+    const differs = ({ position, bytes }: Extent): boolean => {
       const found = held.read(position, bytes.length)
       return found !== null && !bytes.every((byte, at) => byte === found[at])
     }
-    const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || pieces.some(differs)
+    const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || extents.some(differs)
     if (isChanged || this.isLost) return 'changed'
     if (this.#recent.length > 1) this.#samples = [...this.#recent]
     return status.isAtPath ? null : 'unlinked'
@@ -141,7 +142,7 @@ export class WatchedFile {
     if (await fileSystem.exists(temporary)) await fileSystem.remove(temporary)
     let spare = await fileSystem.open(temporary, 'create')
     const copy = spare
-    const journal: Piece[] = []
+    const journal: Extent[] = []
     this.#journal = journal
     let isComplete = false
     try {

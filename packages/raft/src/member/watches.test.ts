@@ -43,23 +43,23 @@ describe('watchRemoval', () => {
         return { [Symbol.dispose]: () => void set.delete(listener) }
       },
     }
-    const tell = (event: { readonly type: string; readonly index: LogIndex; readonly configuration?: Configuration }) => {
+    const emit = (event: { readonly type: string; readonly index: LogIndex; readonly configuration?: Configuration }) => {
       for (const listener of [...(listeners.get(event.type) ?? [])]) listener(event as never)
     }
     const clock = new ManualClock()
     let reports = 0
     watchRemoval(replica, clock, 100, () => reports++)
-    const membership = (index: number, configuration: Configuration) => tell({ type: 'membership', index: asIndex(index), configuration })
+    const membership = (index: number, configuration: Configuration) => emit({ type: 'membership', index: asIndex(index), configuration })
     const without: Configuration = { ...foundingConfiguration([]), removed: [id] }
     membership(5, without)
     membership(4, foundingConfiguration([]))
     commitIndex = asIndex(6)
-    tell({ type: 'commit', index: commitIndex })
+    emit({ type: 'commit', index: commitIndex })
     expect(clock.pending).toBe(0)
     membership(7, without)
     expect(clock.pending).toBe(0)
     commitIndex = asIndex(7)
-    tell({ type: 'commit', index: commitIndex })
+    emit({ type: 'commit', index: commitIndex })
     expect(clock.pending).toBe(1)
     clock.advance(100)
     expect(reports).toBe(1)

@@ -37,47 +37,47 @@ describe('Fence', () => {
 })
 
 it('a leader that a fence deposes campaigns at once', () => {
-  const lone = new IsolatedCore().lead()
+  const node = new IsolatedCore().lead()
   const fence = new Fence(asMemberId(3), NONCE)
   fence.receive(heartbeatFrom(1, 1))
   fence.receive(answer(1))
-  lone.receive(fence.next(true) as Message)
-  expect([lone.core.role, lone.core.term]).toEqual(['preCandidate', 2])
+  node.receive(fence.next(true) as Message)
+  expect([node.core.role, node.core.term]).toEqual(['preCandidate', 2])
 })
 
 it('the leader does not count the fenced member in the majority', () => {
-  const lone = new IsolatedCore().lead()
-  lone.receive(ackFrom(2, 1, 1))
-  lone.outbox()
+  const node = new IsolatedCore().lead()
+  node.receive(ackFrom(2, 1, 1))
+  node.outbox()
   const fence = new Fence(asMemberId(3), 77)
   fence.receive(heartbeatFrom(1, 1))
-  lone.receive(fence.next(true) as Message)
-  expect(lone.outbox().map(({ type }) => type)).toEqual(['heartbeat', 'heartbeat'])
+  node.receive(fence.next(true) as Message)
+  expect(node.outbox().map(({ type }) => type)).toEqual(['heartbeat', 'heartbeat'])
 })
 
 describe('a member with a vote floor', () => {
   function afterReset(): IsolatedCore {
-    const lone = new IsolatedCore({ term: 6, votedFor: 2 })
-    lone.core = new RaftCore({ id: SELF, random: { next: () => 0 } }, { ...lone.disk.recover(), voteFloor: asTerm(6) }, 0)
-    return lone
+    const node = new IsolatedCore({ term: 6, votedFor: 2 })
+    node.core = new RaftCore({ id: SELF, random: { next: () => 0 } }, { ...node.disk.recover(), voteFloor: asTerm(6) }, 0)
+    return node
   }
 
   it.each([
     [5, false],
     [6, true],
   ])('answers a candidate whose log ends in term %i with %s', (term, granted) => {
-    const lone = afterReset()
-    lone.receive(voteRequest(3, 7, { last: [100, term] }))
-    expect(lone.last('requestVoteResponse').granted).toBe(granted)
+    const node = afterReset()
+    node.receive(voteRequest(3, 7, { last: [100, term] }))
+    expect(node.last('requestVoteResponse').granted).toBe(granted)
   })
 
   it.each([
     [5, 'follower'],
     [6, 'preCandidate'],
   ])('with a log up to term %i is a %s after an election timeout', (term, role) => {
-    const lone = afterReset()
-    lone.receive(appendFrom(2, 6, { terms: [term] }))
-    lone.tick(10_000)
-    expect(lone.core.role).toBe(role)
+    const node = afterReset()
+    node.receive(appendFrom(2, 6, { terms: [term] }))
+    node.tick(10_000)
+    expect(node.core.role).toBe(role)
   })
 })

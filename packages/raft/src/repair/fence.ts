@@ -20,17 +20,17 @@
 import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
 import { asTerm, type MemberId, type Term } from '../types.js'
 
-interface Reign {
+interface Leadership {
   readonly term: Term
   readonly leader: MemberId
 }
 
 export class Fence {
   /** The result of step 3. */
-  result: Reign | null = null
+  result: Leadership | null = null
   readonly #id: MemberId
   readonly #nonce: number
-  #heard: Reign | null = null
+  #heard: Leadership | null = null
   #confirmed: Term | null = null
 
   constructor(id: MemberId, nonce: number) {

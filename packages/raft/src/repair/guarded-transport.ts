@@ -16,7 +16,7 @@ import { hasRule, RULE_VERSIONS } from '../version-rules.js'
 import { type DiskSpace, isDiskFull } from './disk-space.js'
 import type { MemberFiles } from './files.js'
 import { decodeRepairMessage, isRepairMessage, type Position, type RepairMessage, sendRepairMessage, tryDecode } from './messages.js'
-import { detectRollback, isBeyond, NOWHERE, savePositions } from './peer-positions.js'
+import { detectRollback, isBeyond, NO_POSITION, savePositions } from './peer-positions.js'
 import { FetchServer } from './salvage.js'
 
 /** Least time between two reports, and between two saves. An idle cluster does neither. */
@@ -190,18 +190,18 @@ export class GuardedTransport implements Transport {
 
   #handle(from: MemberId, message: RepairMessage): void {
     const { positions, nonce, clock } = this.#parts
-    const known = positions.get(from) ?? NOWHERE
+    const known = positions.get(from) ?? NO_POSITION
     if (message.kind === 'safeNames') this.#useSafeNames()
     if (message.kind === 'fetch') this.#server.serve(from, message)
     if (message.kind === 'recall') sendRepairMessage(this.#inner, from, { kind: 'recalled', nonce: message.nonce, position: known })
-    if (message.kind === 'recalled' && message.nonce === nonce && !this.#agreed.has(from)) this.#judge(from, message.position)
+    if (message.kind === 'recalled' && message.nonce === nonce && !this.#agreed.has(from)) this.#checkRollback(from, message.position)
     if (message.kind === 'position' && isBeyond(message.position, known) && this.#peers.includes(from)) {
       positions.set(from, message.position)
       this.#nextSave ??= clock.setTimer(Math.max(0, this.#savedMs + SAVE_MS - clock.now()), () => this.#save())
     }
   }
 
-  #judge(peer: MemberId, remembered: Position): void {
+  #checkRollback(peer: MemberId, remembered: Position): void {
     const rollback = detectRollback(this.#parts.files.directory, this.#startedAt, peer, remembered)
     if (rollback !== null) return this.#handlers?.onExpelled?.(rollback)
     this.#agreed.add(peer)

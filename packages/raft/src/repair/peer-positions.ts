@@ -17,7 +17,7 @@ const NAME = 'peer-positions'
 const FORMAT = 1
 
 /** The position of a peer that has never reported. */
-export const NOWHERE: Position = { term: 0, sequence: 0 }
+export const NO_POSITION: Position = { term: 0, sequence: 0 }
 
 export const isBeyond = (a: Position, b: Position): boolean => (a.term - b.term || a.sequence - b.sequence) > 0
 

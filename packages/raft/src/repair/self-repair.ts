@@ -160,7 +160,7 @@ export class SelfRepair {
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
       // An interrupted first start looks like the last remains of a store, which must not be replaced by an empty one.
       const otherwise = options.createTransport === null ? '' : ' A member of a cluster needs balsactl member replace.'
-      const hint = `${this.#lastResort} If this member has never finished starting, move the directory away and start it again.${otherwise}`
+      const hint = `${this.#fallbackHint} If this member has never finished starting, move the directory away and start it again.${otherwise}`
       throw unrepairable(damage, 'the identity file is missing', hint)
     }
     await this.remember(damage)
@@ -173,7 +173,7 @@ export class SelfRepair {
   }
 
   /** Only a store can be salvaged. */
-  get #lastResort(): string {
+  get #fallbackHint(): string {
     return this.#options.dropDamagedHistory === undefined ? KEEP_HINT : SALVAGE_HINT
   }
 
@@ -190,7 +190,7 @@ export class SelfRepair {
     const hasPeers = membership.newest === null ? options.expectsPeers === true : membership.newest.members.length !== 1
     const isAlone = createTransport === null || (!hasPeers && !peers.hasOthersThan([]))
     if (this.#recent.length >= MAX_REPAIRS) {
-      const hint = isAlone ? `${this.#lastResort} ${DISK_HINT}` : 'Check the disk, then run balsactl member replace.'
+      const hint = isAlone ? `${this.#fallbackHint} ${DISK_HINT}` : 'Check the disk, then run balsactl member replace.'
       throw unrepairable(damage, `the damage came back after ${MAX_REPAIRS} repairs`, hint)
     }
     const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
@@ -200,7 +200,7 @@ export class SelfRepair {
     if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
     const own = isLost || hasPeers ? null : await this.#withSpace(() => this.#fromOwnFiles(files, isAlone && mayReopen), signal)
     if (own !== null) return own
-    if (isAlone) throw unrepairable(damage, 'there is no other member', this.#lastResort)
+    if (isAlone) throw unrepairable(damage, 'there is no other member', this.#fallbackHint)
     const log = isLost ? null : await findIntactLog(files)
     const transport = createTransport(identity, peers)
     const ownVersion = options.maxClusterVersion ?? PEER_PROTOCOL.max
@@ -263,7 +263,7 @@ export class SelfRepair {
     let next = first
     // Looked for at most once, because that reads the whole state.
     let values: StateDamage | null | undefined
-    for (let round = 1; !session.isHopeless; round++) {
+    for (let round = 1; !session.shouldGiveUp; round++) {
       const batch = next
       if (values === undefined && batch === null && session.isStuck) values = await files.statePatcher?.findDamage()
       session.round(values ? { ...NO_ENTRIES, values: values.request } : batch?.request)

@@ -22,7 +22,7 @@ import {
   sendRepairMessage,
   tryDecode,
 } from './messages.js'
-import { detectRollback, loadPositions, NOWHERE } from './peer-positions.js'
+import { detectRollback, loadPositions, NO_POSITION } from './peer-positions.js'
 import { FetchServer, type SalvagedMembership } from './salvage.js'
 import { StateClient } from './state-client.js'
 import { STATE_METHOD } from './state-messages.js'
@@ -34,7 +34,7 @@ const PATCH_ROUNDS = 8
 /** The same for a fetch, while a peer may be able to send its state. A transfer takes no rounds. */
 const FETCH_ROUNDS = 40
 /** Rounds that the other damaged members get to repair themselves. */
-const HOPELESS_ROUNDS = 60
+const GIVE_UP_ROUNDS = 60
 export const NO_ENTRIES: Fetch = { kind: 'fetch', from: 0, count: 0 }
 
 interface SessionOptions {
@@ -67,7 +67,7 @@ export class RepairSession {
   #expelled: BalsaError | null = null
   #rounds = 0
   #majorityRounds = 0
-  #hopelessRounds = 0
+  #giveUpRounds = 0
 
   constructor(files: MemberFiles, transport: Transport, options: SessionOptions) {
     const { membership, ownVersion } = options
@@ -86,7 +86,7 @@ export class RepairSession {
   async start(): Promise<void> {
     this.#positions = await loadPositions(this.#files)
     const members = this.#membership.newest?.members ?? []
-    for (const { id } of members) this.#meet(id)
+    for (const { id } of members) this.#addPeer(id)
     this.#transport.setPeers(members)
     return this.#transport.start({
       onMessage: (from, bytes) => this.#receive(from, bytes),
@@ -94,12 +94,12 @@ export class RepairSession {
     })
   }
 
-  #meet(peer: MemberId): void {
+  #addPeer(peer: MemberId): void {
     if (peer !== this.#id && !this.#peers.has(peer)) this.#peers.set(peer, null)
   }
 
   #receive(from: MemberId, bytes: Uint8Array): void {
-    this.#meet(from)
+    this.#addPeer(from)
     if (isRepairMessage(bytes)) {
       const message = tryDecode(decodeRepairMessage, bytes)
       if (message !== null) this.#handle(from, message)
@@ -119,7 +119,7 @@ export class RepairSession {
     if (message.kind === 'fetched') this.#peers.set(from, message)
     // A peer that has just started listens to this member only after the answer.
     if (message.kind === 'recall') {
-      sendRepairMessage(this.#transport, from, { ...message, kind: 'recalled', position: this.#positions.get(from) ?? NOWHERE })
+      sendRepairMessage(this.#transport, from, { ...message, kind: 'recalled', position: this.#positions.get(from) ?? NO_POSITION })
     }
     if (message.kind === 'recalled' && message.nonce === this.#nonce && this.#position !== null) {
       this.rollback ??= detectRollback(this.#files.directory, this.#position, from, message.position)
@@ -156,7 +156,7 @@ export class RepairSession {
         sendRepairMessage(this.#transport, peer, { kind: 'recall', nonce: this.#nonce })
     }
     if (this.#fence.hasMajority) this.#majorityRounds++
-    this.#hopelessRounds = this.#lacksMajority() || this.lacksBase ? this.#hopelessRounds + 1 : 0
+    this.#giveUpRounds = this.#lacksMajority() || this.lacksBase ? this.#giveUpRounds + 1 : 0
     const message = this.#fence.next(!this.lacksBase && !this.#keepsLog && (request.count === 0 || this.#majorityRounds > PATCH_ROUNDS))
     if (message !== null) this.#transport.send(message.to, 'control', encodeMessage(message))
   }
@@ -182,11 +182,11 @@ export class RepairSession {
   }
 
   progressed(): void {
-    this.#hopelessRounds = 0
+    this.#giveUpRounds = 0
   }
 
-  get isHopeless(): boolean {
-    return this.#hopelessRounds > HOPELESS_ROUNDS
+  get shouldGiveUp(): boolean {
+    return this.#giveUpRounds > GIVE_UP_ROUNDS
   }
 
   /** The others have had some time to show a majority, and have not. */

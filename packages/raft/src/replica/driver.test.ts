@@ -237,21 +237,21 @@ describe('one iteration of the driver', () => {
       deliver(2, encodeMessage(heartbeat()))
       await turn()
     }
-    const questions = (): number => kinds().filter((kind) => kind === 'read').length
+    const readCount = (): number => kinds().filter((kind) => kind === 'read').length
     core.role = 'follower'
     await applied(1)
-    expect(questions(), 'nobody watches').toBe(0)
+    expect(readCount(), 'nobody watches').toBe(0)
     machine.watched = true
     await applied(2)
     await applied(3)
-    expect(questions()).toBe(1)
+    expect(readCount()).toBe(1)
     await clock.advanceAsync(DEFAULT_HEARTBEAT_INTERVAL_MS / 2)
     await applied(4)
-    expect(questions()).toBe(2)
+    expect(readCount()).toBe(2)
     core.role = 'leader'
     await clock.advanceAsync(DEFAULT_HEARTBEAT_INTERVAL_MS / 2)
     await applied(5)
-    expect(questions(), 'a leader sends no ReadIndex request').toBe(2)
+    expect(readCount(), 'a leader sends no ReadIndex request').toBe(2)
   })
 
   it('serves load requests of the core from storage', async () => {

@@ -24,35 +24,35 @@ const effect = (from: number, to: number): PersistEffect => ({
 
 describe('the durable end of the log', () => {
   it('advances as writes complete, and moves back when entries are overwritten', () => {
-    const told: number[] = []
-    const end = new DurableEnd(asIndex(4), (index) => told.push(index))
+    const reported: number[] = []
+    const end = new DurableEnd(asIndex(4), (index) => reported.push(index))
     end.begun(effect(5, 7))
     end.begun(effect(8, 9))
     end.begun({ ...effect(1, 0), sequence: 2 })
     end.ended()
-    expect(told).toEqual([4, 7])
+    expect(reported).toEqual([4, 7])
     end.ended()
     end.ended()
-    expect(told).toEqual([4, 7, 9])
+    expect(reported).toEqual([4, 7, 9])
     end.begun(effect(6, 6))
-    expect(told.at(-1)).toBe(5)
+    expect(reported.at(-1)).toBe(5)
     end.begun(effect(7, 12))
     end.ended()
-    expect(told.at(-1)).toBe(6)
+    expect(reported.at(-1)).toBe(6)
     end.begun(effect(8, 8))
     end.ended()
-    expect(told.at(-1)).toBe(7)
+    expect(reported.at(-1)).toBe(7)
     end.ended()
-    expect(told.at(-1)).toBe(8)
+    expect(reported.at(-1)).toBe(8)
   })
 
   it('resets when a snapshot is installed', () => {
-    const told: number[] = []
-    const end = new DurableEnd(asIndex(4), (index) => told.push(index))
+    const reported: number[] = []
+    const end = new DurableEnd(asIndex(4), (index) => reported.push(index))
     const meta = { index: asIndex(90), term: asTerm(2), timeMs: 0, configuration: {} as never, sizeBytes: 1, checksum: 1 }
     end.begun({ ...effect(1, 0), installSnapshot: meta })
-    expect(told.at(-1)).toBe(0)
+    expect(reported.at(-1)).toBe(0)
     end.ended()
-    expect(told.at(-1)).toBe(90)
+    expect(reported.at(-1)).toBe(90)
   })
 })

@@ -95,12 +95,12 @@ describe('proposal table', () => {
   it('distinguishes terms when leadership is lost and regained within one iteration', async () => {
     const old = add()
     accept(5, 1)
-    const young = add()
+    const recent = add()
     accept(6, 2)
     table.leadershipEnded(asTerm(2), asIndex(4))
     expect(await codeOf(old)).toBe('LEADERSHIP_LOST/unknown')
     table.settle(asIndex(6), asTerm(2), 'young')
-    expect(await codeOf(young)).toBe('resolved')
+    expect(await codeOf(recent)).toBe('resolved')
   })
 
   it('reports an unknown outcome for proposals that an installed snapshot covers', async () => {

@@ -62,7 +62,7 @@ export class ReadTable {
   readonly #guards: CallGuards
   readonly #maxPending: number
   #queue: PendingRead[] = []
-  #asked = new NumberMap<readonly PendingRead[]>()
+  #submitted = new NumberMap<readonly PendingRead[]>()
   #confirmed: Confirmed[] = []
   #nextRef = 1
   #pending = 0
@@ -134,15 +134,15 @@ export class ReadTable {
     this.#queue = []
     if (waiting.length === 0) return null
     const ref = this.#nextRef++
-    this.#asked.set(ref, waiting)
+    this.#submitted.set(ref, waiting)
     return ref
   }
 
   outcomes(outcomes: readonly ReadOutcome[], describe: DescribeMember): void {
     for (const outcome of outcomes) {
-      const reads = this.#asked.get(outcome.ref)
+      const reads = this.#submitted.get(outcome.ref)
       if (reads === undefined) continue
-      this.#asked.delete(outcome.ref)
+      this.#submitted.delete(outcome.ref)
       if ('refused' in outcome) {
         const error = refusalError(outcome.refused, outcome.leaderId, describe)
         for (const read of reads) this.fail(read, error)
@@ -177,9 +177,9 @@ export class ReadTable {
 
   /** Fails every read that waits for the leader or for the apply loop. */
   refuseLinearizable(error: BalsaError): void {
-    const all = [...this.#queue, ...this.#asked.values().flat(), ...this.#confirmed.flatMap(({ reads }) => reads)]
+    const all = [...this.#queue, ...this.#submitted.values().flat(), ...this.#confirmed.flatMap(({ reads }) => reads)]
     this.#queue = []
-    this.#asked = new NumberMap()
+    this.#submitted = new NumberMap()
     this.#confirmed = []
     for (const read of all) this.fail(read, error)
   }

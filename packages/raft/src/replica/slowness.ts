@@ -66,7 +66,7 @@ export class SlownessMeter {
   /** Evaluates the window if it has ended, and returns whether it has. A pause of any length counts as one window. */
   advance(nowMs: number): boolean {
     if (nowMs - this.#windowBeganMs < this.#policy.windowMs) return false
-    const slow = this.#judge(nowMs)
+    const slow = this.#slowReason(nowMs)
     this.#windowBeganMs = nowMs
     this.#writes = 0
     this.#writesMs = 0
@@ -77,7 +77,7 @@ export class SlownessMeter {
   }
 
   /** Returns why the window was slow, false if it was not, or null if nothing was measured. */
-  #judge(nowMs: number): string | false | null {
+  #slowReason(nowMs: number): string | false | null {
     const { slowDiskMs, slowTimerMs } = this.#policy
     let writes = this.#writes
     let writesMs = this.#writesMs

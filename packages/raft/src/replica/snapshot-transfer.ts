@@ -116,20 +116,20 @@ export class SnapshotSender {
 
   /** Prepares a state that can be sent, and reports it to the core. Null if the snapshot file can be sent as it is. */
   #prepare({ peer, meta }: SnapshotRead): Promise<void> | null {
-    const tell = (input: Input): void => {
+    const input = (input: Input): void => {
       if (!this.#stopped) this.#hooks.input(input)
     }
     // The core restarts the transfer with the latest snapshot.
-    const again = (): void => tell({ type: 'snapshotReadFailed', peer })
+    const again = (): void => input({ type: 'snapshotReadFailed', peer })
     if (this.#sharing?.isEnabled() === true) {
       return this.#sharing
         .open(peer)
-        .then((offered) => (offered === null ? again() : tell({ type: 'snapshotOffered', peer, meta: offered })))
+        .then((offered) => (offered === null ? again() : input({ type: 'snapshotOffered', peer, meta: offered })))
     }
     const whole = this.#hooks.wholeInsteadOf(meta)
     // The core does not learn of a snapshot that replaced another at the same index.
     const offer = (taken: SnapshotMeta): void =>
-      taken.index === meta.index && !isSameSnapshot(taken, meta) ? tell({ type: 'snapshotOffered', peer, meta: taken }) : again()
+      taken.index === meta.index && !isSameSnapshot(taken, meta) ? input({ type: 'snapshotOffered', peer, meta: taken }) : again()
     return whole === null ? null : whole.then(offer, again)
   }
 

@@ -41,7 +41,7 @@ interface Monitored {
 }
 
 /** Counts the consecutive checks that found an activity waiting at the same position. Null is the position of one that does not wait. */
-class Standstill {
+class StallCounter {
   #position: number | null = null
   #checks = 0
 
@@ -59,8 +59,8 @@ export class StallMonitor {
   readonly #member: Monitored
   readonly #clock: Clock
   readonly #options: ResolvedReplicaOptions
-  readonly #log = new Standstill()
-  readonly #apply = new Standstill()
+  readonly #log = new StallCounter()
+  readonly #apply = new StallCounter()
   readonly #reportedAtMs = new Map<MemberId, number>()
   readonly #listeners = new Set<(stall: Stall | null) => void>()
   #writesBegun = 0

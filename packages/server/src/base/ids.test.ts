@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { clusterIdOf, drawId, formatId, memberIdOf, parseId } from './ids.js'
 
-const founding = (name: string, port: number) => ({ name, address: `127.0.0.1:${port}` })
+const initialMember = (name: string, port: number) => ({ name, address: `127.0.0.1:${port}` })
 
 describe('drawId', () => {
   it('has 12 digits, and never a leading zero', () => {
@@ -18,7 +18,7 @@ describe('drawId', () => {
 describe('ids', () => {
   it('never change, because existing data directories depend on them', () => {
     expect(formatId(memberIdOf('balsa-cluster', 'default'))).toBe('6e7b3532385e')
-    expect(formatId(clusterIdOf('balsa-cluster', [founding('default', 2380)]))).toBe('99140fdd84ad')
+    expect(formatId(clusterIdOf('balsa-cluster', [initialMember('default', 2380)]))).toBe('99140fdd84ad')
   })
 
   it('are positive 48-bit integers that round-trip through text', () => {
@@ -32,10 +32,10 @@ describe('ids', () => {
   })
 
   it('of a cluster depend on every member and address, but not on their order', () => {
-    const [a, b] = [founding('a', 1), founding('b', 2)]
+    const [a, b] = [initialMember('a', 1), initialMember('b', 2)]
     const id = clusterIdOf('t', [a, b])
     expect(clusterIdOf('t', [b, a])).toBe(id)
-    const others = [clusterIdOf('u', [a, b]), clusterIdOf('t', [a]), clusterIdOf('t', [a, founding('b', 3)])]
+    const others = [clusterIdOf('u', [a, b]), clusterIdOf('t', [a]), clusterIdOf('t', [a, initialMember('b', 3)])]
     expect(new Set([id, ...others]).size).toBe(4)
   })
 

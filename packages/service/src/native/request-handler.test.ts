@@ -30,7 +30,7 @@ let deadlines: (number | undefined)[]
 let reads: (ReadOptions | undefined)[]
 let asked: KvQuery | null
 let status: MemberStatus
-let said: object[]
+let logged: object[]
 let requests: MemberRequests
 let ofMembers: MemberRequests
 let clock: ManualClock
@@ -66,8 +66,8 @@ beforeEach(() => {
       return { type: 'transferred', leaderId: 2 }
     },
   }
-  const logger = { ...SILENT_LOGGER, info: (fields: object, message: string) => void said.push({ ...fields, message }) }
-  said = []
+  const logger = { ...SILENT_LOGGER, info: (fields: object, message: string) => void logged.push({ ...fields, message }) }
+  logged = []
   const { guard } = local.machine
   const replica = {
     id: asMemberId(2),
@@ -112,13 +112,13 @@ describe('MemberRequests', () => {
   it('serves admin requests, and logs those that change the cluster', async () => {
     const transfer: MemberRequest = { type: 'admin', id: 4, admin: { type: 'transfer', target: null } }
     expect(await ask(transfer)).toEqual({ type: 'admin', id: 4, admin: { type: 'transferred', leaderId: 2 } })
-    expect(said).toMatchObject([{ action: 'transfer', message: 'admin request received' }, { message: 'admin request completed' }])
+    expect(logged).toMatchObject([{ action: 'transfer', message: 'admin request received' }, { message: 'admin request completed' }])
     await ask({ type: 'admin', id: 5, admin: { type: 'members' } })
-    expect(said).toHaveLength(2)
+    expect(logged).toHaveLength(2)
     fails = new BalsaError('NOT_LEADER', 'member 1234567 leads', { leaderId: 1234567 })
     status = { ...STATUS, leaderId: 1234567, leaderAddress: 'h:1' }
     expect(await ask(transfer)).toMatchObject({ type: 'error', error: { code: 'NOT_LEADER', leaderAddress: 'h:1' } })
-    expect(said.at(-1)).toMatchObject({ code: 'NOT_LEADER', message: 'admin request failed' })
+    expect(logged.at(-1)).toMatchObject({ code: 'NOT_LEADER', message: 'admin request failed' })
   })
 
   it('gives every request a deadline, and reports the age of each read', async () => {

@@ -76,10 +76,10 @@ export class LockWorkload {
         continue
       }
       this.#acquired(held)
-      const isCareless = this.#random.bool(0.5)
+      const ignoresLoss = this.#random.bool(0.5)
       for (
         let writes = this.#random.int(Math.ceil(HOLD_MS / this.#thinkMs));
-        writes > 0 && this.#running && (isCareless || held.isHeld);
+        writes > 0 && this.#running && (ignoresLoss || held.isHeld);
         writes--
       ) {
         if (!(await this.#write(client, held.fence))) break
@@ -88,7 +88,7 @@ export class LockWorkload {
       if (!held.isHeld) this.#world.coverage.hit('lock lost')
       this.#held.delete(held)
       await held.release()
-      if (!isCareless) continue
+      if (!ignoresLoss) continue
       // Act like a holder that was paused: write once more after the successor has started.
       await sleep(this.#world, this.#thinkMs)
       await this.#write(client, held.fence)

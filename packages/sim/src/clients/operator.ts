@@ -48,8 +48,8 @@ export class Operator {
     const { world } = this.#arena
     await this.#loops.drain()
     if (this.#arena.plan.service?.upgrade !== true || this.#old().length > 0) return
-    const hasRisen = (): boolean => this.#members.serving.every(({ machine }) => machine.clusterVersion === MAX_CLUSTER_VERSION)
-    if (await holdsWithin(world, VERSION_RISE_MS, hasRisen)) return world.coverage.hit('upgrade completed')
+    const isUpgraded = (): boolean => this.#members.serving.every(({ machine }) => machine.clusterVersion === MAX_CLUSTER_VERSION)
+    if (await holdsWithin(world, VERSION_RISE_MS, isUpgraded)) return world.coverage.hit('upgrade completed')
     // A member that is down announces no version, so the cluster version must not rise.
     if (running(this.#arena).length === world.members.length)
       violate(world, 'version-rises', `all members are upgraded, but the cluster version has not risen within ${VERSION_RISE_MS} ms`)

@@ -31,7 +31,7 @@ interface Leased {
   readonly lease: bigint
   readonly ttlMs: number
   /** The world time until which the key must exist: one TTL after its last successful grant or renewal was sent. */
-  sureUntilMs: number
+  mustExistUntilMs: number
   /** The put was acknowledged. */
   present: boolean
   gone: boolean
@@ -223,7 +223,7 @@ export class StoreWorkload {
       key: `${ROOT}l/${id}`,
       lease: id,
       ttlMs,
-      sureUntilMs: sentMs + ttlMs / this.#maxDrift,
+      mustExistUntilMs: sentMs + ttlMs / this.#maxDrift,
       present: false,
       gone: false,
     }
@@ -238,7 +238,7 @@ export class StoreWorkload {
       if (renewals === 0) break
       const renewedMs = Math.max(askedMs, this.#world.nowMs)
       await client.keepLeaseAlive(id, options)
-      leased.sureUntilMs = Math.max(leased.sureUntilMs, renewedMs + ttlMs / this.#maxDrift)
+      leased.mustExistUntilMs = Math.max(leased.mustExistUntilMs, renewedMs + ttlMs / this.#maxDrift)
       this.#world.coverage.hit('lease renewed')
     }
   }
@@ -250,7 +250,7 @@ export class StoreWorkload {
     const key = isExtended ? `${ROOT}t/${this.#next++}` : `${ROOT}l/ttl${this.#random.int(3)}`
     await client.put(key, 'expires', { ...options, ttlMs: this.#random.pick([MIN_TTL_MS, 3 * MIN_TTL_MS]) })
     if (!isExtended || !(await client.touch(key, LONG_TTL_MS, options))) return
-    this.#leased.push({ key, lease: 0n, ttlMs: LONG_TTL_MS, sureUntilMs: Infinity, present: true, gone: false })
+    this.#leased.push({ key, lease: 0n, ttlMs: LONG_TTL_MS, mustExistUntilMs: Infinity, present: true, gone: false })
     this.#world.coverage.hit('key touched')
   }
 
@@ -258,10 +258,10 @@ export class StoreWorkload {
     leased.gone = true
     this.#world.coverage.hit('lease ended')
     const { nowMs } = this.#world
-    if (leased.present && nowMs < leased.sureUntilMs)
+    if (leased.present && nowMs < leased.mustExistUntilMs)
       this.#violate(
         'lease-early',
-        `${leased.key} (ttl ${leased.ttlMs} ms) had vanished for ${how} ${(leased.sureUntilMs - nowMs).toFixed(1)} ms too early`,
+        `${leased.key} (ttl ${leased.ttlMs} ms) had vanished for ${how} ${(leased.mustExistUntilMs - nowMs).toFixed(1)} ms too early`,
       )
   }
 
@@ -283,12 +283,12 @@ export class StoreWorkload {
         if (error.code === 'STOPPED') return
         if (error.code === 'CLUSTER_MISMATCH') return this.#violate('no-false-mismatch', error.message)
         seen.parts = []
-        if (error.code === 'COMPACTED') await this.#readAnew(client, seen)
+        if (error.code === 'COMPACTED') await this.#reload(client, seen)
       }
     }
   }
 
-  async #readAnew(client: Client, seen: Seen): Promise<void> {
+  async #reload(client: Client, seen: Seen): Promise<void> {
     try {
       const { entries, revision } = await client.range({ prefix: ROOT }, { deadlineMs: DEADLINE_MS })
       seen.values.clear()

@@ -30,22 +30,22 @@ export function openWorld(seed: number, maxLogBytes: number, service: (life: Lif
 const ALWAYS = { alive: true, paused: false, hold: () => undefined }
 
 /** Repeatedly crashes, pauses or partitions one member for a while: the leader, the one that `favourite` returns, or a random one. */
-export function disturb(world: World, random: SeededRandom, favourite: () => SimMember | undefined): void {
+export function disturb(world: World, random: SeededRandom, preferred: () => SimMember | undefined): void {
   const leader = world.members.find(({ life }) => life?.core?.role === 'leader')
-  const member = [leader, favourite(), undefined][random.int(3)] ?? world.members[random.int(world.members.length)]
-  const lastsMs = 50 + random.next() ** 2 * 4000
+  const member = [leader, preferred(), undefined][random.int(3)] ?? world.members[random.int(world.members.length)]
+  const durationMs = 50 + random.next() ** 2 * 4000
   if (member !== undefined) {
     const chosen = random.int(3)
     if (chosen === 0) world.crash(member, 'test')
     else if (chosen === 1) world.pause(member)
     else for (const other of world.members) cut(world, member.id, other.id)
-    world.scheduler.after(lastsMs, ALWAYS, () => {
+    world.scheduler.after(durationMs, ALWAYS, () => {
       world.network.heal()
       if (chosen === 0) member.start()
       else world.resume(member)
     })
   }
-  world.scheduler.after(lastsMs + 300 + random.next() * 1500, ALWAYS, () => disturb(world, random, favourite))
+  world.scheduler.after(durationMs + 300 + random.next() * 1500, ALWAYS, () => disturb(world, random, preferred))
 }
 
 function cut(world: World, from: number, to: number): void {

@@ -2,9 +2,9 @@ import type { CrashMode, Random } from '@balsa/raft'
 import { type FileWrite, MemoryFile } from '@balsa/raft/internal'
 import { readBatch, SECTOR_BYTES, segmentOf, type WalBatch } from './wal-reader.js'
 
-function isWrittenOver(piece: FileWrite, next: FileWrite | undefined): boolean {
-  if (next === undefined || 'size' in piece || 'size' in next || piece.misdirectedTo !== null || next.misdirectedTo !== null) return false
-  return piece.position === next.position && piece.data.length <= next.data.length
+function isWrittenOver(chunk: FileWrite, next: FileWrite | undefined): boolean {
+  if (next === undefined || 'size' in chunk || 'size' in next || chunk.misdirectedTo !== null || next.misdirectedTo !== null) return false
+  return chunk.position === next.position && chunk.data.length <= next.data.length
 }
 
 /** The `misdirectedTo` of a write that never arrives. */
@@ -34,24 +34,24 @@ export class SimFile extends MemoryFile {
   override sync(upTo: number): void {
     const pieces = this.take(upTo)
     for (let at = 0; at < pieces.length; at++) {
-      const piece = pieces[at]
+      const chunk = pieces[at]
       // Skip a write that the next one overwrites completely, as usually happens to a sync marker.
-      if (piece !== undefined && !isWrittenOver(piece, pieces[at + 1])) this.#settle(piece)
+      if (chunk !== undefined && !isWrittenOver(chunk, pieces[at + 1])) this.#settle(chunk)
     }
   }
 
-  #settle(piece: FileWrite): void {
-    if ('size' in piece) {
-      this.durable.resize(piece.size)
+  #settle(chunk: FileWrite): void {
+    if ('size' in chunk) {
+      this.durable.resize(chunk.size)
       return
     }
     // This write replaces earlier lost writes in its range, so they must never be restored.
-    const end = piece.position + piece.data.length
+    const end = chunk.position + chunk.data.length
     if (this.#misplaced.length > 0)
-      this.#misplaced = this.#misplaced.filter(({ position, data }) => position >= end || position + data.length <= piece.position)
-    if (piece.misdirectedTo !== null) this.#misplaced.push(piece)
-    if (piece.misdirectedTo !== NOWHERE) this.durable.write(piece.misdirectedTo ?? piece.position, piece.data)
-    this.#note(piece.position, piece.data)
+      this.#misplaced = this.#misplaced.filter(({ position, data }) => position >= end || position + data.length <= chunk.position)
+    if (chunk.misdirectedTo !== null) this.#misplaced.push(chunk)
+    if (chunk.misdirectedTo !== NOWHERE) this.durable.write(chunk.misdirectedTo ?? chunk.position, chunk.data)
+    this.#record(chunk.position, chunk.data)
   }
 
   /**
@@ -66,7 +66,7 @@ export class SimFile extends MemoryFile {
   }
 
   /** Records what the member believes it has made durable. Corruption is visible only to code that reads the bytes. */
-  #note(position: number, data: Uint8Array): void {
+  #record(position: number, data: Uint8Array): void {
     this.#version.value++
     if (position === 0) {
       const segment = segmentOf(data)

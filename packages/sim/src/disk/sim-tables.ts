@@ -62,12 +62,12 @@ export class DurableTables {
     this.#life = life
     // A failure is reported through `failed`.
     life.clock.setTimer(random.next() * MAINTENANCE_MS, () => void (random.bool() ? engine.verify() : engine.defragment()).catch(ignore))
-    if (this.#isDamaged) this.noteDamage()
+    if (this.#isDamaged) this.recordDamage()
     return engine
   }
 
   /** Schedules the scrub that production runs periodically, now and after each restart until one has passed. */
-  noteDamage(): void {
+  recordDamage(): void {
     const { life, random, world } = this.#member
     const engine = this.#engine
     this.#isDamaged = true

@@ -32,7 +32,7 @@ export function depose(arena: Arena): void {
   if (changes) change(arena)
   world.coverage.hit('fault depose')
   world.trace.add(world.nowMs, old.id, 'fault depose')
-  const mend = (): void => {
+  const heal = (): void => {
     for (const { cuts } of links) cuts.delete(name)
     if (old.life === life) world.resume(old)
     world.trace.add(world.nowMs, old.id, 'end depose')
@@ -41,7 +41,7 @@ export function depose(arena: Arena): void {
   const watch = (times: number): void => {
     const next = running(arena).find((member) => member !== old && member.life?.core?.role === 'leader' && member.life.core.term > term)
     if (next === undefined) {
-      if (times === 0) mend()
+      if (times === 0) heal()
       else arena.later(POLL_MS, () => watch(times - 1))
       return
     }
@@ -53,7 +53,7 @@ export function depose(arena: Arena): void {
         world.crash(next, 'deposed')
         arena.restartLater(next, random.next() * 10 * plan.core.electionTimeoutMs)
       }
-      mend()
+      heal()
     })
   }
   watch(MAX_POLLS)

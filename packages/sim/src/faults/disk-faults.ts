@@ -69,14 +69,14 @@ function drawSpare(arena: Arena): SimMember | null {
 export const lostWrite: Fault = (arena) => {
   const victim = drawSpare(arena)
   if (victim === null) return
-  victim.doomed = true
+  victim.willBeCorrupted = true
   victim.diskConditions.nextWriteLost = true
 }
 
 export const misdirectedWrite: Fault = (arena) => {
   const victim = drawSpare(arena)
   if (victim === null) return
-  victim.doomed = true
+  victim.willBeCorrupted = true
   victim.diskConditions.nextWriteMisdirected = true
 }
 

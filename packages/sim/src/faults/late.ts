@@ -23,7 +23,7 @@ function cutOff(arena: Arena, victim: SimMember, reason: string): () => void {
   }
 }
 
-function askFor(arena: Arena, target: SimMember['id']): void {
+function requestTransfer(arena: Arena, target: SimMember['id']): void {
   arena.world.scheduler.unsettled = true
   leaderOf(arena)
     ?.life?.replica?.transferLeadership(target, { timeoutMs: 5000 })
@@ -50,7 +50,7 @@ export const lateHandover: Fault = (arena) => {
   const late = filter('timeoutNow', { lateMs: electionTimeoutMs * (0.8 + 2 * random.next()) })
   const silent = [filter('heartbeat', {}), filter('appendEntries', {}), filter('installSnapshot', {})]
   world.network.filters = [...world.network.filters, late]
-  askFor(arena, target.id)
+  requestTransfer(arena, target.id)
   // The target must stay reachable until the leader has sent the TimeoutNow, and hear nothing from the leader afterwards.
   arena.later(random.next() * 0.5 * electionTimeoutMs, () => {
     world.network.filters = [...world.network.filters, ...silent]
@@ -74,7 +74,7 @@ function forceSnapshotCatchUp(arena: Arena, leader: SimMember, victim: SimMember
   const refers = refersToState(arena)
   const nothing = (['appendEntries', 'installSnapshot'] as const).map((type) => ({ from: 0, to: victim.id, type, rate: 1 }))
   network.filters = [...network.filters, ...nothing]
-  const mend = (): void => {
+  const heal = (): void => {
     network.filters = network.filters.filter((other) => !nothing.some((each) => each === other))
   }
   const isBehind = (): boolean => {
@@ -86,7 +86,7 @@ function forceSnapshotCatchUp(arena: Arena, leader: SimMember, victim: SimMember
     return now.firstIndex > last + 1
   }
   when(arena, isBehind, 1000, () => {
-    mend()
+    heal()
     then()
   })
 }
@@ -143,12 +143,12 @@ export const lateChunk: Fault = (arena) => {
 
 /** Transfers leadership to `helper`, which has the entries that `victim` lacks, and then to `victim`. */
 function handOverTo(arena: Arena, helper: SimMember, victim: SimMember): void {
-  askFor(arena, helper.id)
+  requestTransfer(arena, helper.id)
   const caughtUp = (): boolean => {
     const now = leaderOf(arena)
     return now === helper && (victim.life?.core?.lastIndex ?? -1) >= (now.life?.core?.lastIndex ?? 0)
   }
-  when(arena, caughtUp, Math.ceil((6 * arena.plan.core.electionTimeoutMs) / POLL_MS), () => askFor(arena, victim.id))
+  when(arena, caughtUp, Math.ceil((6 * arena.plan.core.electionTimeoutMs) / POLL_MS), () => requestTransfer(arena, victim.id))
 }
 
 /** Delays snapshot chunks until their receiver is no longer a follower, or their responses until the sender no longer leads. */
@@ -253,10 +253,10 @@ function readSlowly(arena: Arena, member: SimMember, longer = 0): void {
 /** Makes a follower lag, then silences the leader while it slowly reads the missing entries. */
 function slowLoader(arena: Arena, leader: SimMember, victim: SimMember): void {
   const { electionTimeoutMs } = arena.plan.core
-  const mend = cutOff(arena, victim, `lacks entries ${arena.world.trace.count}`)
+  const heal = cutOff(arena, victim, `lacks entries ${arena.world.trace.count}`)
   arena.later(electionTimeoutMs * (0.5 + 2 * arena.random.next()), () => {
     readSlowly(arena, leader)
-    mend()
+    heal()
     const reads = (): boolean => (leader.life?.port.reading ?? 1) > 0
     when(arena, reads, 60, () => filtered(arena, 9 * electionTimeoutMs, silence(arena, leader.id)))
   })

@@ -45,9 +45,8 @@ export const change: Fault = (arena) => {
 
 /** Adds a concurrent fault, because a membership change is only dangerous during one. */
 function disturb(arena: Arena): void {
-  const trouble = arena.random.pick([null, partition, partition, crash, pause])
-  if (trouble !== null)
-    arena.later(arena.random.next() * arena.random.next() * arena.plan.core.heartbeatIntervalMs * 2, () => trouble(arena))
+  const fault = arena.random.pick([null, partition, partition, crash, pause])
+  if (fault !== null) arena.later(arena.random.next() * arena.random.next() * arena.plan.core.heartbeatIntervalMs * 2, () => fault(arena))
 }
 
 function textOf(change: MembershipChange): string {

@@ -11,7 +11,7 @@ const RECORD_BYTES = 41
 /** The most records that a member may write by itself at startup. */
 const STARTUP_RECORDS = 3
 
-function note({ world }: Arena, victim: SimMember, fault: string): void {
+function record({ world }: Arena, victim: SimMember, fault: string): void {
   victim.damaged = true
   world.coverage.hit(`disk ${fault}`)
   world.trace.add(world.nowMs, victim.id, `fault ${fault}`)
@@ -25,7 +25,7 @@ export function damageState(arena: Arena, victim: SimMember): boolean {
   const { world, random } = arena
   if (!hitsAll) {
     const isHit = damageSectors(victim, random)
-    if (isHit) note(arena, victim, 'damaged state')
+    if (isHit) record(arena, victim, 'damaged state')
     return isHit
   }
   arena.survival.isExhausted = true
@@ -35,7 +35,7 @@ export function damageState(arena: Arena, victim: SimMember): boolean {
   }
   world.scheduler.unsettled = true
   damageValues(world.members, random).then(
-    (victims) => victims.forEach((member) => note(arena, member, 'damaged every state')),
+    (victims) => victims.forEach((member) => record(arena, member, 'damaged every state')),
     (error: unknown) => world.fail(error),
   )
   return true
@@ -79,7 +79,7 @@ export function damageEveryLog(arena: Arena): boolean {
   arena.survival.isExhausted = true
   for (const member of world.members) {
     world.crash(member, 'all logs are damaged')
-    note(arena, member, 'damaged every log')
+    record(arena, member, 'damaged every log')
     arena.restartLater(member, random.next() * 1000)
   }
   for (const { file, offset } of chosen.values()) file.flip(offset + BATCH_HEADER_BYTES + random.int(RECORD_BYTES), random.int(8))
@@ -113,7 +113,7 @@ export function rollBack(arena: Arena, victim: SimMember): boolean {
     const isKnown = world.members.every((peer) => peer === victim || rememberedSequence(peer, victim) > sequence + STARTUP_RECORDS)
     if (!isKnown) return arena.later(500, attempt)
     world.crash(victim, 'is rolled back')
-    note(arena, victim, 'rolled back')
+    record(arena, victim, 'rolled back')
     restore()
     victim.tables.wipe()
     arena.survival.isExhausted = true

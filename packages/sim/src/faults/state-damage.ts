@@ -31,7 +31,7 @@ export function damageSectors(victim: SimMember, random: SeededRandom): boolean 
         for (let bit = 0; bit < 8; bit++) if (((byte ^ (other[at] ?? 0)) & (1 << bit)) !== 0) file.flip(start + at, bit)
     }
   }
-  if (files.length > 0) victim.tables.noteDamage()
+  if (files.length > 0) victim.tables.recordDamage()
   return files.length > 0
 }
 
@@ -55,7 +55,7 @@ export async function damageValues(members: readonly SimMember[], random: Seeded
       const text = keyToString(file.read(0, file.durable.size))
       for (let at = text.indexOf(record); at >= 0; at = text.indexOf(record, at + 1)) file.flip(at + record.length - 1, 0)
     }
-    member.tables.noteDamage()
+    member.tables.recordDamage()
     return true
   })
 }

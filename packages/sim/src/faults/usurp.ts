@@ -42,7 +42,7 @@ const cut = (links: readonly Link[], name: string): void => {
   for (const { cuts } of links) cuts.add(name)
 }
 
-const mend = (links: readonly Link[], name: string): void => {
+const heal = (links: readonly Link[], name: string): void => {
   for (const { cuts } of links) cuts.delete(name)
 }
 
@@ -76,7 +76,7 @@ function silence(arena: Arena, scene: Scene): void {
   const watch = (times: number): void => {
     const core = next.life?.core
     if (core === undefined || core === null || times === 0 || old.life !== life || life.core?.role !== 'leader') {
-      mend(links, name)
+      heal(links, name)
       return
     }
     const leftMs = core.deadlineMs() - (next.life?.clock.now() ?? 0)
@@ -91,7 +91,7 @@ function take(arena: Arena, scene: Scene, { restarts, lateMs }: Variant, links: 
   const { next, others, old, name } = scene
   if (lateMs > 0) for (const member of others) world.network.link(member.id, old.id).cloggedUntilMs = world.nowMs + lateMs
   arena.later(lateMs > 0 ? plan.core.heartbeatIntervalMs : 0, () => {
-    mend(links, name)
+    heal(links, name)
     for (const member of restarts ? others : []) {
       if (member.life === null) continue
       world.crash(member, 'usurp')
@@ -116,7 +116,7 @@ function failedTransfer(arena: Arena, scene: Scene): void {
     replace(arena, scene, [...between(arena, [old], others), world.network.link(next.id, old.id)])
     arena.later(1 + plan.network.delayMs + plan.network.tailMs, () => {
       cut([request], name)
-      arena.later(plan.core.electionTimeoutMs, () => mend([request], name))
+      arena.later(plan.core.electionTimeoutMs, () => heal([request], name))
     })
   })
 }
@@ -134,7 +134,7 @@ function replace(arena: Arena, { old, life, name }: Scene, links: readonly Link[
     })
   }
   arena.later(electionTimeoutMs * (2.5 + 5 * random.next()), () => {
-    mend(links, name)
+    heal(links, name)
     world.trace.add(world.nowMs, old.id, 'end usurp')
   })
 }

@@ -33,7 +33,7 @@ export class ConfigurationRules implements Observer {
   readonly name = 'configuration-rules'
   readonly #ledger: Ledger
   readonly #changes: Change[] = []
-  readonly #founding = new Map<Configuration, Uint8Array>()
+  readonly #initial = new Map<Configuration, Uint8Array>()
   /** Whether each member of a committed configuration is a witness. */
   readonly #kinds = new Map<MemberId, Known<{ readonly isWitness: boolean }>>()
   readonly #removed = new Map<MemberId, Known<object>>()
@@ -98,14 +98,14 @@ export class ConfigurationRules implements Observer {
     const sources = core.snapshotMeta === null ? [member] : world.members
     if (sources.every(({ repair }) => repair.generation === 0) || this.#newest(core, index) !== null) return false
     const isCommitted = (change: Change): boolean => this.#ledger.committed[change.index] === change.term && equal(change.bytes, bytes)
-    return equal(bytes, this.#foundingOf(world.founding)) || this.#changes.some(isCommitted)
+    return equal(bytes, this.#initialOf(world.founding)) || this.#changes.some(isCommitted)
   }
 
-  #foundingOf(configuration: Configuration): Uint8Array {
-    let bytes = this.#founding.get(configuration)
+  #initialOf(configuration: Configuration): Uint8Array {
+    let bytes = this.#initial.get(configuration)
     if (bytes === undefined) {
       bytes = encodeConfiguration(configuration)
-      this.#founding.set(configuration, bytes)
+      this.#initial.set(configuration, bytes)
     }
     return bytes
   }
@@ -175,7 +175,7 @@ export class ConfigurationRules implements Observer {
     if (newest !== null) return newest.bytes
     // A member that joined later learns the bootstrap configuration only from a snapshot, and another joiner's snapshot has none.
     const ofSnapshot = core.snapshotMeta?.configuration.members.length ?? 0
-    return this.#foundingOf(ofSnapshot > 0 ? member.world.founding : member.initialConfiguration)
+    return this.#initialOf(ofSnapshot > 0 ? member.world.founding : member.initialConfiguration)
   }
 }
 

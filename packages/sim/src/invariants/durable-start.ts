@@ -42,7 +42,7 @@ export class DurableStart implements Observer {
     if (input.type !== 'persisted') return
     const promised = this.#of(life.member.id)
     if (promised.installing !== null && input.sequence >= promised.installing) promised.installing = null
-    note(promised, core)
+    record(promised, core)
   }
 
   sends(life: Life, _core: RaftCore, messages: readonly Message[]): void {
@@ -53,7 +53,7 @@ export class DurableStart implements Observer {
   effects(life: Life, core: RaftCore, { persist }: Effects): void {
     const promised = this.#of(life.member.id)
     if (persist !== null && persist.installSnapshot !== null) promised.installing = persist.sequence
-    note(promised, core)
+    record(promised, core)
   }
 
   started(life: Life, core: RaftCore): void {
@@ -97,7 +97,7 @@ export class DurableStart implements Observer {
 }
 
 /** Records how far the member's log is durable. */
-function note(promised: Promised, core: RaftCore): void {
+function record(promised: Promised, core: RaftCore): void {
   const { stableIndex } = core
   promised.stableIndex = promised.installing === null ? stableIndex : 0
   promised.stableTerm = promised.installing === null ? core.termAt(stableIndex) : 0

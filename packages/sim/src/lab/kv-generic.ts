@@ -108,13 +108,13 @@ async function classicClient(
   if (keys === null) await clerk.put(String(client), '')
   while (!isStopped()) {
     const key = String(keys === null ? client : lab.int(keys))
-    const piece = `x ${client} ${appended} y`
+    const chunk = `x ${client} ${appended} y`
     if (lab.int(1000) < 500) {
-      await clerk.append(key, piece)
-      expected += piece
+      await clerk.append(key, chunk)
+      expected += chunk
       appended++
     } else if (keys !== null && lab.int(1000) < 100) {
-      await clerk.put(key, piece)
+      await clerk.put(key, chunk)
       appended++
     } else {
       const value = await clerk.get(key)
@@ -127,11 +127,11 @@ async function classicClient(
 function checkAppends(value: string, client: number, count: number): void {
   let from = 0
   for (let at = 0; at < count; at++) {
-    const piece = `x ${client} ${at} y`
-    const found = value.indexOf(piece, from)
+    const chunk = `x ${client} ${at} y`
+    const found = value.indexOf(chunk, from)
     check(found >= 0, () => `missing or out of order: append ${at} of client ${client}`)
-    check(value.lastIndexOf(piece) === found, () => `twice: append ${at} of client ${client}`)
-    from = found + piece.length
+    check(value.lastIndexOf(chunk) === found, () => `twice: append ${at} of client ${client}`)
+    from = found + chunk.length
   }
 }
 

@@ -72,9 +72,9 @@ async function onePartition(lab: Lab): Promise<void> {
   await checkValue(inMajority.clerk, '1', '14', version)
   phase(lab, 'progress in majority')
 
-  const putter = test.restricted(minority)
+  const minorityClerk = test.restricted(minority)
   const getter = test.restricted(minority)
-  const put = watched(putter.clerk.putAtLeastOnce('1', '15', version))
+  const put = watched(minorityClerk.clerk.putAtLeastOnce('1', '15', version))
   const get = watched(getter.clerk.get('1'))
   await lab.sleep(1000)
   check(!put.done, 'a put in the minority completed')
@@ -85,7 +85,7 @@ async function onePartition(lab: Lab): Promise<void> {
   phase(lab, 'no progress in minority')
 
   test.group.connectAll()
-  putter.connect()
+  minorityClerk.connect()
   getter.connect()
   await lab.sleep(E)
   // The course's own check of the get cannot fail, but this one can.

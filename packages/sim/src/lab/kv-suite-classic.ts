@@ -43,13 +43,13 @@ async function onePartition(lab: Lab): Promise<void> {
   await inMajority.clerk.put('1', '14')
   await checkValue(inMajority.clerk, '1', '14')
 
-  const putter = test.restrictedClassic(minority)
+  const minorityClerk = test.restrictedClassic(minority)
   const getter = test.restrictedClassic(minority)
   let done = 0
   const finished = (): void => {
     done++
   }
-  const put = putter.clerk.put('1', '15').then(finished)
+  const put = minorityClerk.clerk.put('1', '15').then(finished)
   const get = getter.clerk.get('1').then(finished)
   await lab.sleep(1000)
   check(done === 0, 'a call in the minority completed')
@@ -58,7 +58,7 @@ async function onePartition(lab: Lab): Promise<void> {
   await checkValue(inMajority.clerk, '1', '16')
 
   test.group.connectAll()
-  putter.connect()
+  minorityClerk.connect()
   getter.connect()
   await lab.sleep(E)
   let late = false
@@ -90,9 +90,9 @@ async function unreliableOneKey(lab: Lab): Promise<void> {
   for (let client = 0; client < clients; client++) {
     let from = -1
     for (let n = 0; n < upto; n++) {
-      const piece = `x ${client} ${n} y`
-      const at = value.indexOf(piece)
-      check(at >= 0 && at === value.lastIndexOf(piece), `append ${n} of client ${client} is not there exactly once`)
+      const chunk = `x ${client} ${n} y`
+      const at = value.indexOf(chunk)
+      check(at >= 0 && at === value.lastIndexOf(chunk), `append ${n} of client ${client} is not there exactly once`)
       check(at > from, `append ${n} of client ${client} is out of order`)
       from = at
     }

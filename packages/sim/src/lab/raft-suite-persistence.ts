@@ -137,9 +137,9 @@ async function figure8Unreliable(lab: Lab): Promise<void> {
   await t.agree(lab.int(10_000), 5, true)
 }
 
-async function churnClient(t: RaftTest, lab: Lab, client: number, goesOn: () => boolean): Promise<Value[]> {
+async function churnClient(t: RaftTest, lab: Lab, client: number, shouldContinue: () => boolean): Promise<Value[]> {
   const confirmed: Value[] = []
-  while (goesOn()) {
+  while (shouldContinue()) {
     const value = lab.unique()
     let index = 0
     for (const server of t.all) index = (await t.start(server, value))?.index ?? index

@@ -4,7 +4,7 @@ import { type MeasureOptions, MeasuredCluster } from './measured-cluster.js'
 const WRITERS = 2
 const WARM_UP_MS = 200
 /** How long to keep measuring, which exceeds any expected gap. */
-const AFTERWARDS_MS = 1500
+const AFTER_FAULT_MS = 1500
 
 type Settle = Pick<MeasureOptions, 'settle'>
 
@@ -38,7 +38,7 @@ export async function measureGap(
   if (how === 'kill') world.crash(first, 'measured')
   else if (how === 'stop') replica?.close({ transferLeadership: true }).catch(() => undefined)
   else replica?.transferLeadership().catch(() => undefined)
-  await world.run(beganMs + AFTERWARDS_MS)
+  await world.run(beganMs + AFTER_FAULT_MS)
   const gapMs = cluster.longestGapMs(beganMs)
   const moved = cluster.leader !== null && cluster.leader !== first
   cluster.stop()

@@ -154,12 +154,12 @@ class StreamEnd implements Connection {
     }
   }
 
-  #arrive(piece: Uint8Array): void {
-    this.bufferedBytes -= piece.length
+  #arrive(chunk: Uint8Array): void {
+    this.bufferedBytes -= chunk.length
     const { other } = this
     if (other === null || other.closed || this.#streams.silenced.has(this.#route)) return
     if (this.#answers && this.#streams.deafened.has(this.#route)) return
-    other.#unread.push(piece)
+    other.#unread.push(chunk)
     other.#deliver()
   }
 
@@ -172,8 +172,8 @@ class StreamEnd implements Connection {
       return
     }
     scheduler.unsettled = true
-    const piece = this.#unread.shift()
-    if (piece !== undefined && !this.closed) this.handlers?.onData(piece)
+    const chunk = this.#unread.shift()
+    if (chunk !== undefined && !this.closed) this.handlers?.onData(chunk)
   }
 
   /** Resets the connection. The other side may notice much later. */

@@ -173,7 +173,7 @@ export class GrowthRun {
     if ((await this.#serving(2000)) > 1) world.coverage.hit('two clusters before contact')
     world.network.heal()
     // Only the calls of the bootstrapped cluster get through.
-    if (this.#random.bool(0.3)) for (const { id } of side) for (const to of world.members) world.member(id).deafTo.add(to.id)
+    if (this.#random.bool(0.3)) for (const { id } of side) for (const to of world.members) world.member(id).unprobed.add(to.id)
     await world.run(world.nowMs + CONTACT_MS)
     if ((await this.#serving(2000)) > 1) violate(world, 'one-cluster', `two clusters take writes after contact: ${describeMembers(world)}`)
     const hasBootstrapped = this.#acknowledged.has(LISTED_CLUSTER)

@@ -7,7 +7,7 @@ import { DirectClient } from '../clients/direct-client.js'
 import { CallLoops } from '../clients/call-loops.js'
 import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
 import { JobWorkload } from '../clients/job-workload.js'
-import { LastingKeys } from '../clients/lasting-keys.js'
+import { LongTtlKeys } from '../clients/long-ttl-keys.js'
 import { MirrorWorkload } from '../clients/mirror-workload.js'
 import { ModelWorkload } from '../clients/model-workload.js'
 import { SessionWorkload } from '../clients/session-workload.js'
@@ -79,8 +79,8 @@ const TAIL = 60
 /** The longest delay of a long command's time slice. */
 const LATE_TURN_MS = 40
 /** Multipliers that give each member's incarnations distinct seeds. */
-const FEW_LIVES = 1000
-const LIVES = 100_000
+const SMALL_SEED_STRIDE = 1000
+const SEED_STRIDE = 100_000
 const CLUSTER_ID = 0xba15a
 /** The virtual time within which a healed cluster must recover from any faults. */
 const RECOVERY_MS = 60_000
@@ -215,7 +215,7 @@ class Run {
     if (this.plan.profile !== 'store') return {}
     const { clock } = life
     // Use a separate random stream, so that runs without such commands are unchanged.
-    const random = new SeededRandom(this.plan.seed * LIVES + life.member.id * FEW_LIVES + life.number)
+    const random = new SeededRandom(this.plan.seed * SEED_STRIDE + life.member.id * SMALL_SEED_STRIDE + life.number)
     const isTurnOver = (): boolean => {
       this.world.coverage.hit('command takes turns')
       return random.bool(0.7)
@@ -251,7 +251,7 @@ class Run {
       }
     }
     if (plan.profile === 'jobs') activities.push(new JobWorkload(world, this.streams, plan.seed))
-    if (drawSurroundings(plan).hasWrongClocks) activities.push(new LastingKeys(world, workload.openClient(141, Infinity)))
+    if (drawSurroundings(plan).hasWrongClocks) activities.push(new LongTtlKeys(world, workload.openClient(141, Infinity)))
     return activities
   }
 
@@ -277,7 +277,7 @@ class Run {
     const values = await this.#audit()
     for (const activity of activities) await activity.finish()
     await this.#staysQuiet()
-    this.#judge(values)
+    this.#checkHistory(values)
     await checkMembersServe(world, this.members)
     if (plan.profile === 'diverged') return checkDivergence(world, this.members, nemesis.random)
     if (plan.profile === 'touched') return checkTouchedFiles(world, this.members, nemesis.random)
@@ -306,7 +306,7 @@ class Run {
   #survey(): void {
     const { world } = this
     world.scheduler.after(SURVEY_MS, null, () => {
-      for (const tell of world.observers.surveyed) tell(world.members)
+      for (const notify of world.observers.surveyed) notify(world.members)
       this.#survey()
     })
   }
@@ -360,7 +360,7 @@ class Run {
     checkConverged(world)
   }
 
-  #judge(values: ReadonlyMap<string, string | null>): void {
+  #checkHistory(values: ReadonlyMap<string, string | null>): void {
     const { world, plan, invariants, workload } = this
     workload.history.abandon()
     checkLinearizability(world, workload.history, values)

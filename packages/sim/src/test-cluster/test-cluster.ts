@@ -73,7 +73,7 @@ const traces = new WeakMap<object, Trace>()
 export const traceOf = (cluster: TestCluster<unknown, unknown, unknown>): Trace => traces.get(cluster) as Trace
 
 /** Rejects other types, because a function that forgets its `return` would make all states look equal. */
-function demandText(fingerprint: unknown): string {
+function requireText(fingerprint: unknown): string {
   if (typeof fingerprint === 'string') return fingerprint
   throw new BalsaError('INVALID', `testCluster: fingerprint must return a string, not ${typeof fingerprint}`)
 }
@@ -123,7 +123,7 @@ export class TestCluster<Result, Query, Answer> {
         const own = machine(life.member.id)
         return {
           machine: own,
-          fingerprint: fingerprint === undefined ? null : () => demandText(fingerprint(own)),
+          fingerprint: fingerprint === undefined ? null : () => requireText(fingerprint(own)),
           opened: (replica) => {
             options.opened?.(replica, { clock: life.clock, random: life.member.random.fork() })
             // Run the store's maintenance, so that leases expire even without writes.
@@ -152,7 +152,7 @@ export class TestCluster<Result, Query, Answer> {
 
   #survey(): void {
     this.#world.scheduler.after(SURVEY_EVERY_MS, null, () => {
-      for (const tell of this.#world.observers.surveyed) tell(this.#world.members)
+      for (const notify of this.#world.observers.surveyed) notify(this.#world.members)
       this.#survey()
     })
   }

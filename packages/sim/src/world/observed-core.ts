@@ -107,9 +107,9 @@ export class ObservedCore implements ConsensusCore {
     if (inner.role !== before.role || inner.term !== before.term)
       world.trace.add(world.nowMs, inner.id, inner.role, inner.leaderId ?? 0, inner.term, inner.lastIndex)
     const { observers } = world
-    if (input.type === 'message') for (const tell of observers.heard) tell(life, inner, input.message, before)
-    else for (const tell of observers.stepped) tell(life, inner, input)
-    if (hasMoved(this.#place, inner)) for (const tell of observers.moved) tell(life, inner, input, before)
+    if (input.type === 'message') for (const notify of observers.heard) notify(life, inner, input.message, before)
+    else for (const notify of observers.stepped) notify(life, inner, input)
+    if (hasMoved(this.#place, inner)) for (const notify of observers.moved) notify(life, inner, input, before)
   }
 
   #takes(input: Exclude<Input, { type: 'message' }>): void {
@@ -154,8 +154,8 @@ export class ObservedCore implements ConsensusCore {
       world.scheduler.unsettled = true
     }
     const { observers } = world
-    if (effects.messages.length > 0) for (const tell of observers.sends) tell(life, this.inner, effects.messages)
-    if (settles || effects.commitIndex !== null) for (const tell of observers.effects) tell(life, this.inner, effects)
+    if (effects.messages.length > 0) for (const notify of observers.sends) notify(life, this.inner, effects.messages)
+    if (settles || effects.commitIndex !== null) for (const notify of observers.effects) notify(life, this.inner, effects)
     return effects
   }
 

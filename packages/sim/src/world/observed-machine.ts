@@ -51,7 +51,7 @@ export class ObservedMachine implements StateMachine {
         const life = this.#life
         // The first reference to a received state only stores it, and is not a local snapshot. A later one at the same index is.
         const isOwn = !this.#received.delete(index)
-        if (life.alive && isOwn) for (const tell of life.member.world.observers.snapshotBegun) tell(life, index, null)
+        if (life.alive && isOwn) for (const notify of life.member.world.observers.snapshotBegun) notify(life, index, null)
         return durable.reference(index)
       },
       ...(durable.transfer === undefined ? {} : { transfer: this.#observedTransfer(durable.transfer) }),
@@ -76,7 +76,7 @@ export class ObservedMachine implements StateMachine {
       const moment = moments.findLast(({ stateIndex }) => stateIndex <= shared.index)
       if (life.alive && moment !== undefined) {
         coverage.hit('state shared')
-        for (const tell of observers.stateShared) tell(life, moment.commandIndex, moment.fingerprint)
+        for (const notify of observers.stateShared) notify(life, moment.commandIndex, moment.fingerprint)
       }
       return shared
     }
@@ -129,7 +129,7 @@ export class ObservedMachine implements StateMachine {
     const fingerprint = this.#fingerprint?.() ?? ''
     life.appliedIndex = command.index
     for (const moments of this.#sharing) moments.push(this.#moment())
-    for (const tell of world.observers.applied) tell(life, command, fingerprint, answer[0])
+    for (const notify of world.observers.applied) notify(life, command, fingerprint, answer[0])
   }
 
   query(query: unknown): unknown {
@@ -142,7 +142,7 @@ export class ObservedMachine implements StateMachine {
       const { world } = life.member
       const index = life.appliedIndex
       world.trace.add(world.nowMs, life.member.id, 'snapshot', 0, index)
-      for (const tell of world.observers.snapshotBegun) tell(life, index, this.#fingerprint?.() ?? '')
+      for (const notify of world.observers.snapshotBegun) notify(life, index, this.#fingerprint?.() ?? '')
     }
     return this.#inner.snapshot()
   }
@@ -156,6 +156,6 @@ export class ObservedMachine implements StateMachine {
     // A restored state machine's index is unknown here until it applies a command.
     life.appliedIndex = 0
     for (const moments of this.#sharing) moments.push(this.#moment())
-    for (const tell of world.observers.restored) tell(life, this.#fingerprint?.() ?? '')
+    for (const notify of world.observers.restored) notify(life, this.#fingerprint?.() ?? '')
   }
 }

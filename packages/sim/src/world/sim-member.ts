@@ -70,12 +70,12 @@ export class Life implements EventOwner {
   changeMembership: AnyReplica['changeMembership'] | null = null
   appliedIndex = 0
   /** The disk incarnations that it has recorded for its peers. Null during startup. */
-  meetings: IncarnationTable | null = null
+  peerIncarnations: IncarnationTable | null = null
   /** Null while it starts. */
   space: DiskSpace | null = null
   refused = false
   /** The error codes injected into this incarnation. A stop caused by one of them is expected. */
-  readonly excuses = new Set<string>()
+  readonly injectedErrors = new Set<string>()
   #held: ScheduledEvent[] = []
 
   constructor(member: SimMember, number: number) {
@@ -126,14 +126,14 @@ export class SimMember {
   /** The flags for its next process. */
   flags: { readonly clusterId: number; readonly members: readonly Member[]; readonly address: string }
   /** The members that its probes do not reach, although their messages reach it. */
-  readonly deafTo = new Set<number>()
+  readonly unprobed = new Set<number>()
   process: SimProcess | null = null
   life: Life | null = null
   lives = 0
   /** Its disk was corrupted, so it may refuse to start, and invariants cannot rely on that disk. */
   damaged = false
   /** A future write will corrupt its disk. */
-  doomed = false
+  willBeCorrupted = false
   /** Its disk was erased. It keeps none of its promises, so its peers must refuse it. */
   wiped = false
   /** The id of its current disk, or 0 until it has one. */
@@ -175,13 +175,13 @@ export class SimMember {
       conditions: diskConditions,
       crashHere: (operation, moment) => this.#crashHere(operation, moment),
       injected: (operation, code) => {
-        this.life?.excuses.add(code)
+        this.life?.injectedErrors.add(code)
         world.coverage.hit(`disk ${operation} ${code}`)
         world.trace.add(world.nowMs, this.id, `disk ${code}`, 0, 0, 0, operation)
       },
       outlasted: (operation) => world.coverage.hit(`retried ${operation}`),
       synced: () => {
-        for (const tell of world.observers.synced) tell(this)
+        for (const notify of world.observers.synced) notify(this)
       },
       damaged: (kind, path, position) => {
         this.damaged = true
@@ -193,7 +193,7 @@ export class SimMember {
 
   /** Whether it may never return, or may return without its data. */
   get lost(): boolean {
-    return this.out || this.damaged || this.doomed
+    return this.out || this.damaged || this.willBeCorrupted
   }
 
   /** Erases its disk. */
@@ -221,14 +221,14 @@ export class SimMember {
       world.network.station(this.id)?.handlers?.onExpelled?.(new BalsaError(why, 'a peer has refused this member'))
     if (!life.alive || life.replica === null || life.refused) return
     world.coverage.hit(`refused by a peer ${why}`)
-    this.noteRefusal(life, why)
+    this.recordRefusal(life, why)
     world.scheduler.after(0, life, () => {
       world.scheduler.unsettled = true
       life.replica?.[FAIL](new BalsaError(why, 'a peer has refused this member'))
     })
   }
 
-  noteRefusal(life: Life, why: Refusal): void {
+  recordRefusal(life: Life, why: Refusal): void {
     if (life.refused) return
     life.refused = true
     this.world.trace.add(this.world.nowMs, this.id, 'refused', 0, life.number, 0, why)
@@ -278,12 +278,12 @@ export class SimMember {
     return life
   }
 
-  connect(life: Life, { identity, incarnation, peers: meetings, onForeignHello }: TransportParts): Transport {
+  connect(life: Life, { identity, incarnation, peers: incarnationTable, onForeignHello }: TransportParts): Transport {
     if (life.alive) this.incarnation = incarnation
-    life.meetings = meetings
+    life.peerIncarnations = incarnationTable
     return this.world.network.transport(this.id, life, {
       incarnation,
-      meetings,
+      meetings: incarnationTable,
       clusterId: identity.clusterId,
       foreign: (from, clusterId) => onForeignHello?.({ clusterId, memberId: asMemberId(from) }),
       accepted: (from, given) => this.#accepted(from, given),

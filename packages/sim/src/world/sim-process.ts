@@ -26,7 +26,7 @@ const OPENING: PeerState = { type: 'starting', hasData: true }
 const PROBE_LOSS = 0.5
 
 /** Coverage points, by the beginning of the lifecycle's log message. */
-const NOTES = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
+const LOG_MARKS = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
 
 /** Converts a view to a probe response. It restores the original names, as if an operator had updated the flags after each rename. */
 const toState = (view: ClusterView | null): PeerState | null =>
@@ -72,7 +72,7 @@ export class SimProcess {
   #exit(error: unknown): void {
     if (!this.#life.alive) return
     const isRefusal = error instanceof BalsaError && (error.code === 'REMOVED' || error.code === 'DISK_REPLACED')
-    if (isRefusal) this.#member.noteRefusal(this.#life, error.code)
+    if (isRefusal) this.#member.recordRefusal(this.#life, error.code)
     // A stop that interrupts a repair leaves the damage to the next process.
     this.#member.world.lifeEnded(this.#life, isRefusal || (this.#isStopping && isDamage(error)) ? null : error)
   }
@@ -81,7 +81,7 @@ export class SimProcess {
   stop(): boolean {
     if (this.#lifecycle === null || this.#life.paused) return false
     this.#isStopping = true
-    this.#note('graceful stop')
+    this.#record('graceful stop')
     // `ended` waits for the same promise.
     this.#lifecycle.close().catch(() => undefined)
     return true
@@ -94,7 +94,7 @@ export class SimProcess {
     const log = (_fields: object, message: string): void => {
       world.options.log?.(message, id)
       if (world.isObserved && message.includes('another program')) world.fail(new Violation('touched-files', `false alarm: ${message}`))
-      for (const [start, what] of NOTES) if (message.startsWith(start)) this.#note(what)
+      for (const [start, what] of LOG_MARKS) if (message.startsWith(start)) this.#record(what)
     }
     const logger = { info: log, warn: log, error: log }
     const ports = { fileSystem: this.#fileSystem, clock: this.#clock, directory: disk.home, crc32, kind, logger, name: `m${id}` }
@@ -148,10 +148,10 @@ export class SimProcess {
   }
 
   async #probe(to: number): Promise<PeerState> {
-    const { world, id, random, deafTo } = this.#member
+    const { world, id, random, unprobed } = this.#member
     await new Promise<void>((resolve) => this.#clock.setTimer(PROBE_MS, resolve))
     const peer = world.member(to)
-    const isCut = world.network.link(id, to).cuts.size + world.network.link(to, id).cuts.size > 0 || deafTo.has(to)
+    const isCut = world.network.link(id, to).cuts.size + world.network.link(to, id).cuts.size > 0 || unprobed.has(to)
     if (world.options.discovery !== undefined && !isCut && peer.life !== null && peer.process !== null) {
       const early = peer.process.#announced
       if (early !== null) return early
@@ -178,14 +178,14 @@ export class SimProcess {
     }
   }
 
-  #note(what: string): void {
+  #record(what: string): void {
     const { world, id } = this.#member
     world.coverage.hit(what)
     world.trace.add(world.nowMs, id, what)
   }
 
   #onRepair(event: RepairEvent): void {
-    this.#note(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`)
+    this.#record(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`)
     this.#member.repair.isRepairing = event.type !== 'repaired'
     if (event.type === 'damaged') this.#nextLife(event.error)
   }
@@ -222,7 +222,7 @@ export class SimProcess {
       createCore: (options, recovered, nowMs) => {
         const observed = new ObservedCore(new RaftCore(options, recovered, nowMs), life)
         life.core = observed
-        if (life.alive) for (const tell of world.observers.started) tell(life, observed.inner)
+        if (life.alive) for (const notify of world.observers.started) notify(life, observed.inner)
         return observed
       },
     })

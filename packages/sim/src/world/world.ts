@@ -85,7 +85,7 @@ export const GOOD_DISK: DiskConditions = {
 const ONE_TURN = Promise.resolve()
 
 /** The errors with which a member may stop after a disk fault, and the injected error that justifies each. */
-const EXCUSABLE: Readonly<Record<string, string>> = { IO_ERROR: 'EIO', SYNC_FAILED: 'EIO', DISK_FULL: 'ENOSPC' }
+const INJECTED_CODES: Readonly<Record<string, string>> = { IO_ERROR: 'EIO', SYNC_FAILED: 'EIO', DISK_FULL: 'ENOSPC' }
 
 /** The members, network, disks and time of one simulation, all determined by one seed. */
 export class World {
@@ -116,7 +116,7 @@ export class World {
     this.observers = observersOf(options.observers)
     this.network = new SimNetwork(this.scheduler, this.random.fork(), this.coverage)
     this.network.onSend = (from, to, bytes) => {
-      for (const tell of this.observers.transmits) tell(this.member(from), to, bytes)
+      for (const notify of this.observers.transmits) notify(this.member(from), to, bytes)
     }
     Object.assign(this.network.conditions, options.network)
     const ids = Array.from({ length: options.size }, (_, index) => index + 1)
@@ -238,7 +238,7 @@ export class World {
     this.coverage.hit(kill ? 'process killed' : 'power lost')
     if (touched > 0) this.coverage.hit('power lost with unsynced writes')
     this.trace.add(this.nowMs, member.id, kill ? 'killed' : 'power lost', 0, life.number, touched, why)
-    for (const tell of this.observers.crashed) tell(member)
+    for (const notify of this.observers.crashed) notify(member)
   }
 
   #end(life: Life): void {
@@ -275,7 +275,7 @@ export class World {
     this.trace.add(this.nowMs, member.id, 'stopped', 0, life.number, 0, known === null ? '' : `${known.code} ${known.message}`)
     if (known !== null && this.#violation === null) {
       this.coverage.hit(`stopped ${known.code}`)
-      if (!excused(life, known)) {
+      if (!wasInjected(life, known)) {
         this.fail(
           new Violation(
             'no-unexplained-stop',
@@ -284,14 +284,14 @@ export class World {
         )
       }
     }
-    for (const tell of this.observers.crashed) tell(member)
+    for (const notify of this.observers.crashed) notify(member)
     this.onLifeEnded(member, known)
   }
 }
 
-function excused(life: Life, error: BalsaError): boolean {
-  const fault = EXCUSABLE[error.code]
-  if (fault !== undefined && life.excuses.has(fault)) return true
+function wasInjected(life: Life, error: BalsaError): boolean {
+  const fault = INJECTED_CODES[error.code]
+  if (fault !== undefined && life.injectedErrors.has(fault)) return true
   if (error.code === 'IDENTITY_MISMATCH') return life.member.world.options.discovery !== undefined
   if (error.code === 'DATA_DIRECTORY') return life.member.wiped
   const isDamage = error.code === 'CORRUPT' || error.code === 'MISSING_SEGMENT'

@@ -7,7 +7,7 @@ export interface ViewListener {
   onChange(): void
   onWorkerGone(id: string): void
   /** `cancel` has written a job's id to the worker's key. */
-  onNote(worker: string, jobId: string): void
+  onCancel(worker: string, jobId: string): void
   onError(error: unknown): void
 }
 
@@ -78,7 +78,7 @@ export class QueueView {
     this.#setPresent(path, entry !== null)
     if (!path.startsWith('worker/')) return
     if (entry === null) this.#listener.onWorkerGone(lastPart(path))
-    else if (entry.value.length > 0) this.#listener.onNote(lastPart(path), entry.text())
+    else if (entry.value.length > 0) this.#listener.onCancel(lastPart(path), entry.text())
   }
 
   #setPresent(path: string, isPresent: boolean): void {

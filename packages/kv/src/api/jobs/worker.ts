@@ -173,7 +173,7 @@ export class QueueWorker implements Worker {
       {
         onChange: this.#wake,
         onError: (error) => this.#presence.restart(error),
-        onNote: (worker, jobId) => worker === this.#id && this.#runs.forEach((run) => run.cancel(jobId)),
+        onCancel: (worker, jobId) => worker === this.#id && this.#runs.forEach((run) => run.cancel(jobId)),
         onWorkerGone: (id) => {
           if (id === this.#id) this.#presence.lose()
           else this.#recover(view, false).catch((error: unknown) => this.#presence.restart(error))

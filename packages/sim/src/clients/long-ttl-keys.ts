@@ -10,7 +10,7 @@ const TTL_MS = 3_600_000
 const DEADLINE_MS = 20_000
 
 /** Puts keys whose TTL outlasts the run. A minority of wrong wall clocks must not expire them. */
-export class LastingKeys {
+export class LongTtlKeys {
   readonly #world: World
   readonly #client: Client
   readonly #loops: CallLoops
