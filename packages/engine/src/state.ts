@@ -12,7 +12,7 @@ export interface Cut {
   readonly appliedIndex: number
   readonly usedBytes: number
   readonly roots: Roots
-  /** Since the previous cut. */
+  /** The changes since the previous cut. */
   readonly changes: Changes
   /** The cut accounts for every value that was appended before this logical time. */
   readonly time: number

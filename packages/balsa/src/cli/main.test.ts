@@ -386,7 +386,7 @@ describe('members down', () => {
       expect(code).toBe(4)
       expect(out).toMatch(/unreachable .*connection refused/)
       expect(out.trimEnd().split('\n')).toHaveLength(4)
-      // Reads and writes go on through the others.
+      // Reads and writes continue through the other members.
       expect(await run(['put', 'a', 'b', '--endpoints', own.endpoints.join(',')])).toMatchObject({ code: 0 })
       await own.members[1]?.close()
       const lost = await run(['put', 'a', 'c', '--endpoints', own.endpoints.join(','), '--timeout', '1s'])

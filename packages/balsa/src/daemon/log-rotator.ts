@@ -30,7 +30,7 @@ export class LogRotator {
     try {
       renameSync(this.#path, join(dir, `${name}-${stamp}${ext}`))
     } catch {
-      // The file was moved away, or its directory is read-only. Logging goes on at the same path.
+      // The file was moved away, or its directory is read-only. Logging continues at the same path.
       return true
     }
     // The next rotation repeats whatever fails here.

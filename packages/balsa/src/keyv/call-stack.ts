@@ -1,6 +1,6 @@
 /**
  * Keyv does not tell an adapter which instance is calling. Keyv 6 can wrap an adapter in a bridge, which adds the namespace to each key,
- * but a bridged key cannot be told from a plain one by its text. So an adapter that is shared looks for the bridge on the call stack.
+ * but a bridged key looks like a plain one. So a shared adapter looks for the bridge on the call stack.
  */
 
 /** Enough for the adapter's own frames, a subclass and a tracing wrapper. */

@@ -217,7 +217,7 @@ export class Instance {
     const { lacking } = this.#migrator
     if (lacking !== undefined)
       context.ports.logger.error({ hint: LACKING_HINT }, `${lackingMessage(lacking)}; this member runs no commands`)
-    // Once the replica has stopped, the waiting calls go on and get its error.
+    // Once the replica has stopped, the waiting calls proceed and get its error.
     const waiting = this.#waiting ?? []
     this.#waiting = null
     this.subscriptions.notify()

@@ -24,7 +24,7 @@ describe("one member's commands run in the order of its calls", () => {
     expect(list).toEqual(Array.from({ length: count }, (_, at) => at))
   })
 
-  it('and go on after one has timed out', async () => {
+  it('and continue after one has timed out', async () => {
     const { cluster, instance, follower, switched, states } = await simulate<State>(program)
     await switched()
     const member = await follower()

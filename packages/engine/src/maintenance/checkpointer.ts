@@ -73,7 +73,7 @@ export class Checkpointer {
   /** Starts the checkpoint that is wanted, if the limit allows it. */
   advance(): void {
     if (this.#running !== null || this.#isStopped || this.#wantedChange <= this.#durableChange) return
-    // A frozen version that waits for the log is not replaced by a newer one, or no checkpoint might ever be written.
+    // A cut that waits for the log is not replaced by newer ones, or it might wait forever.
     if ((this.#cuts.at(-1)?.appliedIndex ?? 0) <= this.#hooks.limit() && this.#cutChange < this.#wantedChange) this.#cut()
     const cut = this.#takeAllowed()
     if (cut === null) return

@@ -19,7 +19,7 @@ import type { Link } from '../tree/node.js'
 import { type Loss, scanTable } from './scan.js'
 import { openStored } from './stored-state.js'
 
-/** For one round; further damage is found in the next. */
+/** The limit per repair round. Further damage is found in the next round. */
 const MAX_VALUES = 512
 const MAX_MESSAGE_BYTES = 4 * 1024 * 1024
 

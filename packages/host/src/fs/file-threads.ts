@@ -10,7 +10,7 @@ import { Worker } from 'node:worker_threads'
 import { isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, POOL_CALLS } from './file-calls.js'
 
-/** As many as Node's pool has: the log's fsync must not wait for those of a checkpoint. */
+/** The size of Node's own pool. The log's fsync must not wait for those of a checkpoint. */
 const MAX_THREADS = 4
 const GROW_AFTER_MS = 5
 

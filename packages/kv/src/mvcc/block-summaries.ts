@@ -53,21 +53,21 @@ function namesIn(block: HistoryBlock, revision: number): BlockNames {
 }
 
 /**
- * Caches notes on the history blocks that this process has written, so that compaction can delete them without reading them back from disk.
- * Those reads were a tenth of a busy follower's work. Blocks without a note are read; the tables end up the same either way.
+ * Caches summaries of the history blocks that this process has written, so that compaction can delete them without reading them from disk.
+ * Those reads were a tenth of a busy follower's work. Blocks without a summary are read; the tables end up the same either way.
  */
 export class BlockSummaries {
   readonly #finished = new OrderedMap<BlockSummary>()
   #growing: BlockSummary | null = null
   #nameBytes = 0
-  /** The newest block without a note, or '' if there is none. */
+  /** The newest block without a summary, or '' if there is none. */
   #newestUnsummarized: ByteString
 
   constructor(newest: ByteString) {
     this.#newestUnsummarized = newest
   }
 
-  /** Starts a note for a new block. `bytesBefore` is the final length of the previous one. */
+  /** Starts the summary of a new block. `bytesBefore` is the final length of the previous one. */
   begin(key: ByteString, bytesBefore: number): void {
     const ended = this.#growing
     if (ended !== null) {

@@ -135,7 +135,7 @@ describe('a sweep', () => {
         .map(({ key, value }) => `${table} ${JSON.stringify(key)} ${Buffer.from(value).toString('hex')}`),
     )
 
-  it('gives identical tables with and without cached block notes', () => {
+  it('gives identical tables with and without cached block summaries', () => {
     const random = new SeededRandom(20_261_220)
     const below = (limit: number): number => Math.floor(random.next() * limit)
     const sides = [new MemoryBackend(), new MemoryBackend()].map((backend) => ({ backend, store: new MvccStore(backend, 600) }))

@@ -139,7 +139,7 @@ export class HistoryEnd {
   #bytes: Uint8Array
   #length: number
   readonly #fullEvents: number
-  /** Notes on the blocks that this object has written. */
+  /** Summaries of the blocks that this object has written. */
   readonly summaries: BlockSummaries
   #events = 0
   #isNew = false

@@ -65,7 +65,7 @@ describe('the next configuration', () => {
     expect(memberIds(left)).toEqual([1, 3, 4, 5])
   })
 
-  it('demotes a voter to a learner that goes on receiving the log', () => {
+  it('demotes a voter to a learner that keeps receiving the log', () => {
     const next = accepted(three, { type: 'demote', id: id(1) })
     expect(next).toMatchObject({ voters: ids(2, 3), votersOutgoing: ids(1, 2, 3), learners: ids(1) })
     expect(leaveJoint(next)).toMatchObject({ voters: ids(2, 3), learners: ids(1), removed: [] })

@@ -86,7 +86,7 @@ describe('majorityValue', () => {
 })
 
 describe('voteResult', () => {
-  it('is won with a quorum, lost when no quorum is possible any more, by brute force', () => {
+  it('is won with a quorum, and lost once no quorum is possible (checked by brute force)', () => {
     fc.assert(
       fc.property(
         configurations.filter(({ voters }) => voters.length > 0),

@@ -47,7 +47,7 @@ export class IncarnationTable {
     this.#known = known
   }
 
-  /** Reads what is there; an absent file is an empty table. Throws CORRUPT, IO_ERROR (fatal). */
+  /** Reads the table. An absent file is an empty table. Throws CORRUPT, IO_ERROR (fatal). */
   static async open(options: IncarnationTableOptions): Promise<IncarnationTable> {
     const path = `${options.directory}/${PEERS_NAME}`
     if (!(await options.fileSystem.exists(path))) return new IncarnationTable(options, new Map())

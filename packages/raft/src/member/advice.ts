@@ -42,9 +42,9 @@ export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: Bals
   })
 }
 
-/** The member has started a cluster that never held an election, and the cluster at `peer` lists it. */
+/** This member has bootstrapped a cluster that never held an election, but the cluster at `peer` lists it as a member. */
 export class InvitedError extends BalsaError {
-  /** Whether that cluster expects it under the member id that it has. */
+  /** Whether that cluster lists this member under its current id. */
   readonly keepsId: boolean
 
   constructor({ name, directory }: Subject, peer: string, keepsId: boolean) {

@@ -16,9 +16,11 @@ export interface StartPlan {
   readonly name: string
   /** This member's peer addresses, the advertised one first. */
   readonly addresses: readonly string[]
-  /** Whether two texts spell one address. Default: only equal texts do. */
+  /** Whether two strings name the same address. Default: string equality. */
   readonly sameAddress?: (a: string, b: string) => boolean
-  /** What follows from the options alone. Without members: the id under which this member expects to be added. */
+  /**
+   * The starting point that the options alone give. If it has no members, its id is the one under which this member expects to be added.
+   */
   readonly initial: StartingPoint
   /** Never bootstrap. */
   readonly joins: boolean
@@ -40,9 +42,9 @@ export interface Peer extends Pick<Member, 'name' | 'address'> {
 export interface Decision {
   readonly outcome: StartingPoint | BalsaError
   readonly afterMs: number
-  /** How long it should hold, if the caller has the time. */
+  /** The longer wait to use if the caller's deadline allows it. */
   readonly preferredMs?: number
-  /** What the member is waiting for until then. */
+  /** Describes what the member is waiting for, for logs and errors. */
   readonly reason: string
   /** The members that a new cluster would be bootstrapped without. */
   readonly unheard?: readonly Peer[]
@@ -62,7 +64,7 @@ export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
   }
   const configured = running.filter(({ state }) => state.members.length > 0)
   const established = configured.filter(({ state }) => state.established)
-  // A bootstrap that has begun gives way to a cluster with a history.
+  // An established cluster takes precedence over a bootstrap that has held no election.
   const informed = established.length > 0 ? established : configured.filter(({ state }) => state.clusterId === plan.initial.clusterId)
   const decision = informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
   const bootstraps = !plan.joins && decision.outcome === plan.initial && established.length === 0
@@ -78,7 +80,7 @@ function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, p
   const opening = unheard.find(({ state }) => state?.type === 'starting' && state.hasData === true)
   if (opening !== undefined) return { ...decision, afterMs: Infinity, reason: `${describePeer(opening)} is opening its data directory` }
   const isMajority = present.size + 1 > new Set(unheard.map(({ name }) => name)).size
-  // Where no member starts alone, one that runs has already waited, and its own time to find a quorum is running out.
+  // If no member starts alone, a running peer has already done this wait, and its own time to find a quorum is running out.
   const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
   if (unheard.length === 0 || !isMajority || hasPeerWaited || waitForAllMs === 0) return decision
   const reason = `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
@@ -88,7 +90,7 @@ function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, p
 const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
   addresses.some((own) => sameAddress(own, address))
 
-/** The entry with this member's name, or without a name at its address. During a replacement under the same name, the new one. */
+/** Finds the entry with this member's name, or an unnamed one at its address. During a same-name replacement, returns the new entry. */
 export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMember | undefined {
   const { name } = plan
   const isHere = ({ address }: Member): boolean => isOwnAddress(plan, address)
@@ -117,7 +119,7 @@ function asListed(plan: StartPlan, running: readonly Running[]): Decision | null
     return { outcome: diskReplaced({ ...plan, id: own.id }, false), afterMs: SETTLE_MS, reason }
   const isInitial = own.clusterId === initial.clusterId && own.id === initial.memberId
   const outcome = isInitial ? initial : { clusterId: own.clusterId, memberId: own.id, members: [] }
-  // A voter has usually run before, so its replacement may be about to be listed.
+  // A listed voter has usually run before. Wait, because the entry for its replacement may be about to appear.
   return { outcome, afterMs: plan.joins && own.role === 'voter' && own.met === undefined ? SETTLE_MS : 0, reason }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Finds out which member of which cluster a data directory is, or becomes. A directory that has seen an election decides by itself.
- * For any other the peers are asked first, and nothing is written before the decision, so wrong options can simply be corrected.
+ * Determines the cluster id and member id of a data directory. A directory that has seen an election keeps its stored identity. For any
+ * other, the peers are probed first. Nothing is written before the decision, so wrong options can simply be corrected.
  */
 import { BalsaError } from '../errors.js'
 import { dumpLog } from '../log/dump-log.js'
@@ -21,7 +21,7 @@ import { forgetRivals, hasLeftRival, recordedRivals, rivalError } from './rival-
 export interface BootstrapOptions extends StartPlan, StoreOptions {
   readonly clock: Clock
   readonly logger: Pick<MemberLogger, 'info'>
-  /** The members to ask. */
+  /** The members to probe. */
   readonly peers: readonly Pick<Member, 'name' | 'address'>[]
   /** Has a timeout of its own, and never rejects. */
   probe(address: string): Promise<PeerState>
@@ -40,13 +40,13 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
 
 const PROBE_INTERVAL_MS = 100
 const POLL_MS = 50
-/** How long a member that has met another cluster waits for members that start with it to show that they have left that cluster. */
+/** How long a member with a record of another cluster waits for that cluster's members to report that they have left it. */
 const RIVAL_WAIT_MS = 10_000
 
 /** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH, CORRUPT (the identity file), or what `onWaiting` throws. */
 export async function findStartingPoint(options: BootstrapOptions): Promise<StartingPoint> {
   const { initial, peers } = options
-  // Without the lock, the port may be needed by the process that has it.
+  // If the caller has not locked the directory, leave the peer port to the process that may hold the lock.
   const stopAnnouncing = peers.length > 0 && options.lock === undefined ? await options.announceData?.() : undefined
   try {
     const found = await fromDirectory(options)
@@ -154,19 +154,19 @@ async function unusedConfiguration(store: StoreOptions, stored: StoredIdentity):
     const { hardState, lastIndex, snapshotIndex, configuration } = await surveyStore(store)
     return hardState.term === 0 && lastIndex === 0 && snapshotIndex === 0 ? configuration : null
   } catch (error) {
-    // The opening reports or repairs it.
+    // Opening the log will report or repair the error.
     if (error instanceof BalsaError) return null
     throw error
   }
 }
 
-/** Gives an unused directory the identity that options and peers now call for: after a mistyped member list, or a refused start. */
+/** Gives an unused directory the identity that the current options and peers imply, as after a mistyped member list or a refused start. */
 async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unused: Configuration): Promise<StartingPoint | null> {
   const logged = unused.members.find(({ id }) => id === stored.memberId)
   if (logged !== undefined && logged.name !== options.name) return null
   const peers = await Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
   const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, peers)
-  // Only the handshake can tell whether it is this directory that the peers have met.
+  // Leave a refusal to the handshake: only it can tell whether the peers know this directory or another one.
   if (outcome instanceof BalsaError) return null
   // A directory that was created to join must not turn into a new cluster because its peers are down.
   if (afterMs > 0 && (options.joins || logged === undefined)) return null

@@ -1,4 +1,4 @@
-/** What a member tells another one that is starting. */
+/** A member's response to the probe of a starting peer. */
 import type { IncarnationTable } from '../log/incarnation-table.js'
 import type { ReplicaStatus } from '../replica/replica.js'
 import type { Configuration, Member, MemberId } from '../types.js'
@@ -23,9 +23,11 @@ export interface ClusterView {
 
 export type PeerState =
   | { readonly type: 'unreachable'; readonly reason: string }
-  /** It is opening a directory (`hasData` true), waiting to join (false), or under repair. Releases up to 0.3.0 do not say which. */
+  /**
+   * The responder is opening a directory (`hasData` true), waiting to join (false), or under repair. Releases up to 0.3.0 omit `hasData`.
+   */
   | { readonly type: 'starting'; readonly hasData?: boolean }
-  /** Its directory is empty, and it would bootstrap this cluster. */
+  /** The responder's directory is empty, and it would bootstrap this cluster. */
   | { readonly type: 'undecided'; readonly clusterId: number }
   | ({ readonly type: 'running' } & ClusterView)
 

@@ -20,7 +20,7 @@ import { EntryType } from '../types.js'
 export type StateKind = 'store' | 'replicate' | 'replica'
 
 export interface KindOptions extends StoreOptions {
-  /** The exact test, which only the store has. Default: the first byte decides. */
+  /** Recognizes a store command exactly. Only the store can supply it. Default: the first byte decides. */
   readonly isStoreCommand?: (command: Uint8Array) => boolean
 }
 

@@ -1,16 +1,16 @@
 /**
- * Notices when another program removes, replaces, cuts or overwrites a file that the member uses. Open files accept writes whatever has
- * happened to them, so the member would otherwise go on acknowledging what no restart can find.
+ * Detects that another program has removed, replaced, truncated or overwritten a file that the member uses. An open file still accepts
+ * writes, so the member would otherwise acknowledge data that a restart cannot find.
  *
  * All file operations of a member pass through this file system. During a run it holds a descriptor of every file that was opened, and
- * inspects them once a second, before each opening, and after each failure.
+ * inspects them once a second, before each open, and after each failure.
  *
  *  - A removed or replaced file is copied back from that descriptor. Its syncs wait until it is durable again.
  *  - A small file that was changed in place is rewritten from memory.
- *  - For any other, the bytes are gone, and `onLost` must get the data from elsewhere.
+ *  - The bytes of any other file are lost, and `onLost` must get the data from elsewhere.
  *
- * If no file is left at its path, the directory was removed, moved or replaced as a whole. It may now belong to another member, so every
- * later change is refused.
+ * If no file is left at its path, the whole directory was removed, moved or replaced. It may now belong to another member, so every later
+ * change is refused.
  */
 import { BalsaError, messageOf } from '../errors.js'
 import { IDENTITY_NAME } from '../log/identity-file.js'
@@ -28,7 +28,7 @@ export interface FileWatchHandlers {
   onDirectoryGone(): void
   /** The file's bytes are gone. Never rejects. */
   onLost(path: string): Promise<void>
-  /** A file could not be put back. */
+  /** A file could not be restored. */
   onFailed(error: BalsaError): void
 }
 
@@ -46,7 +46,7 @@ export class FileWatch implements FileSystem {
   #restoring: Promise<void> | null = null
   #losses: Promise<unknown> = Promise.resolve()
   #waitsOutShortages = true
-  /** Outlasts the run, whose last checkpoint follows `stop`. */
+  /** Whether the whole directory is gone. `stop` does not reset it, because the run writes its last checkpoint afterwards. */
   #isGone = false
 
   constructor(ports: Ports) {
@@ -68,7 +68,7 @@ export class FileWatch implements FileSystem {
     })
   }
 
-  /** Deals with whatever has been touched by now, without waiting for a shortage to pass. */
+  /** Restores every file that has been touched so far, without waiting for disk space or descriptors. */
   async settle(): Promise<void> {
     this.#waitsOutShortages = false
     await this.#restoring
@@ -109,7 +109,7 @@ export class FileWatch implements FileSystem {
     if (this.#files.get(file.path) === file) this.#files.delete(file.path)
   }
 
-  /** Null if every file is as it should be. Never rejects. */
+  /** Starts restoring the touched files. Returns null if there are none. Never rejects. */
   #check(): Promise<void> | null {
     if (this.#restoring !== null || this.#handlers === null) return this.#restoring
     const touched = [...this.#files.values()].filter((file) => file.inspect() !== null)
@@ -160,7 +160,7 @@ export class FileWatch implements FileSystem {
       this.#losses = Promise.all([this.#losses, handlers.onLost(path)])
       return
     }
-    // Some file systems do not keep the numbers of files apart.
+    // Some file systems have unstable inode numbers. Stop watching a file that still seems unlinked after it was restored.
     file.isIgnored = file.inspect() === 'unlinked' && (await this.#inner.exists(path))
     logger.warn({ file: path }, `repair: wrote ${path} again after another program had ${what} it; no data is lost`)
   }
@@ -180,7 +180,7 @@ export class FileWatch implements FileSystem {
     return new Promise((resolve) => this.#ports.clock.setTimer(ms, resolve))
   }
 
-  /** Waits until the file is back, if it has been touched. */
+  /** Waits until the file is restored, if it has been touched. */
   async #intact(path: string): Promise<void> {
     const file = this.#files.get(path)
     if (file === undefined) return
@@ -204,7 +204,7 @@ export class FileWatch implements FileSystem {
   }
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
-    // A new file would be at its path in any directory, and make that one pass for the member's own.
+    // Check the directory first. A file created in a replaced directory would be at its path, and hide the replacement.
     if (mode === 'create') await this.#intact(`${this.#ports.directory}/${IDENTITY_NAME}`)
     await this.#intact(path)
     const handle = await this.#orAfterRestoring(() => {
@@ -214,7 +214,7 @@ export class FileWatch implements FileSystem {
     if (mode === 'create') this.#forget(this.#files.get(path))
     const file = this.watch(path)
     if (file === null || mode === 'read') return handle
-    // Nothing is known about a file with two writers.
+    // The contents of a file with two writers cannot be tracked.
     file.isIgnored ||= file.writer !== null
     return file.writer === null ? new WritingHandle(file, handle) : handle
   }
@@ -234,7 +234,7 @@ export class FileWatch implements FileSystem {
           await this.#changing(from, () => this.#inner.rename(from, to))
           if (file === undefined || !this.#files.delete(from)) return
           file.path = to
-          // The loss of a temporary file matters only now, so the next inspection reports it again.
+          // A lost temporary file matters once it gets its final name, so let the next inspection report it again.
           if (file.isLost) file.isIgnored = false
           this.#files.set(to, file)
         }),
@@ -266,7 +266,7 @@ export class FileWatch implements FileSystem {
     }
   }
 
-  /** A reader that opens `path` meanwhile must not add it, or the member's own change would be undone. */
+  /** Keeps `path` from being watched during the member's own change. Otherwise a concurrent open would add it, and the change be undone. */
   async #changing(path: string, operation: () => Promise<void>): Promise<void> {
     this.#inFlight.push(path)
     try {
@@ -300,7 +300,7 @@ async function whileBusy(file: WatchedFile | undefined, work: () => Promise<void
   }
 }
 
-/** Follows the file when it is put back, and reports nothing durable before that. */
+/** A handle that switches to the restored copy of its file. Its syncs wait while a restore is in progress. */
 class WritingHandle implements FileHandle {
   readonly path: string
   readonly readSync?: (position: number, into: Uint8Array) => number
@@ -316,7 +316,7 @@ class WritingHandle implements FileHandle {
     if (handle.readSync !== undefined) this.readSync = (position, into) => this.#current.readSync?.(position, into) ?? 0
   }
 
-  /** After the close it is a closed handle, which refuses every call. */
+  /** The handle to use. After `close` that is the original, closed handle, which refuses every call. */
   get #current(): FileHandle {
     return (this.#isClosed ? null : this.#file.writer) ?? this.#first
   }

@@ -1,4 +1,6 @@
-/** Takes membership calls from any member to the leader, as JSON in peer calls. The store's service has its own, with authorization. */
+/**
+ * Forwards membership calls from any member to the leader, as JSON in peer calls. The store's service has its own path, with authorization.
+ */
 import type { MembershipChange } from '../core/membership-change.js'
 import { BalsaError } from '../errors.js'
 import type { Clock } from '../ports/clock.js'

@@ -1,12 +1,12 @@
 /**
- * The life of a member, for any state machine and every entry point. After `findStartingPoint` (bootstrap.ts):
+ * The lifecycle of a member, for any state machine and every entry point. After `findStartingPoint` (bootstrap.ts):
  *
  *   claim the directory -> open -> serve -> stop
  *                           ^        |
  *                           +-repair-+  after corruption or divergence
  *
  * At most one run is open at a time, and a repair works only between two runs. A shortage of disk space or file descriptors makes file
- * operations wait. If one ends a run all the same, the member reopens once it has passed.
+ * operations wait. If a shortage still ends a run, the member reopens once it has passed.
  */
 import type { AbortSignalLike } from '../abort-listeners.js'
 import { BalsaError, invariant, messageOf } from '../errors.js'
@@ -62,7 +62,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   readonly #files: FileWatch | null
   readonly #stop = new StopSignal()
   #label: LabelStep = () => Promise.resolve()
-  /** Ends the responses to probes that precede the first transport. */
+  /** Stops answering probes on the peer port, which the member does until its first transport listens. */
   #stopAnnouncing: (() => Promise<void>) | undefined
   #onStopped: (error: BalsaError | null) => void = ignore
   #serving: { readonly run: Run; readonly front: Front } | null = null
@@ -151,7 +151,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     void this.#supervise().then(this.#onStopped)
   }
 
-  /** Stops gracefully, or ends a repair. After a fatal error, it closes what the front still has open. Idempotent. */
+  /** Stops gracefully, or ends a repair. After a fatal error, it closes whatever the facade still has open. Idempotent. */
   close(options: CloseOptions = { transferLeadership: true }): Promise<void> {
     this.#closing ??= this.#close(options)
     return this.#closing
@@ -211,7 +211,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     }
   }
 
-  /** A half-filled state would report keys as absent and may not have authentication enabled yet, so no client gets to see it. */
+  /** Catches up before serving. A partial state would report keys as absent, and might not have authentication enabled yet. */
   async #catchUp(run: Run): Promise<void> {
     const { replica, storage } = run.consensus
     this.health.isStatePartial ||= storage.recovered.voteFloor !== undefined

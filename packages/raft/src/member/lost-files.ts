@@ -7,11 +7,11 @@ import type { Clock } from '../ports/clock.js'
 import type { Replica } from '../replica/replica.js'
 import type { SnapshotMeta } from '../types.js'
 
-/** How long the log stands still for its last entries to be committed and applied. */
+/** How long the log blocks new writes while it waits for its last entries to be committed and applied. */
 const APPLY_TIMEOUT_MS = 3000
 const POLL_MS = 10
 
-/** The files are whole again, but the replica still expects the entries of the old log. */
+/** The files are intact again, but the replica still expects the entries of the old log. */
 export class LogReplacedError extends BalsaError {
   constructor(path: string) {
     super('IO_ERROR', `another program has cut or overwritten ${path}; a snapshot has replaced the log`, {
@@ -23,12 +23,12 @@ export class LogReplacedError extends BalsaError {
 export const lostFile = (path: string, cause?: unknown): BalsaError =>
   new BalsaError('CORRUPT', `${path} was cut or overwritten by another program`, { cause })
 
-/** Temporary files are dealt with under their final name, if they get one. A spare file holds only copies. */
+/** Whether the file's loss can be ignored. A temporary file is handled once it gets its final name, and a spare holds only copies. */
 export const isDispensable = (path: string): boolean => /\.(?:tmp|part|spare)$/.test(path)
 
 /**
- * Writes the state that is in memory in place of a lost snapshot or log. Returns the error that must end the run, or null if it can go on.
- * With CORRUPT, self-repair takes over.
+ * Replaces a lost snapshot or log with a snapshot of the state in memory. Returns the error that must end the run, or null if the run can
+ * continue. CORRUPT starts self-repair.
  */
 export async function replaceLostFile(path: string, replica: Replica, storage: DurableStorage, clock: Clock): Promise<BalsaError | null> {
   const name = path.slice(path.lastIndexOf('/') + 1)
@@ -38,7 +38,7 @@ export async function replaceLostFile(path: string, replica: Replica, storage: D
       return null
     }
     if (!isSegmentName(name)) return lostFile(path)
-    // A failure reaches the replica through its waiting writes, so it must already ask for the repair.
+    // A failure reaches the replica through its waiting writes, so it must already be the CORRUPT that starts a repair.
     const take = (index: number) => snapshotThrough(index, replica, clock).catch((cause: unknown) => Promise.reject(lostFile(path, cause)))
     await storage.replaceLog(take, new LogReplacedError(path))
     return lostFile(path)

@@ -12,7 +12,7 @@ import { LABEL_NAME, requireKind, writeLabel } from './directory-kind.js'
 import type { MemberPorts } from './options.js'
 import { refuseRivals } from './rival-watch.js'
 
-/** For a directory without an identity. A user who expects data there must not be given an empty store. */
+/** Refuses a directory that has data but no identity file. A user who expects that data must not be given an empty store. */
 export async function refuseForeignData({ fileSystem, directory }: StoreOptions): Promise<void> {
   if (await fileSystem.exists(`${directory}/member/wal`))
     throw new BalsaError('DATA_DIRECTORY', `${directory} holds the data of a member of etcd, which Balsa does not read`, {
@@ -29,7 +29,7 @@ export async function refuseForeignData({ fileSystem, directory }: StoreOptions)
   })
 }
 
-/** Ids follow from names only at the bootstrap. Later only the log knows whose directory it is. */
+/** Checks the owner against the log. Ids are derived from names only at the bootstrap, so later the id alone cannot show it. */
 export function checkOwner(
   { identity, name, network, growth, directory, acceptsAnyName }: MemberPorts,
   configuration: Configuration,
@@ -73,7 +73,7 @@ export async function claimDirectory(ports: MemberPorts): Promise<LabelStep> {
   checkIdentity(ports.identity, stored, `${directory}/${IDENTITY_NAME}`)
   if (found.label?.owner === owner) return keep
   const survey = await surveyStore(ports).catch((error: unknown) => {
-    // The opening repairs corruption, follows a WAL directory that has moved, and then checks the owner again.
+    // Opening the log repairs corruption or follows a moved WAL directory, and then checks the owner again.
     if (isDamage(error) || (error instanceof BalsaError && error.code === 'DATA_DIRECTORY')) return null
     throw error
   })

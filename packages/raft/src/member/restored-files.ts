@@ -1,4 +1,4 @@
-/** Deals with the copies that a crash has left while the file watch was putting files back. */
+/** Cleans up the copies that remain if a member crashes while the file watch is restoring files. */
 import { findIdentity, homeOf } from '../log/identity-file.js'
 import type { StoreOptions } from '../log/survey.js'
 

@@ -1,4 +1,4 @@
-/** Asks the listed peers that may be in another cluster, once a second. rivals.ts judges their responses. */
+/** Once a second, probes the listed peers that may be in another cluster. rivals.ts evaluates their responses. */
 import type { Timer } from '../ports/clock.js'
 import type { Configuration, Identity } from '../types.js'
 import type { Peer } from './bootstrap-decision.js'

@@ -94,7 +94,8 @@ export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: read
   }
   const expecting = established.flatMap((peer) => {
     const entry = entryIn(ports, peer.state)
-    // A cluster that has met this member is the one that it was recovered from. Only growth is safe to stop if the release does not say.
+    // A cluster that knows this member's directory is the one it was recovered from. If an old release omits `met`, stop only during
+    // growth.
     const isUnmet = entry?.met === false || (entry?.met === undefined && (entry?.role === 'learner' || ports.growth !== undefined))
     return entry !== undefined && isUnmet ? [{ ...peer, entry }] : []
   })

@@ -58,7 +58,7 @@ export class StorageHealth {
     this.descriptors = new Shortage(clock, onChange, isOutOfDescriptors)
   }
 
-  /** What keeps the member from opening. */
+  /** Describes what the member is doing instead of serving. */
   get activity(): string {
     if (this.#isFull) return ACTIVITY.space
     return ACTIVITY[this.isStatePartial ? 'repair' : this.#activity]
@@ -78,7 +78,7 @@ export class StorageHealth {
     this.descriptors.start()
   }
 
-  /** From now on, they fail, so that a stop never hangs. */
+  /** From now on, file operations fail during a shortage, so that a stop never hangs. */
   readonly stopWaiting = (): void => {
     this.space.close()
     this.descriptors.close()

@@ -1,4 +1,4 @@
-/** One file in use: what the member knows about its contents, and how it puts the file back. file-watch.ts decides when. */
+/** Tracks the expected contents of one file in use, and restores the file. file-watch.ts decides when. */
 import { syncOrFail } from '../log/spare-pool.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { QUARANTINE_SUFFIX } from '../repair/files.js'
@@ -6,14 +6,14 @@ import { RESTORED_SUFFIX } from './restored-files.js'
 
 /** A second descriptor of a file, which keeps its bytes readable after another program has removed or replaced it. No call throws. */
 export interface HeldFile {
-  /** Whether `path` leads to this file, and its size. Null if the disk does not say. */
+  /** Whether `path` still leads to this file, and the file's size. Null if the check fails. */
   status(path: string): { readonly isAtPath: boolean; readonly size: number } | null
   /** Fewer bytes at the end of the file, and null if the read fails. */
   read(position: number, length: number): Uint8Array | null
   release(): void
 }
 
-/** `unlinked`: removed or replaced, with its bytes intact. `changed`: cut or overwritten in place. */
+/** `unlinked`: removed or replaced, with its bytes intact. `changed`: truncated or overwritten in place. */
 export type Touch = 'unlinked' | 'changed'
 
 interface Extent {
@@ -23,7 +23,7 @@ interface Extent {
 
 /** A file up to this size that is not being written is kept in memory. */
 const MAX_KEPT_BYTES = 64 * 1024
-/** So is a file that each write replaces as a whole, up to this size. */
+/** A file up to this size is also kept in memory while it is written, if each write replaces it as a whole. */
 const MAX_RECORD_BYTES = 64
 const SAMPLE_BYTES = 32
 const COPY_BYTES = 1024 * 1024
@@ -36,9 +36,9 @@ export class WatchedFile {
   held: HeldFile | null = null
   /** The member's own renames, removals and truncations in flight. */
   busy = 0
-  /** Set from the moment that the file is found touched until it is back. */
+  /** The restore in progress, from the moment that the change is detected. */
   restoring: Promise<void> | null = null
-  /** Set when nothing more can be done for this file, or learned from it. */
+  /** Set when the file can no longer be checked or restored. */
   isIgnored = false
   /** Some of its bytes are gone, although later writes may hide that. */
   isLost = false
@@ -48,7 +48,7 @@ export class WatchedFile {
   #contents: Uint8Array | null = null
   /** The beginnings of the last two writes. In the log, the last is a sync marker that the next batch overwrites. */
   #recent: Extent[] = []
-  /** Pieces from before the last inspection. An older copy of the file lacks them, whatever has been written to it since. */
+  /** Byte samples from before the last inspection. An older copy of the file lacks them, whatever has been written to it since. */
   #samples: Extent[] = []
   /** The writes since a copy began. */
   #journal: Extent[] | null = null
@@ -61,7 +61,7 @@ export class WatchedFile {
     return this.#contents !== null && !this.isLost
   }
 
-  /** Takes the file as it is now for correct. */
+  /** Records the file's current size and contents as the expected ones. */
   learn(): void {
     const { held } = this
     const size = held?.status(this.path)?.size
@@ -89,7 +89,7 @@ export class WatchedFile {
   write(writer: FileHandle, position: number, data: Uint8Array): void {
     const isApart = (extent: Extent): boolean =>
       extent.position >= position + data.length || extent.position + extent.bytes.length <= position
-    // Before the write, because one that fails may have changed any part of its range.
+    // Drop overlapping samples before the write, because a failed write may have changed any part of its range.
     if (!this.#samples.every(isApart)) this.#samples = this.#samples.filter(isApart)
     this.#recent = this.#recent.filter(isApart)
     this.#contents = null
@@ -132,8 +132,8 @@ export class WatchedFile {
   }
 
   /**
-   * Copies the file back to its path, and keeps whatever is there as `NAME.damaged`. The member goes on writing to the old file meanwhile.
-   * Those writes are repeated in the copy, which then takes its place. Returns false if the old file cannot be read. Can be repeated.
+   * Copies the file back to its path, and keeps whatever is there as `NAME.damaged`. The member keeps writing to the old file meanwhile.
+   * Those writes are replayed in the copy, which then takes its place. Returns false if the old file cannot be read. Can be repeated.
    */
   async relink(fileSystem: FileSystem, hold: (path: string) => HeldFile | null): Promise<boolean> {
     const { path } = this
@@ -159,7 +159,7 @@ export class WatchedFile {
     } finally {
       this.#journal = null
       await spare.close()
-      // A partial copy would keep the last free space from the other files.
+      // Remove a partial copy, which would otherwise hold the last free space.
       if (!isComplete) await fileSystem.remove(temporary)
     }
     await fileSystem.syncDirectory(parentOf(path))
@@ -172,7 +172,7 @@ export class WatchedFile {
       const bytes = this.#contents ?? this.held?.read(position, length)
       if (bytes?.length !== length) return false
       copy.write(position, bytes)
-      // Ends the time slice.
+      // Yield to the event loop.
       await copy.size()
     }
     return true

@@ -1,4 +1,4 @@
-/** Conditions that stop a member although its replica could go on. Each function returns how to cancel its watch. */
+/** Conditions that stop a member although its replica could continue. Each function returns a function that cancels its watch. */
 import { IDENTITY_NAME } from '../log/identity-file.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -6,11 +6,11 @@ import type { Replica } from '../replica/replica.js'
 
 const DIRECTORY_CHECK_MS = 1000
 
-/** False if the disk fails, which writers report. */
+/** Whether the directory is gone. False if the check fails, because writers report disk errors. */
 export const isGone = async (fileSystem: Pick<FileSystem, 'exists'>, directory: string): Promise<boolean> =>
   !(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`).catch(() => true))
 
-/** Open files accept writes after they are deleted, so the member would go on acknowledging what no restart can find. */
+/** Deleted files still accept writes while they are open, so the member would acknowledge data that a restart cannot find. */
 export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory: string, clock: Clock, onGone: () => void): () => void {
   let isCancelled = false
   const check = async (): Promise<void> => {

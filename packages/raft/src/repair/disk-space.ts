@@ -12,7 +12,7 @@ const RETRY_MS = 250
 
 export const isDiskFull = (error: unknown): error is BalsaError => error instanceof BalsaError && error.code === 'DISK_FULL'
 
-/** What a client is told while the disk is full. */
+/** The error that a client gets while the disk is full. */
 export const diskFullRefusal = (): BalsaError =>
   new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full, on this member or on one that the quorum needs', {
     hint: 'Free space on that disk, or delete keys; balsactl doctor names the member. Writes resume automatically.',

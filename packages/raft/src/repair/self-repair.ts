@@ -158,7 +158,7 @@ export class SelfRepair {
     const options = this.#options
     const { fileSystem, directory, crc32, clock } = options
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
-      // An interrupted first start looks like the last remains of a store, which must not be replaced by an empty one.
+      // An interrupted first start looks the same as a store that has lost most of its files, which must not be replaced by an empty one.
       const otherwise = options.createTransport === null ? '' : ' A member of a cluster needs balsactl member replace.'
       const hint = `${this.#fallbackHint} If this member has never finished starting, move the directory away and start it again.${otherwise}`
       throw unrepairable(damage, 'the identity file is missing', hint)
@@ -261,7 +261,7 @@ export class SelfRepair {
     signal?: AbortSignalLike,
   ): Promise<RepairMethod | null> {
     let next = first
-    // Looked for at most once, because that reads the whole state.
+    // Search for damaged values at most once, because that reads the whole state.
     let values: StateDamage | null | undefined
     for (let round = 1; !session.shouldGiveUp; round++) {
       const batch = next

@@ -31,7 +31,7 @@ import { STATE_METHOD } from './state-messages.js'
 const REFRESH_ROUNDS = 8
 /** Rounds that a patch gets, once a majority is known, before the member settles for a reset. */
 const PATCH_ROUNDS = 8
-/** The same for a fetch, while a peer may be able to send its state. A transfer takes no rounds. */
+/** Rounds that a fetch gets while a peer may be able to send its state. Time spent in a transfer does not count. */
 const FETCH_ROUNDS = 40
 /** Rounds that the other damaged members get to repair themselves. */
 const GIVE_UP_ROUNDS = 60
@@ -117,7 +117,7 @@ export class RepairSession {
   #handle(from: MemberId, message: RepairMessage): void {
     if (message.kind === 'fetch') this.#server.serve(from, message)
     if (message.kind === 'fetched') this.#peers.set(from, message)
-    // A peer that has just started listens to this member only after the answer.
+    // A peer that has just started holds this member's other messages until it gets this response.
     if (message.kind === 'recall') {
       sendRepairMessage(this.#transport, from, { ...message, kind: 'recalled', position: this.#positions.get(from) ?? NO_POSITION })
     }
@@ -189,7 +189,7 @@ export class RepairSession {
     return this.#giveUpRounds > GIVE_UP_ROUNDS
   }
 
-  /** The others have had some time to show a majority, and have not. */
+  /** Whether the peers have had several rounds to show a majority, and have not. */
   get isStuck(): boolean {
     return !this.#fence.hasMajority && this.#rounds >= REFRESH_ROUNDS - 1
   }

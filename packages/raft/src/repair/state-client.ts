@@ -14,7 +14,7 @@ const MIN_RESEND_MS = 1000
 const MAX_RESEND_MS = 8000
 /** A peer is given up after this long without a response. */
 const SILENCE_MS = 20_000
-/** And after this long without a chunk. It verifies its files before the first one. */
+/** A peer is also given up after this long without a chunk. It verifies its files before it sends the first one. */
 const STALL_MS = 600_000
 
 export class StateClient {

@@ -12,7 +12,7 @@ export interface StatePatcher {
 }
 
 export interface StateDamage {
-  /** Not empty. */
+  /** The request to send to peers. Never empty. */
   readonly request: Uint8Array
   /** Durably restores the values for which `answers` has a matching copy. Returns whether there were any. */
   patch(answers: readonly Uint8Array[]): Promise<boolean>

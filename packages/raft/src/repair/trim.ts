@@ -48,7 +48,7 @@ class LogTail {
   /** Configuration entries, ascending. */
   readonly configurations: { readonly index: number; readonly configuration: Configuration }[] = []
   headConfiguration: Configuration | null = null
-  /** Of the last readable entry up to `index`. */
+  /** The term and time of the last readable entry up to `index`. */
   base = { term: ZERO_TERM, timeMs: 0 }
   /** Upper bounds, which count each unreadable record as both an entry and a new term. */
   lastIndex = 0

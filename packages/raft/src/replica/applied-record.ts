@@ -40,7 +40,7 @@ const UNKNOWN: AppliedPoint = { index: asIndex(0), term: asTerm(0), memberTerm: 
 const ignore = (): void => undefined
 
 export class AppliedRecord {
-  /** What the last run left. Null without a file: the directory is new, or from an earlier release. */
+  /** The record that the last run left. Null without a file: the directory is new, or from an earlier release. */
   recovered: AppliedPoint | null = null
   readonly #options: AppliedRecordOptions
   readonly #boot: number
@@ -77,13 +77,13 @@ export class AppliedRecord {
     this.#write(point, 0)
   }
 
-  /** Call it once the member shows nothing any more. */
+  /** Records a clean stop. Call it only after the member has stopped serving reads. */
   async close(lastIndex: number): Promise<void> {
     try {
       this.#view.setFloat64(44, lastIndex)
       this.#write(this.#last, FLAG.closed)
     } catch {
-      // The next start takes this stop for a crash.
+      // The next start treats this stop as a crash.
     }
     await this.#release()
   }

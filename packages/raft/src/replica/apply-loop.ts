@@ -26,7 +26,7 @@ export interface LogPosition {
 
 /** The last applied entry, which a snapshot taken now would record. */
 export interface SnapshotPoint extends LogPosition {
-  /** The entry before that one, when it is known. */
+  /** The entry before the last applied one, if it is known. */
   readonly before: LogPosition | null
 }
 

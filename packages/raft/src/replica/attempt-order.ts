@@ -8,14 +8,14 @@ const POLL_MS = 50
 export interface Turn {
   previous: Turn | null
   next: Turn | null
-  /** It waits for a retry, or for the command before it. */
+  /** Whether the command waits for a retry, or for the command before it. */
   isHeld: boolean
   wake: (() => void) | null
 }
 
 /**
- * Starts the attempts of pending commands in the order of their calls. A runner that checks the order refuses what comes early, and
- * retries on independent timers would keep coming early.
+ * Starts the attempts of pending commands in the order of their calls. A runner that checks the order refuses a command that arrives early,
+ * and retries on independent timers would keep arriving early.
  */
 export class AttemptOrder {
   readonly #clock: Clock
@@ -42,7 +42,7 @@ export class AttemptOrder {
     if (previous?.isHeld !== true) next?.wake?.()
   }
 
-  /** Calls `attempt` once the command before this one is on its way, or with options that have run out. */
+  /** Calls `attempt` once the previous command has been sent, or once the deadline has passed or the signal has aborted. */
   async run<Value, Options extends CallOptions>(
     turn: Turn,
     options: Options,

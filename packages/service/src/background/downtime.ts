@@ -82,7 +82,7 @@ export class DowntimeCounter {
     try {
       return this.#settings.machine.hasExpiringKeys
     } catch {
-      // The tables cannot be read. The request goes on to the replica, which handles that.
+      // The tables cannot be read. The request continues to the replica, which handles that.
       return false
     }
   }

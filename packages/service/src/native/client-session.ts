@@ -253,7 +253,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
 
   #undecodable(error: unknown, body: Uint8Array): void {
     const known = error instanceof BalsaError && this.#welcomed
-    // A command of a newer version is not broken: the connection can go on.
+    // A command of a newer version is not a protocol error, so the connection stays open.
     if (known && error.code === 'VERSION_MISMATCH') this.#send({ type: 'error', id: requestIdOf(body), error: wireError(error) })
     else this.#protocolError(error, this.#welcomed ? requestIdOf(body) : 0)
   }

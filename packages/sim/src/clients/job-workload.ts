@@ -139,7 +139,7 @@ export class JobWorkload {
     const lastTick = async (): Promise<number> => numbersIn((await store.get('log/ticks', options))?.text()).at(-1) ?? 0
     for (let left = 100; left > 0 && (await lastTick()) < ticksUntilMs; left--) await sleep(this.#world, 500)
     await Promise.all(this.#instances.map(async (instance) => this.#schedules.get(instance)?.close()))
-    // An empty queue proves nothing while an addition is still on its way.
+    // An empty queue proves nothing while an addition is still in flight.
     while ([...this.#adding.values()].some(({ alive }) => alive)) await sleep(this.#world, 100)
     while (await isBusy()) await sleep(this.#world, 500)
     const { entries } = await store.range({ prefix: 'log/' }, options)

@@ -73,7 +73,7 @@ describe('at cluster version 4', () => {
     expect(value()).toBe('abc')
   })
 
-  it('goes on after a write has timed out, and never applies that one later', async () => {
+  it('continues after a write has timed out, and never applies that one later', async () => {
     const { clock, store, script, value } = await setup(4)
     script.route = routes({ b: [500] })
     const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]

@@ -191,8 +191,8 @@ export const groupPrefix = (group: string): string =>
   `${[0, 0x9e3779b9].map((seed) => hashOf(group, seed).toString(36).padStart(7, '0')).join('')}.`
 
 /**
- * For a search of all queues: the queue that the first key found belongs to, and the key at which the search goes on. Either is null if
- * there is none.
+ * One step of listing all queues: returns the queue of the first key found, and the key at which to continue. Either is null if there is
+ * none.
  */
 export function queueAt(key: Uint8Array | undefined): { readonly name: string | null; readonly next: string | null } {
   const [name = '', ...rest] = decoder.decode(key).slice(ROOT.length).split('/')

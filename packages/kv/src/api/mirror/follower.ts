@@ -114,7 +114,7 @@ export class Follower {
     }
   }
 
-  /** The store has revoked a lease on which the mirror has no key. Another client's put on that lease may still be on its way. */
+  /** The store has revoked a lease on which the mirror has no key. Another client's put on that lease may still be in flight. */
   hideLease(lease: bigint, revision: number): void {
     this.#revoked.set(lease, revision)
   }
