@@ -3,9 +3,12 @@ import { cp, mkdtemp, open, readdir, readFile, rm, stat, truncate } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TABLES } from '@balsa/kv'
-import { openStore } from 'balsa'
+import { type Logger, Member, parseConfig } from '@balsa/server'
+import { connect, openStore } from 'balsa'
+import { freePorts } from 'test-ports'
 import { afterAll, assert, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 import { listCheckpoints } from '../../packages/engine/src/internal/index.js'
 import { tablesIn } from '../../packages/host/src/storage/engine-files.js'
 
@@ -26,14 +29,26 @@ beforeAll(async () => {
 
 afterAll(() => rm(root, { recursive: true, force: true }))
 
+const ENTRY_POINTS = {
+  openStore: (dataDir: string, logger: Logger) => openStore({ dataDir, logger, deadlineMs: PATIENT.timeout }),
+  async balsad(dataDir: string, logger: Logger) {
+    const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`)
+    const config = parseConfig([`--data-dir=${dataDir}`, `--listen-peer-urls=http://${peer}`, `--listen-client-urls=http://${client}`], {})
+    const member = await Member.start({ ...config, ...(await startingPoint(config, { logger })), logger })
+    onTestFinished(() => member.close())
+    return connect({ endpoints: [`${client}`], deadlineMs: PATIENT.timeout })
+  },
+}
+const EVERY_ENTRY_POINT = Object.keys(ENTRY_POINTS) as (keyof typeof ENTRY_POINTS)[]
+
 async function copyOfSource() {
   const dataDir = await mkdtemp(join(root, 'copy-'))
   await cp(join(root, 'source'), dataDir, { recursive: true })
   const warnings: string[] = []
   const ignore = () => undefined
   const logger = { debug: ignore, info: ignore, warn: (_: object, message: string) => void warnings.push(message), error: ignore }
-  const start = async () => {
-    const store = await openStore({ dataDir, logger, deadlineMs: PATIENT.timeout })
+  const start = async (entryPoint: keyof typeof ENTRY_POINTS = 'openStore') => {
+    const store = await ENTRY_POINTS[entryPoint](dataDir, logger)
     onTestFinished(() => store.close())
     return store
   }
@@ -50,37 +65,39 @@ async function find(dataDir: string, text: string) {
   throw new Error(`no data file holds "${text}"`)
 }
 
-it.each([
-  ['missing', (path: string) => rm(path)],
-  ['short', async (path: string) => truncate(path, Math.floor((await stat(path)).size / 2))],
-])('compacts past the old revisions in a %s file', async (_, damage) => {
-  const { dataDir, warnings, start } = await copyOfSource()
-  await damage((await find(dataDir, OLD)).path)
-  const store = await start()
-  expect(warnings.join()).toContain('compacted the history')
-  expect([(await store.get('large'))?.text(), (await store.get('other'))?.text()]).toEqual(['small', 'kept'])
-  await expect(store.get('large', { revision: 2 })).rejects.toMatchObject({ code: 'COMPACTED' })
-})
+describe.each(EVERY_ENTRY_POINT)('%s', (entryPoint) => {
+  it.each([
+    ['missing', (path: string) => rm(path)],
+    ['short', async (path: string) => truncate(path, Math.floor((await stat(path)).size / 2))],
+  ])('compacts past the old revisions in a %s file', async (_, damage) => {
+    const { dataDir, warnings, start } = await copyOfSource()
+    await damage((await find(dataDir, OLD)).path)
+    const store = await start(entryPoint)
+    expect(warnings.join()).toContain('compacted the history')
+    expect([(await store.get('large'))?.text(), (await store.get('other'))?.text()]).toEqual(['small', 'kept'])
+    await expect(store.get('large', { revision: 2 })).rejects.toMatchObject({ code: 'COMPACTED' })
+  })
 
-it('replays the log after damage to a value that no checkpoint has', async () => {
-  const { dataDir, warnings, start } = await copyOfSource()
-  const store = await start()
-  // A checkpoint can come between the put and the damage on a slow machine. The test then takes another value.
-  const manifest = () => readFile(join(dataDir, 'tables', 'MANIFEST'))
-  for (let attempt = 0; !warnings.join().includes('replaying the log'); attempt++) {
-    const [key, text] = [`fresh/${attempt}`, `<value ${attempt}>`]
-    const value = Buffer.alloc(600_000, text)
-    const before = await manifest()
-    await store.put(key, value)
-    await expect.poll(() => find(dataDir, text), PATIENT).toBeDefined()
-    const { path, offset } = await find(dataDir, text)
-    if (!before.equals(await manifest())) continue
-    await using file = await open(path, 'r+')
-    await file.write('!', offset + 1000)
-    await expect.poll(async () => (await store.get(key))?.text() === value.toString(), PATIENT).toBe(true)
-    expect(warnings.join()).toContain('replaying the log')
-  }
-  expect((await store.get('other'))?.text()).toBe('kept')
+  it('replays the log after damage to a value that no checkpoint has', async () => {
+    const { dataDir, warnings, start } = await copyOfSource()
+    const store = await start(entryPoint)
+    // A checkpoint can come between the put and the damage on a slow machine. The test then takes another value.
+    const manifest = () => readFile(join(dataDir, 'tables', 'MANIFEST'))
+    for (let attempt = 0; !warnings.join().includes('replaying the log'); attempt++) {
+      const [key, text] = [`fresh/${attempt}`, `<value ${attempt}>`]
+      const value = Buffer.alloc(600_000, text)
+      const before = await manifest()
+      await store.put(key, value)
+      await expect.poll(() => find(dataDir, text), PATIENT).toBeDefined()
+      const { path, offset } = await find(dataDir, text)
+      if (!before.equals(await manifest())) continue
+      await using file = await open(path, 'r+')
+      await file.write('!', offset + 1000)
+      await expect.poll(async () => (await store.get(key))?.text() === value.toString(), PATIENT).toBe(true)
+      expect(warnings.join()).toContain('replaying the log')
+    }
+    expect((await store.get('other'))?.text()).toBe('kept')
+  })
 })
 
 describe('with 3,000 keys', () => {
@@ -114,16 +131,19 @@ describe('with 3,000 keys', () => {
     return JSON.parse(out) as { keys: number; lostKeys: { keys: number }[] }
   }
 
-  it.each([
+  const DAMAGES = [
     ['an empty manifest', ({ manifest }: Filled) => truncate(manifest)],
     ['a zeroed root', zeroRoot],
     ['an index that is cut within its newest leaves', cutLeaves],
-  ])('salvages and serves every key after %s', async (_, damage) => {
+  ] as const
+  const CASES = EVERY_ENTRY_POINT.flatMap((entryPoint) => DAMAGES.map((damage) => [entryPoint, ...damage] as const))
+
+  it.each(CASES)('%s salvages and serves every key after %s', async (entryPoint, _, damage) => {
     const copy = await filled()
     await damage(copy)
     expect(await salvaged(copy.dataDir)).toMatchObject({ keys: KEYS + 2, lostKeys: [] })
     expect((await balsactl(['doctor', '--data-dir', copy.dataDir])).out).toContain('Next: Start the member')
-    const store = await copy.start()
+    const store = await copy.start(entryPoint)
     const wrongKeys = async () => {
       const { entries } = await store.range({ prefix: 'key/' }, { limit: KEYS })
       return KEYS - entries.filter((entry) => entry.text() === valueOf(Number(entry.keyText().slice('key/'.length)))).length

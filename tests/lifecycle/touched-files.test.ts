@@ -32,8 +32,7 @@ async function startSingle(entryPoint: EntryPoint) {
   const first = await start()
   await first.add()
   await first.close()
-  // A `Replica` has no cluster version, so it keeps the file names that earlier releases read.
-  if (entryPoint !== 'Replica') expect(await namesOf(site, 'm1', /\.(?:log|snap)$/)).toEqual([])
+  expect(await namesOf(site, 'm1', /\.(?:log|snap)$/)).toEqual([])
   const node = await start()
   await node.add()
   return { site, node, start }
