@@ -35,6 +35,7 @@ import { slowCommandReporter } from './slow-command.js'
 import { applyChanges, type Changes, NO_CHANGES } from './state/changes.js'
 import { Draft } from './state/draft.js'
 import { DIRECT } from './state/editor.js'
+import { measuring } from './state/growth.js'
 import { Captures, collect, decodeInSlices, hashOf, type Pause } from './state/slices.js'
 import { type Code, type InspectingCode, runCommand, runReader } from './state/transaction.js'
 import { decodeValue, valueCodec } from './values.js'
@@ -192,6 +193,23 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   /** After the switch, a snapshot keeps the next start from running old commands again. */
   wantsSnapshot(): boolean {
     return this.#hasRunCalls && this.#data.mode === 'changes'
+  }
+
+  /** Admits a batch of one part that shrinks the state, and the announcement without which a restarted member serves no call. */
+  freesSpace(command: Uint8Array): boolean {
+    if (decodeSessionCommand(TAG, command) !== null) return false
+    const entry = decodeValue(command) as LogEntry
+    if (entry[0] !== 'batch') return entry[0] === 'announce'
+    const [, base, , , parts, payload] = entry
+    // A batch on an earlier version has no effect, and its commands run again.
+    if (base !== this.#data.version) return base < this.#data.version
+    if (parts > 1) return false
+    let growth = 0
+    this.withDraft((draft, state) => {
+      const editor = measuring(draft, (bytes) => (growth += bytes))
+      for (const { changes } of readRecords(payload)) applyChanges(state, changes, editor)
+    })
+    return growth < 0
   }
 
   snapshot(): AsyncIterable<Uint8Array> {

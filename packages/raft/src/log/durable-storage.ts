@@ -22,10 +22,12 @@ import { checkIdentity, type RecoveredLog, recoverLog } from './recovery.js'
 import { isSegmentName, isSpareName, segmentNameIn, segmentNumbers } from './segment.js'
 import { type DurablePosition, MAX_SEGMENT_BYTES, SegmentWriter, type WriterOptions } from './segment-writer.js'
 import { FileSnapshotStore, isInstalledName, isSnapshotName } from './snapshot-store.js'
-import { SparePool } from './spare-pool.js'
+import { type NonWaitingFiles, SparePool } from './spare-pool.js'
 import type { Storage } from './storage.js'
 import { Wal } from './wal.js'
 import { placeLog, refuseForeignLog } from './wal-directory.js'
+
+export const NON_WAITING: unique symbol = Symbol('non-waiting files')
 
 /** Options of {@link DurableStorage.open}. */
 export interface DurableStorageOptions {
@@ -53,6 +55,8 @@ export interface DurableStorageOptions {
   readonly segmentBytes?: number
   /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
+  /** For local snapshots and spare segments. Default: they are written through `fileSystem`. */
+  readonly [NON_WAITING]?: NonWaitingFiles | undefined
 }
 
 export const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
@@ -91,7 +95,7 @@ export class DurableStorage implements Storage {
    * IO_ERROR or SYNC_FAILED (all fatal), or INVALID (refused) for bad options.
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
-    const { fileSystem, crc32 } = given
+    const { fileSystem, crc32, [NON_WAITING]: nonWaiting } = given
     const { incarnation, directory, home, isNew, restrictions, hasSafeNames = false } = await locate(given)
     const identity = { ...given.identity, hasSafeNames }
     const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
@@ -107,8 +111,8 @@ export class DurableStorage implements Storage {
     const names = await fileSystem.list(directory)
     const logNames = logDirectory === directory ? names : await fileSystem.list(logDirectory)
     if (segmentNumbers(logNames).length === 0) requireNew(isNew ? names : [IDENTITY_NAME], logDirectory)
-    const snapshots = await FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, names)
-    const spares = new SparePool(fileSystem, logDirectory, segmentBytes)
+    const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: nonWaiting?.fileSystem, directory, identity, crc32 }, names)
+    const spares = new SparePool(fileSystem, logDirectory, segmentBytes, nonWaiting)
     let base: Configuration = options.initialConfiguration
     const baseConfiguration = (): Configuration => snapshots.latest?.configuration ?? base
     const files = { fileSystem, directory: logDirectory, identity, crc32 }
@@ -123,13 +127,15 @@ export class DurableStorage implements Storage {
     const { writer, state } = opened
     const newState = (meta: SnapshotMeta, hardState: LogHead['hardState']): LogState => new LogState(headAt(meta, hardState))
     const hooks = { install: (meta: SnapshotMeta) => snapshots.install(meta), latest: () => snapshots.latest }
+    const wal = new Wal(writer, state, hooks, newState)
+    spares.reclaim = () => wal.compactEarly()
     return new DurableStorage(options, {
       recovered: { ...describe(state, snapshots.latest, log, baseConfiguration()), ...restrictions },
       tail: state.cache.read(state.cache.firstIndex, state.lastIndex, Number.POSITIVE_INFINITY) ?? [],
       snapshots,
       tornAt: log?.tornAt ?? null,
       incarnation,
-      wal: new Wal(writer, state, hooks, newState),
+      wal,
       writer,
     })
   }

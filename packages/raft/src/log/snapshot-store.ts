@@ -53,6 +53,8 @@ interface Receiving {
 
 export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem
+  /** For local snapshots, which then fail on a full disk instead of waiting. Default: `fileSystem`. */
+  readonly nonWaiting?: FileSystem | undefined
   readonly directory: string
   readonly identity: Identity & Pick<StoredIdentity, 'hasSafeNames'>
   readonly crc32: Crc32
@@ -156,14 +158,32 @@ export class FileSnapshotStore implements SnapshotStore {
   async #write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
     const before = this.latest
     if (before !== null && (replace ? before.index > description.index : before.index >= description.index)) return before
+    const { fileSystem, nonWaiting = fileSystem } = this.#options
+    await this.#removeLocal()
+    let meta: SnapshotMeta
+    try {
+      meta = await this.#writeFile(LOCAL_NAME, description, chunks, chunks === null ? fileSystem : nonWaiting)
+    } catch (error) {
+      // The partial file has taken all the free space.
+      if (error instanceof BalsaError && error.code === 'DISK_FULL') await this.#removeLocal()
+      throw error
+    }
+    return this.#place(meta, LOCAL_NAME)
+  }
+
+  async #removeLocal(): Promise<void> {
     const { fileSystem } = this.#options
     if (await fileSystem.exists(this.#path(LOCAL_NAME))) await fileSystem.remove(this.#path(LOCAL_NAME))
-    return this.#place(await this.#writeFile(LOCAL_NAME, description, chunks), LOCAL_NAME)
   }
 
   /** Writes and syncs the file, but not its directory entry. */
-  async #writeFile(name: string, description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null): Promise<SnapshotMeta> {
-    const { fileSystem, crc32, identity } = this.#options
+  async #writeFile(
+    name: string,
+    description: SnapshotDescription,
+    chunks: AsyncIterable<Uint8Array> | null,
+    fileSystem = this.#options.fileSystem,
+  ): Promise<SnapshotMeta> {
+    const { crc32, identity } = this.#options
     const handle = await fileSystem.open(this.#path(name), 'create')
     try {
       const writer = new SnapshotFileWriter(handle, crc32, identity.clusterId, description, chunks === null)

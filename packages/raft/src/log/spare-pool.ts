@@ -19,8 +19,24 @@ const ZEROS = new Uint8Array(16 * 1024)
 /** More retired segments than these are deleted instead of kept. Several, since a compaction frees several at once. */
 const MAX_SPARES = 4
 
+/** Files that fail on a full disk instead of waiting, so that a partial file does not keep the last free space. */
+export interface NonWaitingFiles {
+  readonly fileSystem: FileSystem
+  /** Repeats `attempt` until it finds space. */
+  retry<Result>(attempt: () => Promise<Result>): Promise<Result>
+}
+
+interface Spare {
+  readonly handle: FileHandle
+  readonly path: string
+  readonly capacity: number
+}
+
 export class SparePool {
+  /** With `NonWaitingFiles`, `take` calls this before it tries again on a full disk. */
+  reclaim: (() => Promise<void>) | null = null
   readonly #fileSystem: FileSystem
+  readonly #nonWaiting: NonWaitingFiles | undefined
   readonly #directory: string
   readonly #segmentBytes: number
   #ready: string[] = []
@@ -29,7 +45,8 @@ export class SparePool {
   /** Preparing a spare failed, probably on a full disk. Each retry would briefly take the remaining space from other files. */
   #hasFailed = false
 
-  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number) {
+  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, nonWaiting?: NonWaitingFiles) {
+    this.#nonWaiting = nonWaiting
     this.#fileSystem = fileSystem
     this.#directory = directory
     this.#segmentBytes = segmentBytes
@@ -96,7 +113,16 @@ export class SparePool {
   }
 
   /** Returns an open, preallocated file of at least `bytes`. Its contents are durable, but its name need not be. */
-  async take(bytes: number): Promise<{ readonly handle: FileHandle; readonly path: string; readonly capacity: number }> {
+  take(bytes: number): Promise<Spare> {
+    if (this.#nonWaiting === undefined) return this.#take(bytes)
+    let attempts = 0
+    return this.#nonWaiting.retry(async () => {
+      if (attempts++ > 0) await this.reclaim?.()
+      return this.#take(bytes)
+    })
+  }
+
+  async #take(bytes: number): Promise<Spare> {
     if (bytes > this.#segmentBytes) {
       const { handle, name } = await this.#create(bytes)
       return { handle, path: this.#path(name), capacity: bytes }
@@ -114,7 +140,7 @@ export class SparePool {
 
   async #create(bytes: number): Promise<{ readonly handle: FileHandle; readonly name: string }> {
     const name = this.#newName()
-    const handle = await this.#fileSystem.open(this.#path(name), 'create')
+    const handle = await (this.#nonWaiting?.fileSystem ?? this.#fileSystem).open(this.#path(name), 'create')
     try {
       for (let position = 0; position < bytes; ) {
         handle.write(position, ZEROS.subarray(0, Math.min(ZEROS.length, bytes - position)))

@@ -79,6 +79,8 @@ export class Wal {
   #running: Promise<void> | null = null
   #failure: BalsaError | null = null
   #closed = false
+  /** The newest accepted compaction that a durable snapshot covers. */
+  #compactBelow: LogIndex | null = null
   /** Incremented whenever entries are replaced. A read that spans an increment must restart. */
   generation = 0
 
@@ -134,7 +136,13 @@ export class Wal {
       const covered = installSnapshot?.index ?? this.#hooks.latest()?.index ?? 0
       invariant(compactBelow <= covered + 1, 'only what a durable snapshot covers is compacted', { compactBelow, covered })
       this.#state.compact(compactBelow)
+      if (installSnapshot === null) this.#compactBelow = compactBelow
     }
+  }
+
+  /** Runs a queued compaction ahead of the write that is waiting for a new segment. Only that write may call it. */
+  async compactEarly(): Promise<void> {
+    if (this.#compactBelow !== null) await this.#writer.compact(this.#compactBelow)
   }
 
   #acceptHardState(next: HardState): void {

@@ -128,6 +128,8 @@ export interface MemberPorts extends KindOptions {
   readonly discovery?: Discovery | undefined
   /** Opens a second descriptor of a file of `fileSystem`. Without it, the member notices only the removal of its whole directory. */
   readonly holdFile?: ((path: string) => HeldFile | null) | undefined
+  /** The free space for `directory`, or null if it is unknown. With it, the log gives way on a short disk (log-space.ts). */
+  readonly freeBytes?: (() => number | null) | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
   readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
   /** Peers below this cluster version take no part in rollback detection. */

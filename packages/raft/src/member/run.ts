@@ -1,7 +1,7 @@
 /** One opening of a member's files: it assembles log, transport and replica, watches them, and closes everything in order. */
 import { DEFAULT_ELECTION_TIMEOUT_MS } from '../core/options.js'
 import { BalsaError, invariant, messageOf } from '../errors.js'
-import { DurableStorage } from '../log/durable-storage.js'
+import { DurableStorage, NON_WAITING } from '../log/durable-storage.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
 import type { Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -11,6 +11,7 @@ import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../repair/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
+import { LOG_SPACE, LogSpace } from '../replica/log-space.js'
 import { APPLIED_RECORD } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../types.js'
@@ -130,8 +131,10 @@ export class Run implements RunContext {
   }
 
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
-    const { identity, clock, random, network, logger, minGuardedVersion } = this.#ports
-    const { storage, peers } = await this.#openLog(meters)
+    const { identity, clock, random, network, logger, minGuardedVersion, freeBytes } = this.#ports
+    const isDurable = (options.stateMachine.durable ?? null) !== null
+    const logSpace = freeBytes === undefined || isDurable ? undefined : new LogSpace(clock, this.space, freeBytes)
+    const { storage, peers } = await this.#openLog(meters, logSpace !== undefined)
     const transport =
       network?.createTransport({
         identity,
@@ -147,7 +150,7 @@ export class Run implements RunContext {
       const why = 'in case this sole member has lost its disk and former peers connect'
       logger.info({ forMs: core.aloneAfterMs }, `delaying the first election, ${why}`)
     }
-    const ports = { clock, random, storage, transport: meters.transport?.(guarded) ?? guarded }
+    const ports = { clock, random, storage, transport: meters.transport?.(guarded) ?? guarded, [LOG_SPACE]: logSpace }
     const record = { ...this.#ports, incarnation: storage.incarnation }
     const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core, [APPLIED_RECORD]: record })
     const { electionTimeoutMs = DEFAULT_ELECTION_TIMEOUT_MS } = core
@@ -197,13 +200,15 @@ export class Run implements RunContext {
     if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
-  async #openLog(meters: Meters): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
+  async #openLog(meters: Meters, givesWay: boolean): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
     const ports = this.#ports
     const { directory, crc32, identity } = ports
-    const files = { directory, crc32, fileSystem: waitingFileSystem(meters.fileSystem?.(ports.fileSystem) ?? ports.fileSystem, this.space) }
+    const metered = meters.fileSystem?.(ports.fileSystem) ?? ports.fileSystem
+    const files = { directory, crc32, fileSystem: waitingFileSystem(metered, this.space) }
+    const nonWaiting = { [NON_WAITING]: givesWay ? { fileSystem: metered, retry: this.space.retry } : undefined }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     const initial = { incarnation: drawIncarnation(ports.random), initialConfiguration: foundingConfiguration(ports.members) }
-    const storage = await DurableStorage.open({ ...files, ...ports.storage, ...initial, identity })
+    const storage = await DurableStorage.open({ ...files, ...ports.storage, ...nonWaiting, ...initial, identity })
     const { recovered, tornAt } = storage
     try {
       checkOwner(ports, await withAnnouncedAddress(ports, recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration))

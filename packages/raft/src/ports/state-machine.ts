@@ -33,6 +33,8 @@ export interface StateMachine<Result = unknown, Query = unknown, Answer = unknow
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
   /** Called after each batch. Return true to have a snapshot taken and the log compacted. */
   wantsSnapshot?(): boolean
+  /** Whether this command would shrink the state. A leader whose disk has no room for a snapshot refuses all others with NO_SPACE. */
+  freesSpace?(command: Uint8Array): boolean
   /** Called after each batch. Return true while clients watch this member: the leader then sends it entries without delay. */
   isWatched?(): boolean
   /** Absent or null: the state ends with the process, and is restored from snapshot and log at every start. */

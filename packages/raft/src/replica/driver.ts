@@ -19,6 +19,7 @@ import { EventHub } from './events.js'
 import { ForwardReceiver } from './forward-receiver.js'
 import { ForwardSender } from './forward-sender.js'
 import { GroupCommit } from './group-commit.js'
+import type { LogSpace } from './log-space.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
 import { PeerList } from './peer-list.js'
@@ -54,6 +55,7 @@ interface DriverPorts<Result> {
   readonly machine: StateMachine<Result>
   /** The last entry that the state machine has already applied. */
   readonly start: LogPosition
+  readonly space?: LogSpace | undefined
 }
 
 /**
@@ -161,7 +163,7 @@ export class Driver<Result> {
       start: ports.start,
     })
     const taken = (meta: SnapshotMeta): void => this.events.emit({ type: 'snapshot', meta })
-    this.taker = new SnapshotTaker({ core, storage, machine, policy, applyLoop: this.applyLoop, hooks: { ...hooks, taken } })
+    this.taker = new SnapshotTaker({ ...ports, core, policy, applyLoop: this.applyLoop, hooks: { ...hooks, taken } })
     const catchUp = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.applyLoop.whenIdle(({ index }) => void state?.flush(index).then(resolve, reject)))
     const isEnabled = (): boolean => state?.needsWholeSnapshots !== true

@@ -12,6 +12,7 @@ import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { AppliedRecordOptions } from './applied-record.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
+import type { LOG_SPACE, LogSpace } from './log-space.js'
 import { versionTooHigh } from './peer-versions.js'
 import type { ProposalLimits } from './proposals.js'
 import type { APPLIED_RECORD } from './recovery.js'
@@ -83,6 +84,7 @@ export interface ReplicaOptions<Result, Query, Answer> {
   /** Replaces `RaftCore`, for tests of the replica and for injected bugs. */
   readonly createCore?: CoreFactory
   readonly [APPLIED_RECORD]?: AppliedRecordOptions
+  readonly [LOG_SPACE]?: LogSpace | undefined
 }
 
 export interface ResolvedReplicaOptions {

@@ -26,6 +26,7 @@ import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
+import { LOG_SPACE, type LogSpace } from './log-space.js'
 import { APPLIED_RECORD, DURING_RECOVERY, notRecovered, planRecovery, RECOVERY, Recovery, type RecoveryPlan } from './recovery.js'
 import type { ReplicaStatus } from './status.js'
 import { SessionProposer } from './session-proposer.js'
@@ -63,6 +64,7 @@ interface Ports<Query, Answer> {
   readonly storage: Storage
   readonly transport: Transport
   readonly machine: StateMachine<unknown, Query, Answer>
+  readonly space: LogSpace | undefined
 }
 
 /**
@@ -116,19 +118,20 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * @throws CONFIG, IDENTITY_MISMATCH, VERSION_MISMATCH, CORRUPT, STATE_MACHINE_FAILED, or the error of `transport.start`.
    */
   static async open<Result, Query, Answer>(options: ReplicaOptions<Result, Query, Answer>): Promise<Replica<Result, Query, Answer>> {
-    const { clock, random, storage, transport, stateMachine, exactlyOnce, [APPLIED_RECORD]: recordOptions } = options
+    const { clock, random, storage, transport, stateMachine, exactlyOnce, [APPLIED_RECORD]: recordOptions, [LOG_SPACE]: space } = options
     let record: AppliedRecord | null = null
     try {
       const resolved = resolveReplicaOptions(options)
       const codec = typeof exactlyOnce === 'object' ? exactlyOnce : null
       const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
+      space?.admitFor(machine)
       const start = await startMachine(machine, storage)
       if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions, storage.recovered.lastIndex)
       const plan = await planRecovery(record, storage, start)
       const create = options.createCore ?? ((core, recovered, nowMs) => new RaftCore(core, recovered, nowMs))
       const recovered = { ...storage.recovered, tail: storage.takeTail(), appliedIndex: start.index }
       const core = create(resolved.core, recovered, clock.now())
-      const replica = new Replica<Result, Query, Answer>({ clock, random, storage, transport, machine }, plan, core, resolved)
+      const replica = new Replica<Result, Query, Answer>({ clock, random, storage, transport, machine, space }, plan, core, resolved)
       await replica.#driver.start()
       replica[RECOVERY].begin()
       replica.setMinClusterVersion(resolved.versions.min)

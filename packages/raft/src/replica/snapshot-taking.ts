@@ -2,12 +2,14 @@ import type { Input } from '../core/effects.js'
 import { BalsaError } from '../errors.js'
 import type { Storage } from '../log/storage.js'
 import type { DurableState, StateMachine } from '../ports/state-machine.js'
+import { isDiskFull } from '../repair/disk-space.js'
 import type { LogIndex, SnapshotMeta } from '../types.js'
 import { asIndex, ZERO_INDEX } from '../types.js'
 import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
 import { machineFailure } from './apply-loop.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
+import type { LogSpace } from './log-space.js'
 
 /** When the replica takes snapshots by itself; the service may ask for one at any time. */
 export interface SnapshotPolicy {
@@ -61,6 +63,7 @@ export class SnapshotTaker<Result> {
   readonly #applyLoop: ApplyLoop<Result>
   readonly #policy: SnapshotPolicy
   readonly #hooks: TakingHooks
+  readonly #space: LogSpace | undefined
   #waiters: Waiter[] = []
   #requested: Kind | null = null
   #writing = false
@@ -73,6 +76,8 @@ export class SnapshotTaker<Result> {
   readonly #whole = new Map<LogIndex, number>()
   /** The next whole snapshot may replace a reference at the same index. */
   #mayReplace = false
+  /** The captured state, until the storage starts to read it. */
+  #unread: AsyncIterator<Uint8Array> | null = null
 
   constructor(options: {
     readonly core: ConsensusCore
@@ -81,6 +86,7 @@ export class SnapshotTaker<Result> {
     readonly applyLoop: ApplyLoop<Result>
     readonly policy: SnapshotPolicy
     readonly hooks: TakingHooks
+    readonly space?: LogSpace | undefined
   }) {
     this.#core = options.core
     this.#storage = options.storage
@@ -88,6 +94,7 @@ export class SnapshotTaker<Result> {
     this.#applyLoop = options.applyLoop
     this.#policy = options.policy
     this.#hooks = options.hooks
+    this.#space = options.space
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
     this.#bytesSince = this.#bytesAppliedBeforeStart()
   }
@@ -95,6 +102,7 @@ export class SnapshotTaker<Result> {
   /** Called after each batch. Starts a snapshot if one is due. */
   applied(bytes: number): void {
     this.#bytesSince += bytes
+    this.#space?.applied(bytes, this.#storage.snapshots.latest?.sizeBytes ?? 0)
     if (this.#writing || this.#requested !== null || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
     if (!this.#hasConfigurationAt(this.#applyLoop.appliedIndex)) return
     if (this.#logTooLong() || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
@@ -175,6 +183,7 @@ export class SnapshotTaker<Result> {
 
   stop(cause?: unknown): void {
     this.#stopped = true
+    this.#space?.stop()
     for (const waiter of this.#waiters) waiter.reject(stopped(cause))
     this.#waiters = []
   }
@@ -184,8 +193,17 @@ export class SnapshotTaker<Result> {
     return this.#core.configurationAt(index).voters.length > 0
   }
 
+  /** The policy's limit, or less when the disk is short of space. */
+  get #maxLogBytes(): number {
+    return Math.min(this.#policy.maxLogBytes, this.#space?.limitBytes ?? Number.POSITIVE_INFINITY)
+  }
+
+  get #isSpaceShort(): boolean {
+    return this.#maxLogBytes < this.#policy.maxLogBytes
+  }
+
   #logTooLong(): boolean {
-    const { maxLogBytes } = this.#policy
+    const maxLogBytes = this.#maxLogBytes
     if (maxLogBytes < 0) return false
     const { logBytes } = this.#storage
     // A snapshot frees neither uncommitted entries nor those kept for followers, so also require half the limit in newly applied bytes.
@@ -193,7 +211,7 @@ export class SnapshotTaker<Result> {
     // A durable state can be far larger than the limit. Copying it at fixed intervals would make the total I/O quadratic.
     if (this.#durable?.needsWholeSnapshots === true && this.#bytesSince < (this.#storage.snapshots.latest?.sizeBytes ?? 0)) return false
     const sending = this.#core.peers().some((peer) => peer.state === 'snapshot')
-    return !sending || logBytes > TRANSFER_LOG_FACTOR * maxLogBytes
+    return !sending || logBytes > TRANSFER_LOG_FACTOR * this.#policy.maxLogBytes
   }
 
   #request(kind: Kind): void {
@@ -230,9 +248,10 @@ export class SnapshotTaker<Result> {
   #write({ index, term, timeMs }: SnapshotPoint): void {
     const replace = this.#mayReplace && index === this.#snapshotIndex
     this.#mayReplace = false
-    if (this.#stopped || (index <= this.#snapshotIndex && !replace)) return
+    if (this.#stopped || (index <= this.#snapshotIndex && !replace)) return this.#space?.clear()
     this.#writing = true
     this.#bytesSince = 0
+    this.#space?.snapshotStarted()
     const configuration = this.#core.configurationAt(index)
     let chunks: AsyncIterable<Uint8Array> | null
     try {
@@ -254,8 +273,18 @@ export class SnapshotTaker<Result> {
   }
 
   #failed(error: unknown): void {
+    if (this.#space !== undefined && !this.#stopped && isDiskFull(error)) return this.#space.snapshotDidNotFit(error, () => this.#retry())
     this.#writing = false
     if (!this.#stopped) this.#hooks.failed(error)
+  }
+
+  #retry(): void {
+    // Release the failed attempt's capture, or the state machine would keep one for each attempt.
+    this.#unread?.return?.().catch(() => undefined)
+    this.#unread = null
+    this.#writing = false
+    this.#mayReplace ||= this.#storage.snapshots.isLatestLost === true
+    this.#request('whole')
   }
 
   /** Requests the first chunk synchronously. A generator's body runs only then, and would otherwise capture a later state. */
@@ -265,7 +294,10 @@ export class SnapshotTaker<Result> {
     const first = iterator.next()
     // The consumer handles a failure later. Avoid an unhandled rejection until then.
     first.catch(() => undefined)
+    this.#unread = iterator
+    const onRead = (): void => void (this.#unread = null)
     async function* chunks(): AsyncGenerator<Uint8Array> {
+      onRead()
       let exhausted = false
       try {
         for (let result = await first; ; result = await iterator.next()) {
@@ -290,7 +322,7 @@ export class SnapshotTaker<Result> {
     this.#covered(meta, kind)
     const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - this.#trailingEntries))
     const stateBytes = this.#durable?.sizeBytes ?? meta.sizeBytes
-    const isLogCostly = this.#storage.logBytes > Math.max(0, this.#policy.maxLogBytes) + stateBytes / LOG_COST
+    const isLogCostly = this.#isSpaceShort || this.#storage.logBytes > Math.max(0, this.#policy.maxLogBytes) + stateBytes / LOG_COST
     this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, isLogCostly })
     this.#hooks.taken(meta)
     if (this.#waiters.length > 0) this.#request('whole')
@@ -300,11 +332,13 @@ export class SnapshotTaker<Result> {
   get #trailingEntries(): number {
     const { maxLogBytes, trailingEntries } = this.#policy
     if (maxLogBytes < 0) return trailingEntries
+    if (this.#isSpaceShort) return 0
     const entryBytes = this.#storage.logBytes / Math.max(1, this.#core.lastIndex + 1 - this.#core.firstIndex)
     return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, Math.floor(maxLogBytes / 2 / Math.max(1, entryBytes))))
   }
 
   #covered(meta: SnapshotMeta, kind: Kind): void {
+    this.#space?.clear()
     if (meta.index > this.#snapshotIndex) this.#snapshotIndex = meta.index
     if (kind === 'reference') return
     this.#whole.set(meta.index, meta.checksum)

@@ -97,6 +97,10 @@ export class SessionMachine<Result, Query, Answer> implements StateMachine<Sessi
     return this.#inner.wantsSnapshot?.() ?? false
   }
 
+  freesSpace(command: Uint8Array): boolean {
+    return this.#inner.freesSpace?.(decodeSessionCommand(this.#tag, command)?.command ?? command) ?? false
+  }
+
   isWatched(): boolean {
     return this.#inner.isWatched?.() ?? false
   }

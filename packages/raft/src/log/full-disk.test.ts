@@ -1,0 +1,67 @@
+/** A log with `NON_WAITING` files on a disk that has room for three segments. */
+import { expect, it } from 'vitest'
+import { ManualClock } from '../memory/manual-clock.js'
+import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { SeededRandom } from '../memory/seeded-random.js'
+import { DiskSpace } from '../repair/disk-space.js'
+import { waitingFileSystem } from '../repair/waiting-file-system.js'
+import { asIndex } from '../types.js'
+import { NON_WAITING } from './durable-storage.js'
+import { LOCAL_NAME } from './snapshot-store.js'
+import {
+  chunksOf,
+  DIRECTORY,
+  describeSnapshot,
+  effectOf,
+  entriesOf,
+  hardStateOf,
+  openStorage,
+  SEGMENT_BYTES,
+} from './storage-support.test-support.js'
+
+const BALLAST = '/other/ballast'
+/** Each segment holds two entries. */
+const ENTRIES = entriesOf(1, 8, 1, 3000)
+
+async function filled() {
+  const [disk, clock] = [new MemoryFileSystem({ capacityBytes: 4.5 * SEGMENT_BYTES }), new ManualClock()]
+  await disk.makeDirectory('/other')
+  const ballast = await disk.open(BALLAST, 'create')
+  ballast.write(0, new Uint8Array(SEGMENT_BYTES))
+  await ballast.close()
+  const space = new DiskSpace(clock, () => undefined)
+  space.start()
+  const storage = await openStorage(waitingFileSystem(disk, space), { [NON_WAITING]: { fileSystem: disk, retry: space.retry } })
+  await storage.persist(effectOf({ hardState: hardStateOf(1), entries: ENTRIES.slice(0, 6) }))
+  return { disk, clock, space, storage }
+}
+
+it('deletes a snapshot that does not fit', async () => {
+  const { disk, storage } = await filled()
+  const writing = storage.snapshots.write(describeSnapshot(6, 1), chunksOf(new Uint8Array(SEGMENT_BYTES)))
+  await expect(writing).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(await disk.list(DIRECTORY)).not.toContain(LOCAL_NAME)
+})
+
+it('compacts ahead of a write that waits for a segment, and survives a power loss at every step', async () => {
+  const { disk, clock, space, storage } = await filled()
+  const writing = storage.persist(effectOf({ entries: ENTRIES.slice(6) }))
+  await clock.advanceAsync(1000)
+  expect(space.isBlocked).toBe(true)
+  await storage.snapshots.write(describeSnapshot(5, 1), chunksOf(new Uint8Array(100)))
+  const moments: MemoryFileSystem[] = []
+  disk.beforeOperation = () => void moments.push(disk.fork())
+  const compacting = storage.persist(effectOf({ compactBelow: asIndex(6) }))
+  await clock.advanceAsync(1000)
+  expect(space.isBlocked).toBe(false)
+  await Promise.all([writing, compacting])
+  expect(await storage.readEntries(asIndex(6), asIndex(8), Infinity)).toEqual(ENTRIES.slice(5))
+  for (const [seed, moment] of moments.entries()) {
+    // Recovery rewrites an unmarked batch into a new segment.
+    await moment.remove(BALLAST)
+    await moment.syncDirectory('/other')
+    moment.crash('torn', new SeededRandom(seed))
+    const reopened = await openStorage(moment)
+    expect(await reopened.readEntries(asIndex(6), asIndex(6), Infinity), `seed ${seed}`).toEqual([ENTRIES[5]])
+  }
+})

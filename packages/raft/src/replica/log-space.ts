@@ -1,0 +1,87 @@
+/**
+ * Keeps the log of a state machine without files of its own from filling the disk, and keeps a full member able to shrink its state.
+ *
+ *  - When space is short, a snapshot is due early and the log keeps no trailing entries.
+ *  - A snapshot that does not fit is deleted and taken again later, from the state of that time. Meanwhile the member counts as full, and
+ *    keeps the rest of its preallocated log for commands that free space.
+ */
+import type { BalsaError } from '../errors.js'
+import type { Clock, Timer } from '../ports/clock.js'
+import type { StateMachine } from '../ports/state-machine.js'
+import type { DiskSpace } from '../repair/disk-space.js'
+
+export const LOG_SPACE: unique symbol = Symbol('log space')
+
+const MIB = 1024 * 1024
+/** Less log is not worth a snapshot. A quarter of a segment, so that a full disk is noticed while the log still has room. */
+const MIN_LOG_BYTES = 4 * MIB
+/** The log gets only part of the free space, because it grows during a snapshot and is freed in whole segments. */
+const FREE_SPACE_DIVISOR = 4
+const MIN_RETRY_MS = 250
+/** The pause after a failed snapshot lasts this many times as long as the attempt. */
+const RETRY_FACTOR = 4
+
+export class LogSpace {
+  readonly #clock: Clock
+  readonly #space: DiskSpace
+  readonly #freeBytes: () => number | null
+  #limitBytes = Number.POSITIVE_INFINITY
+  #bytesSinceSample = 0
+  #attemptStartMs = 0
+  #timer: Timer | null = null
+  #endShortage: (() => void) | null = null
+
+  /** `freeBytes` returns null if the file system does not say. */
+  constructor(clock: Clock, space: DiskSpace, freeBytes: () => number | null) {
+    this.#clock = clock
+    this.#space = space
+    this.#freeBytes = freeBytes
+  }
+
+  /** Lets a full leader accept the commands that `machine` says free space. */
+  admitFor(machine: Pick<StateMachine, 'freesSpace'>): void {
+    this.#space.admits = (command) => {
+      try {
+        return !this.#space.isBlocked && machine.freesSpace?.(command) === true
+      } catch {
+        // The core calls this in the middle of a step.
+        return false
+      }
+    }
+  }
+
+  /** How much log the disk has room for between two snapshots. */
+  get limitBytes(): number {
+    return this.#limitBytes
+  }
+
+  /** Called after each batch. The next snapshot needs about `snapshotBytes` beside the current one. */
+  applied(bytes: number, snapshotBytes: number): void {
+    this.#bytesSinceSample += bytes
+    if (this.#bytesSinceSample < MIB) return
+    this.#bytesSinceSample = 0
+    const freeBytes = this.#freeBytes() ?? Number.POSITIVE_INFINITY
+    this.#limitBytes = Math.max(MIN_LOG_BYTES, (freeBytes - snapshotBytes) / FREE_SPACE_DIVISOR)
+  }
+
+  snapshotStarted(): void {
+    this.#attemptStartMs = this.#clock.now()
+  }
+
+  /** Counts the disk as full until `clear`, and calls `retry` after a pause. */
+  snapshotDidNotFit(error: BalsaError, retry: () => void): void {
+    this.#endShortage ??= this.#space.declare(error)
+    this.#timer = this.#clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (this.#clock.now() - this.#attemptStartMs)), retry)
+  }
+
+  /** Called when a snapshot is durable. */
+  clear(): void {
+    this.#endShortage?.()
+    this.#endShortage = null
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.clear()
+  }
+}

@@ -1,0 +1,156 @@
+// @ts-check
+/** `replicate` and `Replica.open` on a small tmpfs: the log gives way, and a full member can still shrink its state. */
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { Replica, replicate } from 'balsa'
+import { until } from '../../scripts/local-cluster.mjs'
+import { HOST, pickPort } from '../../scripts/ports.mjs'
+
+/** System programs. They do not come from an npm package. */
+const [MOUNT, UMOUNT] = ['mount', 'umount']
+const DISK_MIB = 64
+const VALUE = 'x'.repeat(400_000)
+const FULL = { code: 'NO_SPACE' }
+const root = mkdtempSync(join(tmpdir(), 'balsa-full-log-'))
+const mount = (/** @type {string} */ path) =>
+  spawnSync(MOUNT, ['-t', 'tmpfs', '-o', `mode=700,size=${DISK_MIB}m`, 'tmpfs', path]).status === 0
+const mounted = mount(root) ? [root] : []
+const OPTIONS = { timeout: 120_000, skip: mounted.length === 0 && 'mounting a tmpfs needs root, or `unshare -rm`' }
+
+after(() => {
+  for (const path of mounted.reverse()) execFileSync(UMOUNT, ['-l', path])
+  rmSync(root, { recursive: true, force: true })
+})
+
+const ignore = () => undefined
+const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+
+/** A command is `key=value`, or only the key to delete it. */
+class Table {
+  /** @type {Map<string, string>} */
+  #values = new Map()
+
+  apply(/** @type {readonly { command: Uint8Array }[]} */ batch) {
+    return batch.map(({ command }) => {
+      const [key = '', value] = Buffer.from(command).toString().split('=')
+      return value === undefined ? this.#values.delete(key) : this.#values.set(key, value).has(key)
+    })
+  }
+
+  query = () => [...this.#values.keys()]
+  freesSpace = (/** @type {Uint8Array} */ command) => !Buffer.from(command).includes('=')
+
+  async *snapshot() {
+    for (const [key, value] of [...this.#values]) yield Buffer.from(`${key}=${value};`)
+  }
+
+  async restore(/** @type {AsyncIterable<Uint8Array>} */ chunks) {
+    let text = ''
+    for await (const chunk of chunks) text += Buffer.from(chunk).toString()
+    this.#values = new Map([...text.matchAll(/(\w+)=(\w*);/g)].map(([, key = '', value = '']) => [key, value]))
+  }
+}
+
+/**
+ * @typedef {{ set(key: string): Promise<unknown>, remove(key: string): Promise<unknown>, keys(): Promise<string[]>, close(): Promise<void> }} App
+ * @type {Record<string, (dataDir: string, port: number) => Promise<App>>}
+ */
+const ENTRY_POINTS = {
+  async replicate(dataDir) {
+    const app = await replicate({
+      dataDir,
+      logger,
+      timeoutMs: 60_000,
+      snapshots: { maxLogBytes: 2 * DISK_MIB * 2 ** 20 },
+      initial: { values: /** @type {Map<string, string>} */ (new Map()), removals: 0 },
+      commands: {
+        set: (state, /** @type {string} */ key, /** @type {string} */ value) => void state.values.set(key, value),
+        remove: (state, /** @type {string} */ key) => state.values.delete(key) && ++state.removals,
+      },
+    })
+    let count = 0
+    return {
+      set: (key) => app.commands.set(key, VALUE + count++),
+      remove: (key) => app.commands.remove(key),
+      keys: () => app.read(({ values }) => [...values.keys()]),
+      close: () => app.close(),
+    }
+  },
+
+  async Replica(dataDir, port) {
+    const members = { a: `${HOST}:${port}` }
+    const replica = await Replica.open({ id: 'a', members, dataDir, logger, stateMachine: () => new Table(), exactlyOnce: true })
+    await replica.waitFor('caught-up')
+    return {
+      set: (key) => replica.propose(Buffer.from(`${key}=${VALUE}`)),
+      remove: (key) => replica.propose(Buffer.from(key)),
+      keys: () => replica.read(undefined),
+      close: () => replica.close(),
+    }
+  },
+}
+
+for (const [name, open] of Object.entries(ENTRY_POINTS)) {
+  /** @param {import('node:test').TestContext} context */
+  const start = async (context) => {
+    const [dataDir, port] = [mkdtempSync(join(root, 'disk-')), await pickPort()]
+    assert.ok(mount(dataDir))
+    mounted.push(dataDir)
+    const site = {
+      dataDir,
+      app: await open(dataDir, port),
+      /** The keys that `fill` has added. @type {string[]} */
+      added: [],
+      async fill() {
+        for (const key = () => `key${site.added.length}`; ; site.added.push(key())) await site.app.set(key())
+      },
+      async restart() {
+        await site.app.close()
+        site.app = await open(dataDir, port)
+      },
+      resumes: () => until(() => site.app.set('same').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 }),
+    }
+    context.after(() => site.app.close())
+    return site
+  }
+
+  test(`${name} compacts its log early on a disk that is smaller than its log limit`, OPTIONS, async (context) => {
+    const site = await start(context)
+    for (let at = 0; at < 250; at++) await site.app.set('same')
+    await site.restart()
+    assert.deepEqual(await site.app.keys(), ['same'])
+  })
+
+  test(`${name} shrinks a state that has filled the disk, even after a restart, and resumes`, OPTIONS, async (context) => {
+    const site = await start(context)
+    await assert.rejects(site.fill(), FULL)
+    await site.app.remove('key0')
+    await site.restart()
+    assert.deepEqual(await site.app.keys(), site.added.slice(1))
+    await assert.rejects(site.fill(), FULL)
+    for (const key of site.added.slice(1, -1)) await site.app.remove(key)
+    await site.resumes()
+    await site.restart()
+    assert.deepEqual(await site.app.keys(), [site.added.at(-1), 'same'])
+  })
+
+  test(`${name} restarts and serves reads on a disk that another program has filled, and resumes`, OPTIONS, async (context) => {
+    const site = await start(context)
+    const ballast = join(site.dataDir, 'ballast')
+    const takeAllSpace = () =>
+      assert.throws(() => writeFileSync(ballast, Buffer.alloc(DISK_MIB * 2 ** 20), { flag: 'a' }), { code: 'ENOSPC' })
+    await site.app.set('same')
+    takeAllSpace()
+    await assert.rejects(site.fill(), FULL)
+    await site.app.remove('key0')
+    takeAllSpace()
+    await site.restart()
+    assert.deepEqual(await site.app.keys(), ['same', ...site.added.slice(1)])
+    rmSync(ballast)
+    await site.resumes()
+  })
+}
