@@ -115,8 +115,8 @@ function skewedKeys() {
 }
 
 /**
- * Proposes commands while `shouldContinue` is true, and returns how many were applied. `rate` paces them per second and catches up after a stall; 0
- * is unlimited.
+ * Proposes commands while `shouldContinue` is true, and returns how many were applied. `rate` paces them per second and catches up
+ * after a stall; 0 is unlimited.
  * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} shouldContinue
  */
 async function keepProposing(member, command, shouldContinue, { rate = 0, inFlight = IN_FLIGHT } = {}) {

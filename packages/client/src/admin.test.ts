@@ -16,7 +16,7 @@ function adminRespondingWith(answer: unknown): { readonly admin: Admin; readonly
 
 describe('the admin calls of a client', () => {
   it('send all changes in one request, with force off by default', async () => {
-    const { admin, requests: requests } = adminRespondingWith({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
+    const { admin, requests } = adminRespondingWith({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
     const changes = [{ type: 'remove', id: asMemberId(2) }] as const
     expect(await admin.changeMembership(changes)).toEqual({ index: 9, ids: [3] })
     await admin.changeMembership(changes, { force: true })
@@ -27,7 +27,7 @@ describe('the admin calls of a client', () => {
   })
 
   it('leave the transfer target to the leader when none is given', async () => {
-    const { admin, requests: requests } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
+    const { admin, requests } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     expect(await admin.transferLeadership()).toBe(4)
     expect(requests).toEqual([{ type: 'transfer', target: null }])
   })

@@ -336,7 +336,7 @@ const superseded = (index: LogIndex): BalsaError =>
 export const overloaded = (why: string): BalsaError =>
   new BalsaError('OVERLOADED', `the member is overloaded: ${why}`, { hint: 'Retry with backoff.' })
 
-/** The leader's name and address, for NOT_LEADER errors. */
+/** Looks up a member's name and address, for NOT_LEADER errors. */
 export type DescribeMember = (id: MemberId) => { readonly name?: string; readonly address?: string }
 
 /** Turns a refusal of the core into an error that names the leader, if one is known. */
