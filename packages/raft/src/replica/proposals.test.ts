@@ -172,8 +172,8 @@ describe('proposal table', () => {
     const [first] = table.take()
     const outcome = { ref: first?.ref ?? 0, index: asIndex(1), term: asTerm(1) }
     table.outcomes([outcome], asTerm(1), addresses)
-    expect(() => table.outcomes([outcome], asTerm(1), addresses)).toThrow(/answered once/)
-    expect(() => table.outcomes([{ ...outcome, ref: 99 }], asTerm(1), addresses)).toThrow(/was given/)
+    expect(() => table.outcomes([outcome], asTerm(1), addresses)).toThrow(/has one outcome/)
+    expect(() => table.outcomes([{ ...outcome, ref: 99 }], asTerm(1), addresses)).toThrow(/only for submitted/)
   })
 })
 
