@@ -1,9 +1,10 @@
-/** The production replica, state machine and request path as a single node, on in-memory ports and a frozen clock. */
+/** The production lifecycle, state machine and request path as a single node, on in-memory ports and a frozen clock. */
 import { crc32, NodeRandom } from '@balsa/host'
 import { encodeCommand, KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
-import { DEFAULT_ELECTION_TIMEOUT_MS, DurableStorage, foundingConfiguration, MemoryFileSystem, MemoryNetwork, Replica } from '@balsa/raft'
+import { DEFAULT_ELECTION_TIMEOUT_MS, MemoryFileSystem } from '@balsa/raft'
+import { Lifecycle, type MemberFront } from '@balsa/raft/internal'
 import { DEFAULT_IDENTITY, soleMember, VERSION } from '@balsa/server'
-import { type KvReplica, MemberService } from '@balsa/service'
+import { type KvReplica, MemberService, SILENT_LOGGER } from '@balsa/service'
 import type { MemberHandle } from '../embedded/managed-store.js'
 import { manage } from '../embedded/management.js'
 import { SkippingClock } from './skipping-clock.js'
@@ -14,44 +15,50 @@ export interface MemoryMember extends MemberHandle {
   expire(): Promise<void>
 }
 
+type Front = MemberFront & { readonly replica: KvReplica; readonly service: MemberService }
+
 /** Segments are preallocated, and a test suite opens many stores. */
 const SEGMENT_BYTES = 256 * 1024
 
 export async function startMemoryMember(maxTxnOperations: number): Promise<MemoryMember> {
   const [clock, random] = [new SkippingClock('frozen'), new NodeRandom()]
-  const { clusterId, memberId, members } = soleMember()
-  const storage = await DurableStorage.open({
+  const { members, ...identity } = soleMember()
+  const member = { clock, random, crc32, name: DEFAULT_IDENTITY.name }
+  const machine = new KvStateMachine({ clock, crc32 })
+  const lifecycle = new Lifecycle<KvReplica, Front>({
+    ...member,
+    identity,
+    members,
+    kind: 'store',
+    network: null,
+    logger: SILENT_LOGGER,
     fileSystem: new MemoryFileSystem(),
     directory: '/data',
-    crc32,
-    identity: { clusterId, memberId },
-    incarnation: 1,
-    initialConfiguration: foundingConfiguration(members),
-    segmentBytes: SEGMENT_BYTES,
+    storage: { segmentBytes: SEGMENT_BYTES },
+    reopens: false,
+    async open(context) {
+      // The service enforces the request limit.
+      const limits = { maxCommandBytes: 2 * LARGE_REQUEST_BYTES }
+      const { maxClusterVersion } = machine
+      return (await context.startReplica({ stateMachine: machine, maxClusterVersion, limits, slowness: null })).replica
+    },
+    serve(replica, context) {
+      const settings = { clusterId: identity.clusterId, version: VERSION, maxTxnOperations, divergenceCheckMs: null }
+      const service = new MemberService({ ...member, ...settings, replica, machine })
+      context.onClose(() => service.close())
+      return { replica, service, changeMembership: (changes) => replica.changeMembership(changes) }
+    },
   })
-  const machine = new KvStateMachine({ clock, crc32 })
-  const replica: KvReplica = await Replica.open({
-    id: memberId,
-    clock,
-    random,
-    storage,
-    transport: new MemoryNetwork(clock, random).transport(memberId),
-    stateMachine: machine,
-    maxClusterVersion: machine.maxClusterVersion,
-    // The service enforces the request limit.
-    limits: { maxCommandBytes: 2 * LARGE_REQUEST_BYTES },
-    slowness: null,
-  })
-  const identity = { clusterId, name: DEFAULT_IDENTITY.name, version: VERSION }
-  const service = new MemberService({ ...identity, replica, machine, clock, random, crc32, maxTxnOperations, divergenceCheckMs: null })
+  await lifecycle.start()
+  const { replica, service } = lifecycle.front
   while (!service.readiness.ready || machine.clusterVersion < machine.maxClusterVersion) {
     clock.skip(DEFAULT_ELECTION_TIMEOUT_MS)
-    const failure = await Promise.race([replica.closed, SkippingClock.idle(clock)])
+    const failure = await Promise.race([lifecycle.stopped, SkippingClock.idle(clock)])
     if (failure) throw failure
   }
   return {
     clock,
-    stopped: replica.closed,
+    stopped: lifecycle.stopped,
     connect: () => service.connect(),
     // Deadlines mean nothing on a frozen clock.
     manage: (request) => manage(viewOf(service), { ...request, timeoutMs: Infinity }),
@@ -61,10 +68,7 @@ export async function startMemoryMember(maxTxnOperations: number): Promise<Memor
       // A lease normally ends a millisecond after its TTL, which on a frozen clock would never come.
       for (const lease of leasesEndingNow(machine)) await replica.propose(encodeCommand({ type: 'leaseRevoke', stamp: null, lease }))
     },
-    async close() {
-      service.close()
-      await replica.close()
-    },
+    close: () => lifecycle.close(),
   }
 }
 
