@@ -56,7 +56,6 @@ export {
 export { /** @deprecated Internal. */ DiskBackend as LmdbBackend } from './storage/disk-backend.js'
 export type {
   /** @deprecated Internal. */ DiskBackendOptions as LmdbBackendOptions,
-  /** @deprecated Internal. */ Overgrown,
   /** @deprecated Internal. */ Verification,
 } from './storage/disk-options.js'
 export {
@@ -66,6 +65,7 @@ export {
   /** @deprecated Internal. */ type VerifyOptions,
   /** @deprecated Internal. */ verifyTables,
 } from './storage/tables-directory.js'
+export type { /** @deprecated Internal. */ Overgrown } from './legacy/ignored-options.js'
 export { /** @deprecated Internal. */ ValuePatcher } from './legacy/value-patcher.js'
 export {
   /** @deprecated Internal. */ normalizePem,

@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
-import { emptyJson, OPENING_JSON, probePeer, sameAddress, tryAnsweringProbes, whenUnlocked } from '@balsa/host/internal'
+import { emptyJson, OPENING_JSON, probePeer, retryAtClientPort, sameAddress, tryAnsweringProbes, whenUnlocked } from '@balsa/host/internal'
 import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import {
   type BootstrapOptions,
@@ -14,7 +14,6 @@ import {
 } from '@balsa/raft/internal'
 import { formatId, type Logger, type MemberTls, peerPortOf, type ServerConfig } from '@balsa/server'
 import { type HttpResponse, httpGet } from '../http-get.js'
-import { retryAtClientPort } from '../legacy/client-port-probe.js'
 
 export interface StartingPointOptions {
   readonly logger: Pick<Logger, 'info' | 'warn'>

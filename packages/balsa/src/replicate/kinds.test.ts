@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { simulate } from './simulation/simulate.js'
-import { kindOf, legacyKindOf } from './kinds.js'
+import { kindOf } from './kinds.js'
+import { legacyKindOf } from './legacy/values.js'
 
 type State = { value: unknown; key: Uint8Array; nested: Map<number, Uint8Array[]> }
 const commands = { put: (state: State, value: unknown) => (state.value = value), now: (state: State) => (state.value = new Date()) }

@@ -5,7 +5,7 @@ import { BalsaError } from '@balsa/raft'
 export type Kind = 'date' | 'bytes' | 'buffer' | 'object' | 'bareObject' | 'array' | 'map' | 'set'
 
 /** Looked up by class name, so that values from another realm, as in some test runners, are accepted. */
-const BUILT_INS = new Map<unknown, Kind>([
+export const BUILT_INS = new Map<unknown, Kind>([
   ['Object', 'object'],
   ['Array', 'array'],
   ['Map', 'map'],
@@ -22,10 +22,10 @@ export const unserializable = (what: string): BalsaError =>
     hint: 'Use primitives, plain objects, arrays, Map, Set, Date, Uint8Array and Buffer. Map keys and Set members must be primitives.',
   })
 
-const prototypeOf = (value: object): object | null => Object.getPrototypeOf(value) as object | null
-const classNameOf = (prototype: object): string => (Object.hasOwn(prototype, 'constructor') && prototype.constructor?.name) || ''
+export const prototypeOf = (value: object): object | null => Object.getPrototypeOf(value) as object | null
+export const classNameOf = (prototype: object): string => (Object.hasOwn(prototype, 'constructor') && prototype.constructor?.name) || ''
 
-function refuseInstance(prototype: object): never {
+export function refuseInstance(prototype: object): never {
   throw unserializable(`an instance of ${classNameOf(prototype) || 'an unnamed class'}`)
 }
 
@@ -48,14 +48,6 @@ export function kindOf(value: object): Kind {
   const kind = (isBuiltIn ? BUILT_INS.get(name) : isFakeDate ? 'date' : undefined) ?? refuseInstance(prototype)
   KNOWN.set(prototype, kind)
   return kind
-}
-
-/** As in release 0.2.0, for commands that every member runs. */
-export function legacyKindOf(value: object): Kind {
-  const prototype = prototypeOf(value)
-  if (prototype === null) return 'bareObject'
-  const name = classNameOf(prototype)
-  return BUILT_INS.get(name === 'Buffer' ? 'Uint8Array' : name) ?? refuseInstance(prototype)
 }
 
 const SHOWN = { maxArrayLength: 0, customInspect: false, depth: 0 }

@@ -10,7 +10,7 @@
  * Contents follow one another instead of nesting, so no depth overflows the stack, and both directions can pause after any value.
  */
 import { ByteReader, ByteWriter, type ResultCodec } from '@balsa/raft'
-import { type Kind, kindOf, legacyKindOf, unserializable } from './kinds.js'
+import { type Kind, kindOf, unserializable } from './kinds.js'
 
 /** The position is part of the format: only ever append. */
 const TAGS = [
@@ -38,7 +38,7 @@ const TAGS = [
 type Tag = (typeof TAGS)[number]
 
 /** Returns the object behind a proxy, and undefined for any other object. */
-type Unwrap = (value: object) => object | undefined
+export type Unwrap = (value: object) => object | undefined
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 
@@ -103,12 +103,6 @@ export const valueCodec = <Value>(): ResultCodec<Value> => ({
   encode: (value) => encodeValue(value),
   decode: (bytes) => decodeValue(bytes) as Value,
 })
-
-/** For legacy/: a deep copy that refers to the objects behind proxies instead of copying them. Throws as `encodeValue`. */
-export function copyAroundProxies<Value>(value: Value, unwrap: Unwrap): Value {
-  const shared: object[] = []
-  return decodeValue(encodeWith(value, { unwrap, kindOf: legacyKindOf, share: (target) => shared.push(target) - 1 }), shared) as Value
-}
 
 /** A shallow copy of an object. That of a Date or a Uint8Array has one value. */
 interface Listing {

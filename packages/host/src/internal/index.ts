@@ -1,5 +1,6 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { answerProbes, emptyJson, OPENING_JSON, probePeer, tryAnsweringProbes, viewJson } from '../member/peer-probes.js'
+export { retryAtClientPort } from '../legacy/client-port-probe.js'
 export { holdFile } from '../member/held-file.js'
 export { nodePorts } from '../member/node-ports.js'
 export { type MemberPlan, openMember } from '../member/open-member.js'

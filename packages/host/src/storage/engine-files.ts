@@ -1,9 +1,9 @@
 import type { EngineFiles } from '@balsa/engine/internal'
-import { type Clock, type FileHandle, type FileSystem, invariant } from '@balsa/raft'
+import type { Clock, FileSystem } from '@balsa/raft'
 import { NodeFileSystem } from '../fs/node-file-system.js'
+import { withSyncReads } from '../legacy/sync-reads.js'
 import { crc32 } from '../runtime/crc32.js'
 import { NodeClock } from '../runtime/node-clock.js'
-import { thenClose } from './then-close.js'
 
 export const tablesPath = (dataDir: string): string => `${dataDir}/tables`
 
@@ -14,41 +14,3 @@ export function engineFiles(directory: string, fileSystem: FileSystem, clock: Cl
 
 export const tablesIn = (dataDir: string, fileSystem: FileSystem = new NodeFileSystem()): EngineFiles =>
   engineFiles(tablesPath(dataDir), fileSystem)
-
-/** A file system written for an earlier release has no `readSync`. LMDB required its paths to be real files, so we read those directly. */
-function withSyncReads(inner: FileSystem): FileSystem {
-  return {
-    async open(path, mode) {
-      const handle = await inner.open(path, mode)
-      if (handle.readSync !== undefined) return handle
-      try {
-        return joinHandles(handle, await new NodeFileSystem().open(path, 'read'))
-      } catch (error) {
-        await handle.close()
-        // The caller may try again.
-        if (mode === 'create') await inner.remove(path)
-        throw error
-      }
-    },
-    list: (directory) => inner.list(directory),
-    exists: (path) => inner.exists(path),
-    makeDirectory: (directory) => inner.makeDirectory(directory),
-    rename: (from, to) => inner.rename(from, to),
-    remove: (path) => inner.remove(path),
-    syncDirectory: (directory) => inner.syncDirectory(directory),
-  }
-}
-
-function joinHandles(handle: FileHandle, direct: FileHandle): FileHandle {
-  invariant(direct.readSync !== undefined, 'a file of Node.js reads synchronously')
-  return {
-    path: handle.path,
-    readSync: direct.readSync.bind(direct),
-    size: () => handle.size(),
-    read: (position, length, memory) => handle.read(position, length, memory),
-    write: (position, data) => handle.write(position, data),
-    datasync: () => handle.datasync(),
-    truncate: (size) => handle.truncate(size),
-    close: () => thenClose(handle.close(), direct),
-  }
-}

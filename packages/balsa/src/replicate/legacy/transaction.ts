@@ -7,8 +7,9 @@
  */
 import { BalsaError } from '@balsa/raft'
 import { slotsOf, UndoLog } from './undo-log.js'
-import { legacyKindOf, unserializable } from '../kinds.js'
-import { copyAroundProxies, encodeWith, isObject, requirePrimitiveKey } from '../values.js'
+import { copyAroundProxies, legacyKindOf } from './values.js'
+import { unserializable } from '../kinds.js'
+import { encodeWith, isObject, requirePrimitiveKey } from '../values.js'
 
 const READS_PER_REPORT = 4096
 

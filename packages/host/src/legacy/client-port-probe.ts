@@ -1,5 +1,5 @@
-import { formatAddress, parseAddress } from '@balsa/host'
 import type { PeerState } from '@balsa/raft/internal'
+import { formatAddress, parseAddress } from '../net/address.js'
 
 /**
  * Release 0.1.0 closes the connection when its peer port is probed. If `state` shows that, this probes the member's client port, which by
