@@ -47,6 +47,7 @@ export const SLOW_TESTS = [
   'packages/raft/src/log/damage.test.ts',
   'packages/raft/src/replica/automatic-transfer.test.ts',
   'packages/raft/src/replica/chaos.test.ts',
+  'packages/raft/src/replica/durable.test.ts',
   'packages/raft/src/replica/forwarding-faults.test.ts',
   'packages/server/src/api/console/cluster-view.test.ts',
   'packages/server/src/auth/passwords.test.ts',

@@ -1,5 +1,14 @@
 /** The base of the test clusters in `raft` and `service`, which import it as `virtual-cluster`. */
-import { asMemberId, crc32, type FileSystem, ManualClock, type Member, MemoryNetwork, SeededRandom } from '@balsa/raft'
+import {
+  asMemberId,
+  crc32,
+  type FileSystem,
+  ManualClock,
+  type Member,
+  type MemoryFileSystem,
+  MemoryNetwork,
+  SeededRandom,
+} from '@balsa/raft'
 import { Lifecycle, type LifecycleOptions, type MemberFront } from '@balsa/raft/internal'
 
 type Options<Parts> = LifecycleOptions<Parts, MemberFront>
@@ -19,6 +28,18 @@ export const memberOf = (id: number): Member => ({
 })
 
 export const storeIn = (fileSystem: FileSystem) => ({ fileSystem, directory: '/data', crc32 })
+
+interface WithDisk {
+  readonly fileSystem: MemoryFileSystem
+}
+
+/** Holds every fsync of these members until the returned function is called. */
+export function holdSyncs(...members: readonly WithDisk[]): () => void {
+  let release = ignore
+  const held = new Promise<void>((resolve) => (release = resolve))
+  for (const { fileSystem } of members) fileSystem.beforeSync = () => held
+  return release
+}
 
 /** A virtual clock and an in-memory network. A run depends only on its seed. */
 export class VirtualCluster {
@@ -51,6 +72,10 @@ export class VirtualCluster {
       serve: () => FRONT,
       ...options,
     })
+  }
+
+  slowSyncs({ fileSystem }: WithDisk, ms: number): void {
+    fileSystem.beforeSync = () => new Promise((resolve) => this.clock.setTimer(ms, resolve))
   }
 
   run<T>(work: Promise<T>, limitMs?: number): Promise<T> {

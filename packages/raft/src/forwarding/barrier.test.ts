@@ -9,6 +9,7 @@ const BYTES_PER_MS = 1250
 async function onSlowLinks() {
   const cluster = await TestReplicas.open(3, { forwarding: true })
   const leader = await cluster.leader()
+  await cluster.until(() => cluster.members.every(({ replica }) => replica.leaderId === leader.id))
   const { network, clock } = cluster
   const send = network.send.bind(network)
   const freeAtMs = new Map<number, number>()

@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { storeIn, VirtualCluster } from 'virtual-cluster'
 import { BalsaError } from '../errors.js'
 import { SEGMENT_BYTES } from '../log/storage-support.test-support.js'
@@ -65,8 +64,9 @@ export class RepairMember {
       },
       open: (context) => this.#open(context),
     })
+    const aborted = new Promise<void>((resolve) => signal.addEventListener('abort', resolve))
     await lifecycle.start()
-    await Promise.race([lifecycle.stopped, signal.aborted || once(signal, 'abort')])
+    await Promise.race([lifecycle.stopped, aborted])
     await lifecycle.close({ timeoutMs: 0 })
     return lifecycle.stopped
   }

@@ -1,5 +1,6 @@
 /** Tests automatic leadership transfer with whole replicas in virtual time. */
 import { describe, expect, it } from 'vitest'
+import { holdSyncs } from 'virtual-cluster'
 import type { EventOf } from './events.js'
 import type { TestMember } from './replicas.test-support.js'
 import { TestReplicas } from './replicas.test-support.js'
@@ -35,23 +36,19 @@ async function observed(options: Parameters<typeof TestReplicas.open>[1] = {}): 
   return { cluster, leader, moves, elected, work }
 }
 
-const slowDown = ({ cluster }: Observed, { storage }: TestMember, ms: number): void => {
-  storage.slow = { clock: cluster.clock, ms }
-}
-
 describe('automatic transfer', () => {
   it('moves leadership once off a slow disk, and not back when that disk recovers', async () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(40_000)
     expect(elected).toEqual([])
-    slowDown(seen, leader, 150)
+    seen.cluster.slowSyncs(leader, 150)
     await work(40_000)
     expect(moves).toMatchObject([
       { outcome: 'begun', reason: expect.stringMatching(/writes to the log take \d+ ms/) },
       { outcome: 'done', target: elected[0] },
     ])
-    slowDown(seen, leader, 1)
+    seen.cluster.slowSyncs(leader, 1)
     await work(60_000)
     expect(elected).toHaveLength(1)
     await cluster.close()
@@ -61,19 +58,18 @@ describe('automatic transfer', () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(35_000)
-    leader.storage.manual = true
+    const release = holdSyncs(leader)
     await work(4000)
     expect([moves, leader.replica.role]).toEqual([[], 'follower'])
     await work(60_000)
     expect(elected).toHaveLength(1)
-    leader.storage.complete()
-    leader.storage.manual = false
+    release()
     await cluster.close()
   })
 
   it('does not move leadership when every member is slow', async () => {
     const seen = await observed()
-    for (const member of seen.cluster.members) slowDown(seen, member, 150)
+    for (const member of seen.cluster.members) seen.cluster.slowSyncs(member, 150)
     await seen.work(60_000)
     expect([seen.moves, seen.elected]).toEqual([[], []])
     await seen.cluster.close()
@@ -84,7 +80,7 @@ describe('automatic transfer', () => {
     const { cluster, elected, work } = seen
     for (let round = 0; round < 12; round++) {
       const now = await cluster.leader()
-      for (const member of cluster.members) slowDown(seen, member, member === now ? 200 : 1)
+      for (const member of cluster.members) seen.cluster.slowSyncs(member, member === now ? 200 : 1)
       await work(10_000)
     }
     expect(elected.length).toBeGreaterThan(0)
@@ -113,7 +109,7 @@ describe('automatic transfer', () => {
 
   it('can be switched off', async () => {
     const seen = await observed({ slowness: null })
-    slowDown(seen, seen.leader, 200)
+    seen.cluster.slowSyncs(seen.leader, 200)
     await seen.work(60_000)
     expect([seen.moves, seen.elected]).toEqual([[], []])
     await seen.cluster.close()

@@ -1,6 +1,9 @@
 /** Tests whole replicas with the real core in virtual time: crashes, restarts, snapshots and slow components. */
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../errors.js'
+import { holdSyncs } from 'virtual-cluster'
+import type { BalsaError } from '../errors.js'
+import { LOCAL_NAME } from '../log/snapshot-store.js'
+import { isRepairMessage } from '../repair/messages.js'
 import { asIndex } from '../types.js'
 import { decodeMessage } from '../wire/message-codec.js'
 import { bytesOf } from './word-list.test-support.js'
@@ -8,6 +11,9 @@ import type { TestMember } from './replicas.test-support.js'
 import { TestReplicas } from './replicas.test-support.js'
 
 const words = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, position) => `w${from + position}`)
+
+/** A large state makes the log cheaper to send than a snapshot, so the log is kept for an absent member. */
+const LONG = 'x'.repeat(100_000)
 
 async function write(cluster: TestReplicas, member: TestMember, ...all: readonly string[]): Promise<void> {
   await cluster.run(Promise.all(all.map((word) => member.replica.propose(bytesOf(word)))))
@@ -48,14 +54,18 @@ describe('crash and restart', () => {
     const cluster = await TestReplicas.open(3, { core: { absenceMs: 10_000 }, snapshots: { maxLogBytes: 200, trailingEntries: 0 } })
     const leader = await cluster.leader()
     const away = who === 'the leader' ? leader : another(cluster, leader)
-    await write(cluster, leader, ...words(0, 20))
+    await write(cluster, leader, LONG, ...words(0, 20))
+    // A log that still held the long entry would cost as much as the state.
+    await cluster.until(() =>
+      cluster.members.every(({ machine, storage }) => machine.words.length === 21 && storage.logBytes < LONG.length),
+    )
     await cluster.crash(away)
     const next = await cluster.leader()
     for (let at = 20; at < 100; at += 10) await write(cluster, next, ...words(at, at + 10))
-    expect(next.disk.snapshot?.meta.index).toBeGreaterThan(80)
+    expect(next.storage.snapshots.latest?.index).toBeGreaterThan(80)
     await cluster.restart(away)
     const { restores } = away.machine
-    await sameWords(cluster, words(0, 100))
+    await sameWords(cluster, [LONG, ...words(0, 100)])
     expect(away.machine.restores).toBe(restores)
     await cluster.close()
   })
@@ -66,9 +76,7 @@ describe('crash and restart', () => {
     const behind = another(cluster, first)
     const second = another(cluster, first, behind)
     await cluster.crash(behind)
-    // A large state makes the log cheaper to send, so the log is kept.
-    const long = 'x'.repeat(100_000)
-    await write(cluster, first, long, ...words(0, 40))
+    await write(cluster, first, LONG, ...words(0, 40))
     await cluster.clock.advanceAsync(1000)
     for (let at = 40; at < 80; at += 10) await write(cluster, first, ...words(at, at + 10))
     await cluster.restart(behind)
@@ -76,15 +84,16 @@ describe('crash and restart', () => {
     behind.replica.on('restored', () => restores++)
     // Blocks the entries after the snapshot until the others have taken newer snapshots and the leader has changed.
     const arrives = cluster.network.addFilter(({ to, message }) => {
+      if (isRepairMessage(message)) return true
       const decoded = decodeMessage(message)
       return to !== behind.id || decoded.type !== 'appendEntries' || decoded.entries.length === 0
     })
     await cluster.until(() => restores === 1)
     for (let at = 80; at < 160; at += 10) await write(cluster, first, ...words(at, at + 10))
-    for (const { disk } of [first, second]) expect(disk.snapshot?.meta.index).toBeGreaterThan(140)
+    for (const { storage } of [first, second]) expect(storage.snapshots.latest?.index).toBeGreaterThan(140)
     await cluster.run(first.replica.transferLeadership(second.id))
     arrives()
-    await sameWords(cluster, [long, ...words(0, 160)])
+    await sameWords(cluster, [LONG, ...words(0, 160)])
     expect(restores).toBe(1)
     await cluster.close()
   })
@@ -106,13 +115,13 @@ describe('crash and restart', () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, ...words(0, 10))
-    leader.storage.writeGate = new Promise(() => undefined)
+    leader.fileSystem.beforeSync = (path) => (path.endsWith(LOCAL_NAME) ? new Promise(() => undefined) : Promise.resolve())
     leader.replica.takeSnapshot().catch(() => undefined)
     await cluster.clock.advanceAsync(10)
     const closing = leader.replica.close()
     leader.alive = false
     await cluster.leader()
-    expect(leader.disk.snapshot).toBeNull()
+    expect(leader.storage.snapshots.latest).toBeNull()
     expect(leader.replica.status().state).toBe('closing')
     void closing
     await cluster.close()
@@ -136,15 +145,29 @@ describe('a follower far behind', () => {
     return { cluster, leader, behind }
   }
 
+  /** Records the offsets of the chunks that the member receives from now on, and how many bytes it has stored. */
+  function watchReceipt({ storage: { snapshots } }: TestMember) {
+    const seen = { offsets: [] as number[], stored: 0 }
+    const receive = snapshots.receive.bind(snapshots)
+    snapshots.receive = async (meta, offset, data, done) => {
+      seen.offsets.push(offset)
+      const stored = await receive(meta, offset, data, done)
+      if (stored !== 'complete') seen.stored = stored
+      return stored
+    }
+    return seen
+  }
+
   it('gets the snapshot in chunks, then the log', async () => {
     const { cluster, leader, behind } = await leaveBehind(50)
     await write(cluster, leader, 'after')
+    const { offsets } = watchReceipt(behind)
     const restored: number[] = []
     behind.replica.on('restored', ({ meta }) => restored.push(meta.index))
     cluster.network.heal()
     await sameWords(cluster, ['seen', ...words(0, 50), 'after'])
     expect(behind.machine.restores).toBe(2)
-    expect(behind.storage.receiveCalls.length).toBeGreaterThan(5)
+    expect(offsets.length).toBeGreaterThan(5)
     expect(restored).toHaveLength(1)
     expect(behind.replica.status()).toMatchObject({ snapshotIndex: restored[0], commitIndex: leader.replica.status().commitIndex })
     await write(cluster, leader, 'more')
@@ -156,12 +179,13 @@ describe('a follower far behind', () => {
   it('resumes the transfer after its own restart', async () => {
     const { cluster, behind } = await leaveBehind(60)
     cluster.network.heal()
-    await cluster.until(() => (behind.disk.partial?.bytes.length ?? 0) >= 64)
-    await cluster.crash(behind)
-    const stored = behind.disk.partial?.bytes.length ?? 0
+    const before = watchReceipt(behind)
+    await cluster.until(() => before.stored >= 64)
+    const { stored } = before
+    await cluster.crash(behind, 'kept')
     await cluster.restart(behind)
+    const { offsets } = watchReceipt(behind)
     await sameWords(cluster, ['seen', ...words(0, 60)])
-    const offsets = behind.storage.receiveCalls.map(({ offset }) => offset)
     expect(offsets.filter((offset) => offset > 0 && offset < stored)).toEqual([])
     await cluster.close()
   })
@@ -172,13 +196,13 @@ describe('a follower far behind', () => {
     await cluster.until(() => third.replica.status().appliedIndex === leader.replica.status().appliedIndex)
     await cluster.run(third.replica.takeSnapshot())
     cluster.network.heal()
-    await cluster.until(() => (behind.disk.partial?.bytes.length ?? 0) >= 64)
-    const stored = behind.disk.partial?.bytes.length ?? 0
+    const before = watchReceipt(behind)
+    await cluster.until(() => before.stored >= 64)
+    const { stored } = before
     await cluster.crash(leader)
-    behind.storage.receiveCalls.length = 0
+    const { offsets } = watchReceipt(behind)
     cluster.network.restore(third.id, behind.id)
     await sameWords(cluster, ['seen', ...words(0, 60)])
-    const offsets = behind.storage.receiveCalls.map(({ offset }) => offset)
     expect(offsets.filter((offset) => offset > 0 && offset < stored)).toEqual([])
     await cluster.close()
   })
@@ -211,7 +235,7 @@ describe('a follower far behind', () => {
     const held = gate()
     behind.machine.restoreGate = held.promise
     cluster.network.heal()
-    await cluster.until(() => behind.disk.snapshot !== null)
+    await cluster.until(() => behind.storage.snapshots.latest !== null)
     await cluster.clock.advanceAsync(20)
     expect(() => behind.replica.query('words')).toThrow(expect.objectContaining({ code: 'UNAVAILABLE' }))
     let closed = false
@@ -284,11 +308,11 @@ describe('slow components', () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, 'a')
-    leader.storage.manual = true
+    const release = holdSyncs(leader)
+    const { sequence } = leader.storage.durablePosition
     await write(cluster, leader, 'b')
-    expect(leader.storage.pendingWrites).toBeGreaterThan(0)
-    leader.storage.complete()
-    leader.storage.manual = false
+    expect(leader.storage.durablePosition.sequence).toBe(sequence)
+    release()
     await sameWords(cluster, ['a', 'b'])
     await cluster.close()
   })
@@ -299,9 +323,9 @@ describe('a failed sync', () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, 'a')
-    leader.storage.failure = new BalsaError('SYNC_FAILED', 'the disk lost a write')
+    leader.fileSystem.failNext({ operation: 'datasync', code: 'EIO' })
     const call = leader.replica.propose(bytesOf('b')).catch((error: BalsaError) => error)
-    expect(await cluster.run(call)).toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown', cause: leader.storage.failure })
+    expect(await cluster.run(call)).toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown', cause: { code: 'SYNC_FAILED' } })
     expect(await cluster.run(leader.replica.closed)).toMatchObject({ code: 'SYNC_FAILED', family: 'fatal' })
     leader.alive = false
     const next = await cluster.leader()
@@ -317,9 +341,9 @@ it('pending calls and the log stay bounded under continuous writes', async () =>
   const leader = await cluster.leader()
   for (let round = 0; round < 20; round++) await write(cluster, leader, ...words(round * 10, round * 10 + 10))
   await cluster.clock.advanceAsync(100)
-  for (const { replica, disk } of cluster.members) {
+  for (const { replica, storage } of cluster.members) {
     expect(replica.status()).toMatchObject({ pendingProposals: 0, pendingReads: 0 })
-    expect(disk.entries.length).toBeLessThan(60)
+    expect(await storage.readEntries(asIndex(replica.status().lastIndex - 59), replica.status().lastIndex, Infinity)).toEqual([])
     expect(replica.status().firstIndex).toBeGreaterThan(asIndex(100))
   }
   await cluster.close()

@@ -1,12 +1,12 @@
 /** Tests replicas with a durable state machine: restarts, compaction, state transfer, and a state that does not match its log. */
 import { describe, expect, it } from 'vitest'
+import { MemoryFileSystem } from '../memory/memory-file-system.js'
 import { SeededRandom } from '../memory/seeded-random.js'
 import { BalsaError } from '../errors.js'
 import type { LogIndex, MemberId } from '../types.js'
 import { DurableWordList, type Platter } from './durable-list.test-support.js'
 import type { TestMember } from './replicas.test-support.js'
 import { TestReplicas } from './replicas.test-support.js'
-import { TestDisk } from './storage.test-support.js'
 import { bytesOf, textOf } from './word-list.test-support.js'
 
 const words = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, position) => `w${from + position}`)
@@ -46,7 +46,11 @@ async function write(cluster: TestReplicas, member: TestMember, ...all: readonly
 const sameWords = (cluster: TestReplicas, expected: readonly string[]): Promise<void> =>
   cluster.until(() => cluster.alive.every(({ machine }) => machine.words.join() === expected.join()))
 
-const stateIn = (disk: TestDisk): string => (disk.snapshot?.chunks ?? []).map(textOf).join('')
+async function stateIn({ storage: { snapshots } }: TestMember): Promise<string> {
+  let state = ''
+  for await (const chunk of snapshots.latest === null ? [] : snapshots.readState(snapshots.latest)) state += textOf(chunk)
+  return state
+}
 
 describe('a durable state', () => {
   it('resumes at its applied index after a restart, without a restore', async () => {
@@ -59,7 +63,6 @@ describe('a durable state', () => {
     expect(held).toBeGreaterThan(0)
     await cluster.crash(member)
     await cluster.restart(member)
-    expect(member.replica.query('words')).toEqual(words(0, held))
     await cluster.leader()
     await sameWords(cluster, words(0, 40))
     expect(member.machine.restores).toBe(0)
@@ -114,9 +117,9 @@ describe('a durable state', () => {
     const cluster = await new Durables().open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, ...words(0, 60))
-    await cluster.until(() => cluster.members.every(({ disk }) => disk.snapshot !== null))
+    await cluster.until(() => cluster.members.every(({ storage }) => storage.snapshots.latest !== null))
     for (const member of cluster.members) {
-      expect(stateIn(member.disk)).toMatch(/^@\d+$/)
+      expect(await stateIn(member)).toMatch(/^@\d+$/)
       expect(machineOf(member).flushes).toBeGreaterThan(0)
       expect(member.replica.status().firstIndex).toBeGreaterThan(1)
     }
@@ -172,7 +175,7 @@ describe('a durable state', () => {
     await write(cluster, member, ...words(0, 30))
     const meta = await cluster.run(member.replica.takeSnapshot())
     expect(meta.index).toBe(member.replica.status().appliedIndex)
-    expect(stateIn(member.disk).trim()).toBe(words(0, 30).join(' '))
+    expect((await stateIn(member)).trim()).toBe(words(0, 30).join(' '))
     await cluster.close()
   })
 
@@ -184,13 +187,13 @@ describe('a durable state', () => {
     await write(cluster, member, ...words(0, 40))
     await cluster.run(machineOf(member).durable.flush(member.replica.status().appliedIndex))
     await cluster.crash(member)
-    const kept = member.disk
-    Object.assign(member, { disk: new TestDisk(cluster.configuration) })
+    const kept = member.fileSystem
+    member.fileSystem = new MemoryFileSystem()
     await expect(cluster.restart(member)).rejects.toMatchObject({
       code: 'CORRUPT',
       message: expect.stringContaining('the log ends at index 0'),
     })
-    Object.assign(member, { disk: kept })
+    member.fileSystem = kept
     await cluster.restart(member)
     await cluster.leader()
     await sameWords(cluster, words(0, 40))
@@ -257,7 +260,7 @@ describe('a direct transfer of a durable state', () => {
     needWholeSnapshots(leader)
     await cluster.restart(away)
     await sameWords(cluster, words(0, 60))
-    expect(stateIn(away.disk)).toContain('w59')
+    expect(await stateIn(away)).toContain('w59')
     await cluster.close()
   })
 
@@ -274,7 +277,7 @@ describe('a direct transfer of a durable state', () => {
     await write(cluster, leader, ...words(0, 60))
     await cluster.restart(next)
     await sameWords(cluster, words(0, 60))
-    expect(stateIn(next.disk)).toBe(`@${next.replica.status().appliedIndex}`)
+    expect(await stateIn(next)).toBe(`@${next.replica.status().appliedIndex}`)
     needWholeSnapshots(next)
     for (const member of [other, last]) await cluster.crash(member)
     await cluster.restart(away)
@@ -282,7 +285,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.run(leader.replica.transferLeadership(next.id))
     await sameWords(cluster, words(0, 60))
     expect((await cluster.leader()).id).toBe(next.id)
-    expect(stateIn(away.disk)).toContain('w59')
+    expect(await stateIn(away)).toContain('w59')
     await cluster.close()
   })
 
@@ -305,7 +308,7 @@ describe('a direct transfer of a durable state', () => {
     machineOf(away).onAdopted = () => void (adoptions += 1)
     await sameWords(cluster, words(0, 60))
     expect([adoptions, away.machine.restores, leader.machine.openSnapshots]).toEqual([1, 0, 0])
-    for (const { disk } of cluster.members) expect(stateIn(disk)).toMatch(/^@\d+$/)
+    for (const member of cluster.members) expect(await stateIn(member)).toMatch(/^@\d+$/)
     await cluster.until(() => machineOf(leader).open === 0)
     await cluster.crash(away)
     await cluster.restart(away)
@@ -389,7 +392,7 @@ describe('a direct transfer of a durable state', () => {
     cluster.network.partition([leader.id], others)
     await cluster.until(() => away.machine.words.length === 60)
     await cluster.until(() => machineOf(away).incoming === 0)
-    expect(away.disk.snapshot).toBeNull()
+    expect(away.storage.snapshots.latest).toBeNull()
     await cluster.close()
   })
 

@@ -1,20 +1,21 @@
 import { expect, it } from 'vitest'
-import { TestReplicas } from './replicas.test-support.js'
+import { BalsaError } from '../errors.js'
+import { type TestMember, TestReplicas } from './replicas.test-support.js'
+
+/** The member's disk counts as full until the returned function is called. */
+const fill = ({ lifecycle }: TestMember) => lifecycle.health.space.declare(new BalsaError('DISK_FULL', 'full'))
 
 it.each([
   [2, 'NO_SPACE'],
   [1, 'accepted'],
 ])('at cluster version %i, a write whose quorum reports a full disk is %s', async (maxClusterVersion, expected) => {
   const cluster = await TestReplicas.open(3, { maxClusterVersion })
-  const disks = new Map(cluster.members.map((member) => [member, { isFull: false }]))
-  for (const [member, disk] of disks) {
-    await cluster.crash(member)
-    await cluster.restart(member, { core: { disk } })
-  }
   const leader = await cluster.leader()
-  disks.delete(leader)
+  const followers = cluster.members.filter((member) => member !== leader) as [TestMember, TestMember]
+  let shortages: (() => void)[] = []
   const write = async (...full: boolean[]) => {
-    for (const disk of disks.values()) disk.isFull = full.shift() ?? false
+    for (const end of shortages) end()
+    shortages = followers.filter((_, at) => full[at]).map(fill)
     await cluster.clock.advanceAsync(2000)
     return cluster.run(
       leader.replica.propose(Uint8Array.of(97)).then(
@@ -24,20 +25,18 @@ it.each([
     )
   }
   expect([await write(true, false), await write(true, true), await write(false, true)]).toEqual(['accepted', expected, 'accepted'])
-  for (const [member, disk] of disks) if (!disk.isFull) await cluster.crash(member)
+  await cluster.crash(followers[0])
   expect(await write(false, true)).toBe(expected)
   await cluster.close()
 })
 
 it('a cluster of full members commits only the commands that its disks admit', async () => {
   const cluster = await TestReplicas.open(3)
-  const disk = { isFull: false, admits: (command: Uint8Array) => command[0] === 100 }
-  for (const member of cluster.members) {
-    await cluster.crash(member)
-    await cluster.restart(member, { core: { disk } })
-  }
   const { replica } = await cluster.leader()
-  disk.isFull = true
+  for (const member of cluster.members) {
+    member.lifecycle.health.space.admits = (command) => command[0] === 100
+    fill(member)
+  }
   await cluster.clock.advanceAsync(2000)
   const outcomes = await cluster.run(Promise.allSettled([97, 100].map((byte) => replica.propose(Uint8Array.of(byte)))))
   expect(outcomes).toMatchObject([{ reason: { code: 'NO_SPACE' } }, { status: 'fulfilled' }])

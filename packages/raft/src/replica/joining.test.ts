@@ -1,61 +1,20 @@
-/** Tests joining members on the production log, in virtual time: their snapshots, and the restart of a witness. */
+/** Tests joining members in virtual time: their snapshots, and the restart of a witness. */
 import { afterEach, expect, it } from 'vitest'
-import { crc32 } from '../log/crc32.js'
-import { DurableStorage } from '../log/durable-storage.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { memberOf } from 'virtual-cluster'
 import type { SnapshotDescription } from '../log/storage.js'
-import { asMemberId, foundingConfiguration, type Member } from '../types.js'
-import type { SnapshotPolicy } from './snapshot-taking.js'
-import { Replica } from './replica.js'
-import { type TestReplica, TestReplicas } from './replicas.test-support.js'
-import { WordList } from './word-list.test-support.js'
+import { TestReplicas } from './replicas.test-support.js'
+import { bytesOf } from './word-list.test-support.js'
 
-const FOUR: Member = { id: asMemberId(4), address: 'peer-4', clientAddress: '', name: 'n4' }
-
-interface Joiner {
-  readonly storage: DurableStorage
-  readonly machine: WordList
-  readonly replica: TestReplica
-}
+const FOUR = memberOf(4)
+/** Small batches give many opportunities for a snapshot. */
+const limits = { maxApplyEntries: 5 }
 
 let cluster: TestReplicas
-const opened: TestReplica[] = []
-afterEach(async () => {
-  for (const replica of opened.splice(0)) await cluster.run(replica.close())
-  await cluster.close()
-})
-
-const word = (text: string): Uint8Array => new TextEncoder().encode(text)
-
-/** Starts member 4 on this disk. On an empty disk it has no configuration. */
-async function start(disk: MemoryFileSystem, snapshots: Partial<SnapshotPolicy>): Promise<Joiner> {
-  const storage = await DurableStorage.open({
-    fileSystem: disk,
-    directory: '/four',
-    identity: { clusterId: 1, memberId: FOUR.id },
-    initialConfiguration: foundingConfiguration([]),
-    crc32,
-    segmentBytes: 4096,
-  })
-  const machine = new WordList()
-  const replica: TestReplica = await Replica.open({
-    id: FOUR.id,
-    clock: cluster.clock,
-    random: cluster.random.fork(),
-    transport: cluster.network.transport(FOUR.id),
-    storage,
-    stateMachine: machine,
-    snapshots,
-    // Small batches give many opportunities for a snapshot.
-    limits: { maxApplyEntries: 5 },
-  })
-  opened.push(replica)
-  return { storage, machine, replica }
-}
+afterEach(() => cluster.close())
 
 async function write(count: number, prefix: string): Promise<void> {
   const { replica } = await cluster.leader()
-  await cluster.run(Promise.all(Array.from({ length: count }, (_, at) => replica.propose(word(`${prefix}${at}`)))))
+  await cluster.run(Promise.all(Array.from({ length: count }, (_, at) => replica.propose(bytesOf(`${prefix}${at}`)))))
 }
 
 async function addFour(witness: boolean): Promise<void> {
@@ -66,7 +25,7 @@ async function addFour(witness: boolean): Promise<void> {
 it('a joining member takes snapshots only once it has applied a configuration', async () => {
   cluster = await TestReplicas.open(3)
   await write(60, 'before')
-  const { storage, machine, replica } = await start(new MemoryFileSystem(), { maxLogBytes: 200 })
+  const { storage, machine, replica } = await cluster.join(4, { limits, snapshots: { maxLogBytes: 200 } })
   const taken: SnapshotDescription[] = []
   const { snapshots } = storage
   const plainWrite = snapshots.write.bind(snapshots)
@@ -87,8 +46,7 @@ it('a joining member takes snapshots only once it has applied a configuration', 
 it('a witness recovers its stripped log and empty snapshot after a power loss, and still counts towards the quorum', async () => {
   cluster = await TestReplicas.open(3)
   await write(1, 'first')
-  const disk = new MemoryFileSystem()
-  const first = await start(disk, { maxLogBytes: -1 })
+  const first = await cluster.join(4, { limits, snapshots: { maxLogBytes: -1 } })
   await addFour(true)
   await write(20, 'secret')
   const leader = await cluster.leader()
@@ -97,11 +55,10 @@ it('a witness recovers its stripped log and empty snapshot after a power loss, a
   const meta = await cluster.run(first.replica.takeSnapshot())
   await write(5, 'more')
   await cluster.until(() => first.replica.status().appliedIndex === leader.replica.status().commitIndex)
-  await cluster.run(first.replica.close())
-  opened.length = 0
-  disk.crash('lost')
+  await cluster.crash(first)
+  await cluster.restart(first, { limits })
 
-  const { storage, machine, replica } = await start(disk, {})
+  const { storage, machine, replica } = first
   expect(storage.recovered).toMatchObject({ snapshot: { index: meta.index, sizeBytes: 0, checksum: 0 } })
   expect(storage.recovered.strippedFrom).not.toBeNull()
   // The replica has taken the log's tail, so the storage no longer holds it.

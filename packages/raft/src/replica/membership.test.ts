@@ -1,14 +1,14 @@
 /** Tests membership changes through the replica, with the real core in virtual time. */
 import { afterEach, expect, it } from 'vitest'
+import { memberOf } from 'virtual-cluster'
 import type { MembershipChange } from '../core/membership-change.js'
-import { asMemberId, type Member } from '../types.js'
+import { asMemberId } from '../types.js'
 import { type TestMember, TestReplicas } from './replicas.test-support.js'
 
 let cluster: TestReplicas
 afterEach(() => cluster.close())
 
 const four = asMemberId(4)
-const memberOf = (id: number): Member => ({ id: asMemberId(id), address: `peer-${id}`, clientAddress: '', name: `n${id}` })
 const add = (witness: boolean): MembershipChange => ({ type: 'add', member: memberOf(4), promote: true, witness })
 const word = (text: string): Uint8Array => new TextEncoder().encode(text)
 

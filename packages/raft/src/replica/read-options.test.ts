@@ -1,6 +1,8 @@
 /** Tests each read consistency on whole replicas in virtual time: results, refusals, message counts and independence from the disk. */
 import { describe, expect, it } from 'vitest'
+import { holdSyncs } from 'virtual-cluster'
 import type { BalsaError } from '../errors.js'
+import { isRepairMessage } from '../repair/messages.js'
 import { decodeMessage } from '../wire/message-codec.js'
 import type { TestMember } from './replicas.test-support.js'
 import { TestReplicas } from './replicas.test-support.js'
@@ -26,7 +28,7 @@ async function ready(cluster: TestReplicas): Promise<{ leader: TestMember; follo
 function sniff(cluster: TestReplicas): Map<string, number> {
   const counts = new Map<string, number>()
   cluster.network.addFilter(({ message }) => {
-    const { type } = decodeMessage(message)
+    const type = isRepairMessage(message) ? 'repair' : decodeMessage(message).type
     counts.set(type, (counts.get(type) ?? 0) + 1)
     return true
   })
@@ -188,7 +190,7 @@ describe('no read waits for a disk', () => {
     async (consistency) => {
       const cluster = await TestReplicas.open(3, LEASES)
       const { leader, followers } = await ready(cluster)
-      for (const { storage } of cluster.members) storage.manual = true
+      const release = holdSyncs(...cluster.members)
       const write = codeOf(leader.replica.propose(bytesOf('second')))
       for (let turn = 0; turn < 20; turn++) {
         for (const { replica } of [leader, ...followers]) {
@@ -196,10 +198,7 @@ describe('no read waits for a disk', () => {
         }
         await cluster.clock.advanceAsync(100)
       }
-      for (const { storage } of cluster.members) {
-        storage.manual = false
-        storage.complete()
-      }
+      release()
       expect(await cluster.run(write)).toBe('answered')
       await cluster.close()
     },
@@ -208,7 +207,7 @@ describe('no read waits for a disk', () => {
   it('every member reads a write that the followers committed while the disk of the leader is stalled', async () => {
     const cluster = await TestReplicas.open(3)
     const { leader, followers } = await ready(cluster)
-    leader.storage.manual = true
+    const release = holdSyncs(leader)
     expect(
       await cluster.run(
         leader.replica.propose(bytesOf('second')).then(() => 'answered'),
@@ -216,7 +215,7 @@ describe('no read waits for a disk', () => {
       ),
     ).toBe('answered')
     for (const { replica } of [leader, ...followers]) expect(await cluster.run(replica.read('length'), 50)).toBe(2)
-    leader.storage.complete()
+    release()
     await cluster.close()
   })
 })

@@ -1,36 +1,28 @@
 import { describe, expect, it } from 'vitest'
-import { crc32 } from '../log/crc32.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { APPLIED_RECORD, DURING_RECOVERY, RECOVERY } from './recovery.js'
+import { DURING_RECOVERY } from './recovery.js'
 import { TestReplicas } from './replicas.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
 
 const STALE = { consistency: 'stale' } as const
+const RECORD = '/data/applied'
 
 /** Member 1 has applied three words, and then all members have crashed. */
 async function crashed({ hasRecord = true } = {}) {
-  const cluster = await TestReplicas.open(3, { forwarding: true })
+  const cluster = await TestReplicas.open(3, { forwarding: true, bootId: 'first' })
   const member = cluster.member(1)
-  const fileSystem = new MemoryFileSystem()
-  await fileSystem.makeDirectory('/data')
-  // A killed process does not mark its record as closed.
-  let left = fileSystem
-  const restart = async (bootId: string) => {
-    const record = { fileSystem: left, directory: '/data', crc32, incarnation: 1, bootId }
-    await cluster.restart(member, { [APPLIED_RECORD]: record })
-    await cluster.run(member.replica[RECOVERY].replay({}))
-    return member.replica
-  }
+  const restart = (bootId: string) => cluster.restart(member, { bootId }).then(() => member.replica)
+  /** The record survives, although it is never synced. The log loses its unsynced entries. */
   const kill = async () => {
-    left = left.fork()
+    const record = member.fileSystem.contents(RECORD).slice()
     await cluster.crash(member)
+    const file = await member.fileSystem.open(RECORD, 'readwrite')
+    file.write(0, record)
   }
-  await cluster.crash(member)
-  await (hasRecord ? restart('first') : cluster.restart(member))
   await cluster.run(member.replica.waitFor('caught-up'))
   for (const text of ['a', 'b', 'c']) await cluster.run(member.replica.propose(bytesOf(text)))
   await cluster.clock.advanceAsync(100)
   await kill()
+  if (!hasRecord) await member.fileSystem.remove(RECORD)
   for (const other of cluster.alive) await cluster.crash(other)
   return { cluster, member, restart, kill }
 }
@@ -71,7 +63,7 @@ describe('a restarted member', () => {
     await cluster.leader()
     const replica = await restart('first')
     await cluster.run(replica.waitFor('caught-up'))
-    member.storage.slow = { clock: cluster.clock, ms: 1000 }
+    cluster.slowSyncs(member, 1000)
     expect((await cluster.run(replica.propose(bytesOf('d')))).result).toBe(4)
     await kill()
     for (const other of cluster.alive) await cluster.crash(other)

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { holdSyncs } from 'virtual-cluster'
 import type { BalsaError } from '../errors.js'
 import { asMemberId } from '../types.js'
 import type { ReplicaEvent } from './events.js'
@@ -47,12 +48,12 @@ describe('a cluster of one', () => {
   it('resolves a proposal only when it is durable', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
-    leader.storage.manual = true
+    const release = holdSyncs(leader)
     let answered = false
     void leader.replica.propose(bytesOf('a')).then(() => (answered = true))
     await cluster.clock.advanceAsync(1000)
     expect(answered).toBe(false)
-    leader.storage.complete()
+    release()
     await cluster.clock.advanceAsync(1)
     expect(answered).toBe(true)
     await cluster.close()
@@ -62,9 +63,9 @@ describe('a cluster of one', () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     await cluster.clock.advanceAsync(10)
-    const before = leader.storage.persists
+    const persist = vi.spyOn(leader.storage, 'persist')
     await cluster.run(Promise.all(Array.from({ length: 500 }, (_, i) => leader.replica.propose(bytesOf(`w${i}`)))))
-    expect(leader.storage.persists - before).toBe(1)
+    expect(persist).toHaveBeenCalledOnce()
     await cluster.close()
   })
 })
@@ -86,7 +87,7 @@ describe('calls in a cluster of three', () => {
 
   it('a follower names the leader and its client address', async () => {
     const call = cluster.run(follower.replica.propose(bytesOf('a')))
-    await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: leader.id, leaderAddress: `client-${leader.id}` })
+    await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: leader.id, leaderAddress: `client:${leader.id}` })
   })
 
   it('a follower without a leader refuses with NO_LEADER', async () => {
@@ -235,12 +236,13 @@ describe('close', () => {
       leader.replica.waitFor('caught-up'),
     ].map(outcomeOf)
     await cluster.clock.advanceAsync(5)
+    const closeStorage = vi.spyOn(leader.storage, 'close')
     const queued = outcomeOf(leader.replica.propose(bytesOf('b')))
     await cluster.run(Promise.all([leader.replica.close({ timeoutMs: 0 }), leader.replica.close(), leader.replica[Symbol.asyncDispose]()]))
     expect(await Promise.all(calls)).toEqual(['OUTCOME_UNKNOWN/unknown', 'STOPPED/refused', 'STOPPED/refused', 'STOPPED/refused'])
     expect(await queued).toBe('STOPPED/refused')
     expect(await leader.replica.closed).toBeNull()
-    expect(leader.storage.closed).toBe(true)
+    expect(closeStorage).toHaveBeenCalledOnce()
     expect(leader.replica.status().state).toBe('closed')
     for (const call of [
       () => leader.replica.propose(bytesOf('c')),
@@ -258,16 +260,17 @@ describe('close', () => {
   it('waits for a pending disk write', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
-    leader.storage.manual = true
+    const release = holdSyncs(leader)
     const call = outcomeOf(leader.replica.propose(bytesOf('a')))
     await cluster.clock.advanceAsync(1)
+    const closeStorage = vi.spyOn(leader.storage, 'close')
     let closed = false
     const closing = leader.replica.close().then(() => (closed = true))
     await cluster.clock.advanceAsync(1000)
     expect(closed).toBe(false)
-    expect(leader.storage.closed).toBe(false)
+    expect(closeStorage).not.toHaveBeenCalled()
     expect(await call).toBe('OUTCOME_UNKNOWN/unknown')
-    leader.storage.complete()
+    release()
     await cluster.run(closing)
     leader.alive = false
     expect(cluster.clock.pending).toBe(0)

@@ -1,77 +1,76 @@
 import { VirtualCluster } from 'virtual-cluster'
-import { type Configuration, foundingConfiguration, type MemberId } from '../types.js'
-import type { ReplicaOptions } from './options.js'
-import { Replica } from './replica.js'
-import { configurationOf } from './configuration.test-support.js'
+import type { DurableStorage } from '../log/durable-storage.js'
+import type { Lifecycle } from '../member/lifecycle.js'
+import type { MemberFront, ReplicaSettings, RunContext } from '../member/options.js'
+import type { CrashMode } from '../memory/memory-file.js'
+import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { asMemberId, type MemberId } from '../types.js'
+import type { Replica } from './replica.js'
 import { WordList } from './word-list.test-support.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
 
 export type TestReplica = Replica<number, 'words' | 'length', readonly string[] | number>
-type Options = ReplicaOptions<number, 'words' | 'length', readonly string[] | number>
+type Options = Partial<ReplicaSettings<number, 'words' | 'length', readonly string[] | number>> & { readonly bootId?: string }
 
 export interface TestMember {
   readonly id: MemberId
-  readonly disk: TestDisk
-  storage: TestStorage
+  fileSystem: MemoryFileSystem
+  lifecycle: Lifecycle<void, MemberFront>
+  storage: DurableStorage
   machine: WordList
   replica: TestReplica
   alive: boolean
 }
 
-/** Replicas on `TestStorage`, whose writes a test can hold or fail. They bypass `Lifecycle`, which always opens the production log. */
+interface Surroundings {
+  readonly seed?: number
+  /** How long each fsync of a started member takes. */
+  readonly diskMs?: number
+  readonly newMachine?: (id: MemberId) => WordList
+}
+
+const SEGMENT_BYTES = 16 * 1024
+
+/** Replicas of a word list. A member that fails stays down. */
 export class TestReplicas extends VirtualCluster {
   readonly members: TestMember[] = []
-  readonly configuration: Configuration
-  readonly #options: Partial<Options>
-  /** How long a write takes on every disk that is opened from now on. */
-  diskMs = 0
-
+  readonly #options: Options
+  readonly #diskMs: number
   readonly #newMachine: (id: MemberId) => WordList
 
-  private constructor(size: number, seed: number, options: Partial<Options>, newMachine: (id: MemberId) => WordList) {
+  private constructor(options: Options, { seed = 1, diskMs = 0, newMachine = () => new WordList() }: Surroundings) {
     super(seed)
-    this.#newMachine = newMachine
-    this.configuration = configurationOf(size)
     this.#options = options
+    this.#diskMs = diskMs
+    this.#newMachine = newMachine
   }
 
-  static async open(
-    size: number,
-    options: Partial<Options> = {},
-    { seed = 1, diskMs = 0, newMachine = (_id: MemberId): WordList => new WordList() } = {},
-  ): Promise<TestReplicas> {
-    const cluster = new TestReplicas(size, seed, options, newMachine)
-    cluster.diskMs = diskMs
-    for (const id of cluster.configuration.voters) {
-      const disk = new TestDisk(cluster.configuration)
-      cluster.members.push({ id, disk, ...(await cluster.#start(id, disk)), alive: true })
-    }
+  static async open(size: number, options: Options = {}, surroundings: Surroundings = {}): Promise<TestReplicas> {
+    const cluster = new TestReplicas(options, surroundings)
+    const ids = Array.from({ length: size }, (_, at) => at + 1)
+    for (const id of ids) await cluster.join(id, {}, ids)
     return cluster
   }
 
-  async #start(id: MemberId, disk: TestDisk, options: Partial<Options> = {}): Promise<Pick<TestMember, 'storage' | 'machine' | 'replica'>> {
-    const storage = new TestStorage(disk)
-    if (this.diskMs > 0) storage.slow = { clock: this.clock, ms: this.diskMs }
-    const machine = this.#newMachine(id)
-    const replica: TestReplica = await Replica.open({
-      id,
-      clock: this.clock,
-      random: this.random.fork(),
-      transport: this.network.transport(id),
-      storage,
-      stateMachine: machine,
-      ...this.#options,
-      ...options,
-    })
-    return { storage, machine, replica }
-  }
-
-  /** Starts a member with an empty configuration. The test must add it to the cluster. */
-  async join(id: MemberId): Promise<TestMember> {
-    const disk = new TestDisk(foundingConfiguration([]))
-    const member = { id, disk, ...(await this.#start(id, disk)), alive: true }
+  /** Starts a member on an empty disk. Without `initialIds`, the test must add it to the cluster. */
+  async join(id: number, options: Options = {}, initialIds: readonly number[] = []): Promise<TestMember> {
+    const member = { id: asMemberId(id), fileSystem: new MemoryFileSystem() } as TestMember
+    await this.#start(member, initialIds, options)
     this.members.push(member)
     return member
+  }
+
+  async #start(member: TestMember, initialIds: readonly number[], given: Options): Promise<void> {
+    const { id, fileSystem } = member
+    const { bootId, ...options } = { ...this.#options, ...given }
+    const open = async (context: RunContext): Promise<void> => {
+      member.machine = this.#newMachine(id)
+      Object.assign(member, await context.startReplica({ stateMachine: member.machine, ...options }))
+    }
+    const settings = { random: this.random.fork(), storage: { segmentBytes: SEGMENT_BYTES }, reopens: false, ...(bootId && { bootId }) }
+    member.lifecycle = this.lifecycleOf(id, initialIds, { ...settings, fileSystem, open })
+    await this.run(member.lifecycle.start())
+    if (this.#diskMs > 0) this.slowSyncs(member, this.#diskMs)
+    member.alive = true
   }
 
   member(id: number): TestMember {
@@ -84,20 +83,20 @@ export class TestReplicas extends VirtualCluster {
     return this.members.filter((member) => member.alive)
   }
 
-  /** Simulates a power loss: pending writes are lost, and the member is isolated. */
-  async crash(member: TestMember): Promise<void> {
+  /** Simulates a power loss and isolates the member. `mode` says what becomes of unsynced writes. */
+  async crash(member: TestMember, mode: CrashMode = 'lost'): Promise<void> {
     this.network.isolate(member.id)
     member.alive = false
-    const closed = member.replica.close({ timeoutMs: 0 })
-    member.storage.crash()
-    await this.run(closed)
+    // The closing replica writes to the old copy.
+    member.fileSystem = member.fileSystem.fork()
+    member.fileSystem.crash(mode)
+    await this.run(member.lifecycle.close({ timeoutMs: 0 }))
   }
 
   /** Restarts the member from its disk, and heals the whole network. */
-  async restart(member: TestMember, options: Partial<Options> = {}): Promise<void> {
+  restart(member: TestMember, options: Options = {}): Promise<void> {
     this.network.heal()
-    Object.assign(member, await this.#start(member.id, member.disk, options))
-    member.alive = true
+    return this.#start(member, [], options)
   }
 
   /** Waits until a majority follows the leader of the highest term, and returns that leader. */
@@ -120,7 +119,7 @@ export class TestReplicas extends VirtualCluster {
 
   /** Closes every member, and drains the network. */
   async close(): Promise<void> {
-    for (const member of this.alive) await this.run(member.replica.close())
+    for (const member of this.alive) await this.run(member.lifecycle.close({}))
     await this.clock.advanceAsync(20)
   }
 }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { type TestMember, TestReplicas } from './replicas.test-support.js'
+import { holdSyncs } from 'virtual-cluster'
+import { TestReplicas } from './replicas.test-support.js'
 
 const WORD = Uint8Array.of(0x61)
 const outcomeOf = (call: Promise<unknown>) =>
@@ -22,18 +23,13 @@ async function start(size = 3, options = {}) {
   return { cluster, leader, follower, other, writeFor }
 }
 
-function recover({ storage }: TestMember) {
-  storage.manual = false
-  storage.complete()
-}
-
 it('releases the callers of a stalled follower, tells the leader, and recovers', async () => {
   const { cluster, leader, follower, writeFor } = await start()
   const reported: unknown[] = []
   follower.replica.onStall((stall) => reported.push(stall?.reason ?? null))
   const calls = () => Promise.all([follower.replica.propose(WORD), follower.replica.read('length')].map(outcomeOf))
   const stalledPeers = () => leader.replica.status().peers.flatMap(({ id, stalled }) => (stalled ? [id] : []))
-  follower.storage.manual = true
+  const recover = holdSyncs(follower)
   await writeFor(500)
   const pending = calls()
   const caughtUp = follower.replica.waitFor('caught-up')
@@ -42,7 +38,7 @@ it('releases the callers of a stalled follower, tells the leader, and recovers',
   expect(await calls()).toEqual(['UNAVAILABLE', 'UNAVAILABLE'])
   expect(await follower.replica.read('length', { consistency: 'stale' })).toBeGreaterThan(0)
   expect(stalledPeers()).toEqual([follower.id])
-  recover(follower)
+  recover()
   await writeFor(2000)
   await cluster.run(caughtUp)
   expect([await cluster.run(calls()), stalledPeers()]).toEqual([['ok', 'ok'], []])
@@ -51,7 +47,7 @@ it('releases the callers of a stalled follower, tells the leader, and recovers',
 
 it('moves leadership off a stalled disk, which the new leader then knows', async () => {
   const { leader, follower, other, writeFor } = await start()
-  leader.storage.manual = true
+  holdSyncs(leader)
   await writeFor(4500, follower)
   const peers = [follower, other].flatMap(({ replica }) => replica.status().peers)
   expect(peers.filter(({ stalled }) => stalled)).toMatchObject([{ id: leader.id }])
@@ -60,11 +56,11 @@ it('moves leadership off a stalled disk, which the new leader then knows', async
 
 it('holds only a few responses, however long the stall lasts', async () => {
   const { cluster, follower, writeFor } = await start()
-  follower.storage.manual = true
+  const recover = holdSyncs(follower)
   await writeFor(500)
   await cluster.clock.advanceAsync(20_000)
   const before = cluster.network.counters(follower.id).sent
-  recover(follower)
+  recover()
   await cluster.clock.advanceAsync(1)
   expect(cluster.network.counters(follower.id).sent - before).toBeLessThan(10)
 })
@@ -77,11 +73,11 @@ it.each([
   const { cluster, leader, follower, other } = await start(size)
   const { term } = leader.replica
   const stalled = [leader, follower, other].slice(0, count)
-  for (const { storage } of stalled) storage.manual = true
+  const recover = holdSyncs(...stalled)
   const writes = cluster.members.map(({ replica }) => replica.propose(WORD))
   await cluster.clock.advanceAsync(6000)
   for (const { replica } of stalled) expect([replica.stall?.refusal, await cluster.run(replica.read('length'))]).toEqual([null, 1])
-  stalled.forEach(recover)
+  recover()
   await cluster.run(Promise.all(writes))
   expect(leader.replica.term).toBe(term)
 })
@@ -90,18 +86,18 @@ it('does not mistake a slow disk for a stalled one', async () => {
   const { cluster, follower, writeFor } = await start()
   let stalls = 0
   follower.replica.onStall(() => stalls++)
-  follower.storage.slow = { clock: cluster.clock, ms: 1500 }
+  cluster.slowSyncs(follower, 1500)
   await writeFor(8000)
   expect(stalls).toBe(0)
 })
 
 it('keeps the pending commands of exactlyOnce until the disk recovers', async () => {
   const { cluster, follower, writeFor } = await start(3, { exactlyOnce: true })
-  follower.storage.manual = true
+  const recover = holdSyncs(follower)
   await writeFor(500)
   const pending = outcomeOf(follower.replica.propose(WORD))
   await writeFor(3000)
   expect(await outcomeOf(follower.replica.propose(WORD))).toBe('UNAVAILABLE')
-  recover(follower)
+  recover()
   expect(await cluster.run(pending)).toBe('ok')
 })

@@ -103,9 +103,7 @@ export class TestStorage implements Storage, SnapshotStore {
   /** The next persist, and all after it, fail. */
   failure: BalsaError | null = null
   closed = false
-  persists = 0
   readCalls = 0
-  receiveCalls: { readonly index: number; readonly offset: number }[] = []
   /** Set to hold up `write` before its last step. */
   writeGate: Promise<void> | null = null
   readGate: Promise<void> | null = null
@@ -125,7 +123,6 @@ export class TestStorage implements Storage, SnapshotStore {
   }
 
   persist(effect: PersistEffect): Promise<void> | null {
-    this.persists++
     if (this.closed) return Promise.reject(new BalsaError('STOPPED', 'the storage is closed'))
     if (this.failure !== null) return Promise.reject(this.failure)
     if (!this.manual && this.slow === null && this.#waiting.length === 0) {
@@ -134,10 +131,6 @@ export class TestStorage implements Storage, SnapshotStore {
     }
     this.slow?.clock.setTimer(this.slow.ms, () => this.#completeUpTo(effect))
     return new Promise((resolve, reject) => this.#waiting.push({ effect, resolve, reject }))
-  }
-
-  get pendingWrites(): number {
-    return this.#waiting.length
   }
 
   /** Makes all pending writes durable. */
@@ -221,7 +214,6 @@ export class TestStorage implements Storage, SnapshotStore {
   }
 
   async receive(meta: SnapshotMeta, offset: number, data: Uint8Array, done: boolean): Promise<number | 'complete'> {
-    this.receiveCalls.push({ index: meta.index, offset })
     if (meta.sizeBytes === 0) return 'complete'
     if (this.disk.partial === null || this.disk.partial.meta.index !== meta.index || this.disk.partial.meta.checksum !== meta.checksum) {
       this.disk.partial = { meta, bytes: new Uint8Array(0) }

@@ -1,7 +1,8 @@
 import { asMemberId, ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
+import { holdSyncs } from 'virtual-cluster'
 import { ServiceCluster } from '../service-cluster.test-support.js'
-import { countedClient, holdSyncs } from '../stalled-disks.test-support.js'
+import { countedClient } from '../counted-client.test-support.js'
 import { LagWatch } from './lag-watch.js'
 
 /** Watches a key on a member with this role. `write` puts the key through the leader, and returns the longest event delay. */

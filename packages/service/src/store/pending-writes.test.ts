@@ -1,7 +1,8 @@
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
+import { holdSyncs } from 'virtual-cluster'
 import { ServiceCluster } from '../service-cluster.test-support.js'
-import { countedClient, holdSyncs } from '../stalled-disks.test-support.js'
+import { countedClient } from '../counted-client.test-support.js'
 import { PendingWrites } from './pending-writes.js'
 
 it.each([

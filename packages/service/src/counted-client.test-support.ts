@@ -2,14 +2,6 @@ import { Client } from '@balsa/client'
 import { crc32, type Dialer } from '@balsa/raft'
 import type { ServiceCluster, TestMember } from './service-cluster.test-support.js'
 
-/** Holds every fsync of these members until the returned function is called. */
-export function holdSyncs(...members: readonly TestMember[]): () => void {
-  let release = (): void => undefined
-  const held = new Promise<void>((resolve) => (release = resolve))
-  for (const { fileSystem } of members) fileSystem.beforeSync = () => held
-  return release
-}
-
 /** A client of all members that starts at `first`, with a count of the bytes that it sends. */
 export function countedClient({ clock, random, streams, members }: ServiceCluster, first: TestMember) {
   const sent = { bytes: 0 }
