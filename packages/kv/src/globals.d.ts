@@ -1,4 +1,7 @@
-/** The web globals that every JavaScript host has. Declared here, so that no host library (dom, node) is visible in this package. */
+/**
+ * The web globals that every JavaScript host has. Declared here, so that no host library (dom, node) is visible in this package, or in the
+ * deterministic packages above it, which include this file.
+ */
 
 declare class TextEncoder {
   encode(input?: string): Uint8Array<ArrayBuffer>

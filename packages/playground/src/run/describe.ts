@@ -1,8 +1,7 @@
 /** Decodes log entries and peer messages for display. */
 import { decodeCommand } from '@balsa/kv'
 import { decodeConfiguration, decodeMessage, type Entry, EntryType, isReplicaMessage, type Message } from '@balsa/raft'
-import { decodeRepairMessage, decodeReplicaMessage, isRepairMessage } from '@balsa/raft/internal'
-import { MESSAGE_TYPES } from '@balsa/sim/internal'
+import { MESSAGE_TYPES, decodeRepairMessage, decodeReplicaMessage, isRepairMessage } from '@balsa/raft/internal'
 import type { EntryLabel, Fields, MessageContent } from '../protocol.js'
 
 const decoder = new TextDecoder()

@@ -39,8 +39,9 @@ export const MESSAGE_TYPE_CODES = {
   readIndexResponse: 11,
 } as const satisfies Record<MessageType, number>
 
-const TYPES: MessageType[] = []
-for (const [type, code] of Object.entries(MESSAGE_TYPE_CODES)) TYPES[code] = type as MessageType
+/** Message types by their first encoded byte. No type has the byte 0. */
+export const MESSAGE_TYPES: (MessageType | null)[] = [null]
+for (const [type, code] of Object.entries(MESSAGE_TYPE_CODES)) MESSAGE_TYPES[code] = type as MessageType
 
 const FLAG_PRE_VOTE = 1
 const FLAG_TRANSFER = 2
@@ -278,8 +279,8 @@ function writeSnapshotMeta(writer: ByteWriter, meta: SnapshotMeta): void {
 export function decodeMessage(bytes: Uint8Array): Message {
   const reader: ByteReader = new ByteReader(bytes, 'message')
   const code = reader.u8('type')
-  const type = TYPES[code]
-  if (type === undefined) reader.fail('type', `${code} is unknown`)
+  const type = MESSAGE_TYPES[code] ?? null
+  if (type === null) reader.fail('type', `${code} is unknown`)
   const from = readMemberId(reader, 'from')
   const to = readMemberId(reader, 'to')
   const message = readFields(reader, type, from, to, readTerm(reader, 'term'))

@@ -1,4 +1,4 @@
-import type { FileHandle, FileSystem, SeededRandom } from '@balsa/raft'
+import type { FileHandle, FileOperation, FileSystem, SeededRandom } from '@balsa/raft'
 import { ioError, sharedZeros } from '@balsa/raft/internal'
 import { type EventOwner, type Scheduler, DEFAULT_IDLE_ROUNDS } from '../world/scheduler.js'
 import { asError } from '../world/violation.js'
@@ -6,21 +6,7 @@ import { Refusals } from './refusals.js'
 import type { SimDisk } from './sim-disk.js'
 import { NOWHERE, type SimFile } from './sim-file.js'
 
-export type DiskOperation =
-  | 'open'
-  | 'create'
-  | 'list'
-  | 'exists'
-  | 'makeDirectory'
-  | 'rename'
-  | 'remove'
-  | 'syncDirectory'
-  | 'size'
-  | 'read'
-  | 'write'
-  | 'datasync'
-  | 'truncate'
-  | 'close'
+export type DiskOperation = FileOperation | 'close'
 
 /** The latencies and error rates of one member's disk. The world draws them, and faults change them during the run. */
 export interface DiskConditions {

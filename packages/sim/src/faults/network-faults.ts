@@ -1,4 +1,4 @@
-import { MESSAGE_TYPES } from '../network/sim-network.js'
+import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import { type Arena, duration, type Fault, leaderOf } from './fault.js'
 
 /** Cuts each directed link in `pairs` for `forMs`. */

@@ -1,7 +1,6 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { AppInstance } from '../clients/app-instance.js'
 export { invariantsOf } from '../invariants/index.js'
-export { MESSAGE_TYPES } from '../network/sim-network.js'
 export { SimStreams } from '../network/sim-streams.js'
 export { traceOf } from '../test-cluster/test-cluster.js'
 export { exactSettle } from '../world/exact-settle.js'

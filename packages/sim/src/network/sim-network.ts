@@ -12,6 +12,7 @@ import {
   type Transport,
   type TransportHandlers,
 } from '@balsa/raft'
+import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import type { Coverage } from '../world/coverage.js'
 import type { Admission, Refusal } from './admission.js'
 import { cancel, type EventOwner, type Scheduler } from '../world/scheduler.js'
@@ -43,22 +44,6 @@ export const CALM_NETWORK: NetworkConditions = {
   ordered: true,
   closeHints: true,
 }
-
-/** Message types by their first encoded byte, as in the Raft package's message-codec.ts. A test compares the two. */
-export const MESSAGE_TYPES: readonly (MessageType | null)[] = [
-  null,
-  'requestVote',
-  'requestVoteResponse',
-  'appendEntries',
-  'appendEntriesResponse',
-  'heartbeat',
-  'heartbeatResponse',
-  'installSnapshot',
-  'installSnapshotResponse',
-  'timeoutNow',
-  'readIndexRequest',
-  'readIndexResponse',
-]
 
 /** One direction between two members. */
 export interface Link {

@@ -39,22 +39,8 @@ export const PROFILES = [
 ] as const
 export type Profile = (typeof PROFILES)[number]
 
-/** The names of all faults. A plan gives each a rate per second of virtual time. */
-export const FAULTS = [
-  'partition',
-  'oneWay',
-  'bridge',
-  'ring',
-  'clog',
-  'swizzle',
-  'flap',
-  'slowLink',
-  'filter',
-  'crash',
-  'clusterCrash',
-  'stayDown',
-  'pause',
-  'slowNode',
+const NETWORK = ['partition', 'oneWay', 'bridge', 'ring', 'clog', 'swizzle', 'flap', 'slowLink', 'filter'] as const
+const DISK = [
   'slowDisk',
   'diskFull',
   'readErrors',
@@ -64,6 +50,17 @@ export const FAULTS = [
   'lostWrite',
   'misdirectedWrite',
   'lostFile',
+] as const
+
+/** The names of all faults. A plan gives each a rate per second of virtual time. */
+export const FAULTS = [
+  ...NETWORK,
+  'crash',
+  'clusterCrash',
+  'stayDown',
+  'pause',
+  'slowNode',
+  ...DISK,
   'clientCut',
   'maroon',
   'transfer',
@@ -165,19 +162,6 @@ const FULL_RATES: FaultRates = {
 }
 
 const NO_FAULTS = Object.fromEntries(FAULTS.map((fault) => [fault, 0])) as FaultRates
-
-const NETWORK: readonly FaultName[] = ['partition', 'oneWay', 'bridge', 'ring', 'clog', 'swizzle', 'flap', 'slowLink', 'filter']
-const DISK: readonly FaultName[] = [
-  'slowDisk',
-  'diskFull',
-  'readErrors',
-  'writeErrors',
-  'syncErrors',
-  'bitFlip',
-  'lostWrite',
-  'misdirectedWrite',
-  'lostFile',
-]
 
 /** Faults that a profile always has; the others are drawn. */
 const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
@@ -548,7 +532,7 @@ function drawRates(random: SeededRandom, profile: Profile, calm: boolean): Fault
   const rates: Record<FaultName, number> = { ...FULL_RATES }
   const always = new Set(ALWAYS[profile])
   for (const fault of FAULTS) {
-    const share = profile === 'membership' && DISK.includes(fault) ? 0.1 : fault === 'change' ? 0.4 : 0.35
+    const share = profile === 'membership' && DISK.some((name) => name === fault) ? 0.1 : fault === 'change' ? 0.4 : 0.35
     const on = !calm && (always.has(fault) || random.bool(share))
     rates[fault] = on ? FULL_RATES[fault] * (0.1 + 0.9 * random.next()) * (always.has(fault) ? 1.5 : 1) : 0
   }

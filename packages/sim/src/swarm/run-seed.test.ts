@@ -1,16 +1,5 @@
-import {
-  BalsaError,
-  encodeMessage,
-  asIndex,
-  asMemberId,
-  asTerm,
-  foundingConfiguration,
-  type Message,
-  ZERO_INDEX,
-  ZERO_TERM,
-} from '@balsa/raft'
+import { BalsaError } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { MESSAGE_TYPES } from '../network/sim-network.js'
 import { type Profile } from './plan.js'
 import { runSeed, type RunOptions, type SeedReport } from './run-seed.js'
 import { steadyLoad } from './steady-load.js'
@@ -117,38 +106,5 @@ describe('a simulated run', () => {
     })
     expect(violation?.message).toContain('planted')
     expect(violation?.tail.length).toBeGreaterThan(5)
-  })
-})
-
-describe('message filters', () => {
-  it("identify a message's type by its first byte", () => {
-    const envelope = { from: asMemberId(1), to: asMemberId(2), term: asTerm(1) }
-    const log = { lastLogIndex: ZERO_INDEX, lastLogTerm: ZERO_TERM }
-    const append = {
-      prevLogIndex: ZERO_INDEX,
-      prevLogTerm: ZERO_TERM,
-      leaderCommit: ZERO_INDEX,
-      round: 0,
-      fresh: null,
-      keepFrom: ZERO_INDEX,
-      entries: [],
-    }
-    const configuration = foundingConfiguration([])
-    const snapshot = { index: asIndex(1), term: asTerm(1), timeMs: 0, configuration, sizeBytes: 1, checksum: 0 }
-    const messages: Message[] = [
-      { type: 'requestVote', preVote: false, transfer: null, ...log, ...envelope },
-      { type: 'requestVoteResponse', preVote: false, granted: true, ...envelope },
-      { type: 'appendEntries', ...append, ...envelope },
-      { type: 'appendEntriesResponse', round: 0, stamp: 0, matchIndex: ZERO_INDEX, rejected: null, ...envelope },
-      { type: 'heartbeat', commit: ZERO_INDEX, round: 0, fresh: null, keepFrom: ZERO_INDEX, ...envelope },
-      { type: 'heartbeatResponse', round: 0, stamp: 0, health: 'unknown', ...envelope },
-      { type: 'installSnapshot', snapshot, offset: 0, data: Uint8Array.of(1), done: true, ...envelope },
-      { type: 'installSnapshotResponse', snapshotIndex: ZERO_INDEX, nextOffset: 0, installed: false, ...envelope },
-      { type: 'timeoutNow', untilRound: 0, ...envelope },
-      { type: 'readIndexRequest', request: 1, ...envelope },
-      { type: 'readIndexResponse', request: 1, index: 'NOT_LEADER', ...envelope },
-    ]
-    for (const message of messages) expect(MESSAGE_TYPES[encodeMessage(message)[0] ?? 0]).toBe(message.type)
-    expect(MESSAGE_TYPES.length).toBe(messages.length + 1)
   })
 })

@@ -1,5 +1,6 @@
 /** Every metric of a member, declared in one place; docs/metrics.md is tested against it. */
-import type { Role } from '@balsa/raft'
+import type { MessageType, Role } from '@balsa/raft'
+import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import { CUT_REASONS, OUTCOMES, REQUEST_TYPES } from '@balsa/service'
 import { PeerMetrics } from './peer-metrics.js'
 import { exponentialBounds, Registry } from './registry.js'
@@ -11,23 +12,9 @@ export const CONNECTION_PROTOCOLS = ['balsa', 'grpc', 'http'] as const
 export const JOB_STATES = ['waiting', 'running', 'dead'] as const
 export const REFUSED_CONNECTIONS = ['total', 'perAddress', 'closing'] as const
 
-/** Indexed by the first byte of an encoded peer message. */
-export const MESSAGE_TYPES = [
-  'unknown',
-  'requestVote',
-  'requestVoteResponse',
-  'appendEntries',
-  'appendEntriesResponse',
-  'heartbeat',
-  'heartbeatResponse',
-  'installSnapshot',
-  'installSnapshotResponse',
-  'timeoutNow',
-  'readIndexRequest',
-  'readIndexResponse',
-] as const
-const MESSAGE_LABELS = [...MESSAGE_TYPES, 'forward', 'forwardResponse', 'call', 'callResponse'] as const
-export type MessageTypeName = (typeof MESSAGE_LABELS)[number]
+const REPLICA_TYPES = ['forward', 'forwardResponse', 'call', 'callResponse'] as const
+export type MessageTypeName = MessageType | (typeof REPLICA_TYPES)[number] | 'unknown'
+const MESSAGE_LABELS: readonly MessageTypeName[] = [...MESSAGE_TYPES.map((type) => type ?? 'unknown'), ...REPLICA_TYPES]
 const LANE_NAMES = ['control', 'append', 'snapshot'] as const
 /** `etcd` covers the JSON gateway, `/health` and `/version`. `/console` covers the page and its cluster queries. */
 const HTTP_PATHS = ['/healthz', '/readyz', '/metrics', '/status', '/console', 'etcd', 'other'] as const

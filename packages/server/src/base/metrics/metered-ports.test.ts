@@ -9,8 +9,9 @@ import {
   type Transport,
   type TransportHandlers,
 } from '@balsa/raft'
+import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import { describe, expect, it, vi } from 'vitest'
-import { createMemberMetrics, MESSAGE_TYPES } from './member-metrics.js'
+import { createMemberMetrics } from './member-metrics.js'
 import { MeteredFileSystem, meteredStateMachine, MeteredTransport } from './metered-ports.js'
 
 const PEER = asMemberId(2)

@@ -13,8 +13,9 @@ import type {
   VersionRange,
 } from '@balsa/raft'
 import { replicaMessageType } from '@balsa/raft'
+import { MESSAGE_TYPES } from '@balsa/raft/internal'
 import type { LateHeartbeats } from './late-heartbeats.js'
-import { type MemberMetrics, MESSAGE_TYPES, type MessageTypeName } from './member-metrics.js'
+import { type MemberMetrics, type MessageTypeName } from './member-metrics.js'
 
 export type PortMetrics = Pick<
   MemberMetrics,
