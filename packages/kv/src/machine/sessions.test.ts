@@ -21,6 +21,7 @@ describe('SessionTable', () => {
       table.record(stamp(1, sequence), answer(sequence))
     }
     for (const sequence of [1, 2, 3]) expect(table.check(stamp(1, sequence))).toEqual({ answer: answer(sequence) })
+    expect(() => table.record(stamp(1, 2), answer(4))).toThrow(expect.objectContaining({ code: 'INVARIANT' }))
     expect(table.results).toBe(3)
   })
 

@@ -1,3 +1,4 @@
+import { invariant } from '@balsa/raft'
 import type { WriteStamp } from '../model/command.js'
 import { MAX_RESULTS, MAX_SESSION_RESULTS, MAX_SESSION_TTL_MS, MAX_SESSIONS, MIN_SESSION_TTL_MS } from '../model/limits.js'
 import { type CommandResult, type RefusalCode, responseBytesOf } from '../model/result.js'
@@ -274,6 +275,7 @@ export class SessionTable {
   record(stamp: WriteStamp, result: CommandResult): void {
     const session = this.#use(stamp.session)
     if (session === null) return
+    invariant(!session.results.has(stamp.sequence), "a session's write is applied once")
     session.results.set(stamp.sequence, result)
     this.#results += 1
     this.#responseBytes += responseBytesOf(result)
