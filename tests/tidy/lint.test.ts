@@ -10,6 +10,8 @@ const calls = (count: number): string => 'void 0\n'.repeat(count)
 
 /** A file below packages/, its text, and the rule that it breaks. */
 const SAMPLES: readonly (readonly [string, string, string | null])[] = [
+  ['balsa/src/cli/*.ts', "import type { B } from './sample1.js'\nexport type A = B[]", 'no-cycle'],
+  ['balsa/src/cli/*.ts', "import type { A } from './sample0.js'\nexport type B = A[]", 'no-cycle'],
   ['raft/src/*.ts', 'Date.now()', 'no-restricted-globals'],
   ['kv/src/*.ts', 'globalThis.setTimeout(String, 1)', 'no-restricted-globals'],
   ['sim/src/*.ts', 'Math.random()', 'no-restricted-properties'],

@@ -1,7 +1,7 @@
 /** Sorts the directories given to `recover` into intact and damaged ones. Changes nothing. */
 import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
 import { BalsaError, diagnoseStore } from '@balsa/raft'
-import { requireMember, verifyState } from './doctor/stopped-member.js'
+import { requireMember, verifyState } from './stopped-member.js'
 import type { Survivor } from './recovery-plan.js'
 
 export interface DamagedDirectory {

@@ -1,10 +1,10 @@
 import { escapeControl } from '@balsa/server'
 import pc from 'picocolors'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
+import { type EndpointReport, fetchCluster, warnings } from '../member-report.js'
 import { type CommonFlags, commonOptions } from '../options.js'
 import { type Column, json, table, tabbed } from '../output.js'
 import { memberTls } from '../tls.js'
-import { fetchCluster, type EndpointReport } from './member-report.js'
 
 /** The table omits the `detail` columns, so that a healthy cluster fits in 80 characters. */
 const COLUMNS: readonly (Column & { readonly detail?: true })[] = [
@@ -90,34 +90,4 @@ function versionSummary(reports: readonly EndpointReport[]): { readonly text: st
   const behind = members.filter(({ maxClusterVersion = 1 }) => maxClusterVersion < highest).map(({ name }) => escapeControl(name))
   const waiting = behind.length === 0 ? '' : `; version ${highest} is not supported or allowed by ${behind.join(', ')}`
   return { text: `cluster version ${version}${waiting}\n`, isUpgrading: behind.length > 0 }
-}
-
-/** Below this much free space, `status` and `doctor` warn. The log, or one flush of the tables, can need as much. */
-export const LOW_DISK_BYTES: number = 256 * 1024 * 1024
-
-/** Describes problems for the operator: mixed clusters, no leader, divergence and low disk space. */
-export function warnings(reports: readonly EndpointReport[]): readonly string[] {
-  const found: string[] = []
-  const alive = reports.flatMap(({ status }) => (status === null ? [] : [status]))
-  const clusters = new Set(alive.map(({ clusterId }) => clusterId))
-  if (clusters.size > 1) found.push(`the endpoints belong to different clusters: ${[...clusters].join(', ')}`)
-  else if (alive.length > 0 && !alive.some(({ role }) => role === 'leader')) found.push('no leader among the members that answered')
-  for (const { name, divergence } of alive) {
-    if (divergence !== undefined && divergence !== null)
-      found.push(`${name} reports: ${divergence.text}; see "Diverged members" in docs/troubleshooting.md`)
-  }
-  for (const { name, diskFreeBytes } of alive) {
-    if (typeof diskFreeBytes === 'number' && diskFreeBytes < LOW_DISK_BYTES)
-      found.push(
-        `the disk of ${name} has ${Math.floor(diskFreeBytes / 1024 ** 2)} MiB left, and the member refuses writes when it is full: enlarge it, or free space on it`,
-      )
-  }
-  const hashes = new Map<number, string>()
-  for (const { stateHashIndex, stateHash, name } of clusters.size > 1 ? [] : alive) {
-    const other = hashes.get(stateHashIndex)
-    if (other !== undefined && other !== stateHash)
-      found.push(`the state of ${name} differs from another member's at index ${stateHashIndex}: report this`)
-    hashes.set(stateHashIndex, stateHash)
-  }
-  return found
 }

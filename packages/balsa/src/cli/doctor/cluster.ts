@@ -1,7 +1,6 @@
 import { NodeService } from '@balsa/proto/balsa-v1'
 import { BalsaError } from '@balsa/raft'
-import { fetchCluster, type EndpointReport } from '../commands/member-report.js'
-import { warnings } from '../commands/status.js'
+import { type EndpointReport, fetchCluster, warnings } from '../member-report.js'
 import type { CommonOptions } from '../options.js'
 import { withCalls, withClient } from '../store.js'
 import { memberTls } from '../tls.js'

@@ -1,8 +1,8 @@
 import { crc32, freeDiskBytes, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { BalsaError, type Diagnosis, diagnoseStore, type FileSystem, IDENTITY_NAME, IncarnationTable } from '@balsa/raft'
 import { dropDamagedHistory, rewindTables } from '@balsa/host/internal'
-import { LOW_DISK_BYTES } from '../commands/status.js'
-import { requireMember, verifyState } from './stopped-member.js'
+import { LOW_DISK_BYTES } from '../member-report.js'
+import { requireMember, verifyState } from '../stopped-member.js'
 import { type Finding, percent, type Report } from './finding.js'
 
 const LOCAL_REPAIR = 'Start the member: it repairs this from its own files.'

@@ -1,5 +1,5 @@
 import type { TlsOptions } from '@balsa/host'
-import { httpGet } from '../../http-get.js'
+import { httpGet } from '../http-get.js'
 
 /** The response of a member's /status page. Other fields are passed through to JSON output. */
 export interface MemberReport {
@@ -112,4 +112,34 @@ function withUnlocated(reports: readonly EndpointReport[], unlocated: MemberRepo
   const [member] = unlocated
   if (unnamed.length !== 1 || only === undefined || member === undefined) return reports
   return reports.map((report) => (report === only ? { ...report, name: member.name } : report))
+}
+
+/** Below this much free space, `status` and `doctor` warn. The log, or one flush of the tables, can need as much. */
+export const LOW_DISK_BYTES: number = 256 * 1024 * 1024
+
+/** Describes problems for the operator: mixed clusters, no leader, divergence and low disk space. */
+export function warnings(reports: readonly EndpointReport[]): readonly string[] {
+  const found: string[] = []
+  const alive = reports.flatMap(({ status }) => (status === null ? [] : [status]))
+  const clusters = new Set(alive.map(({ clusterId }) => clusterId))
+  if (clusters.size > 1) found.push(`the endpoints belong to different clusters: ${[...clusters].join(', ')}`)
+  else if (alive.length > 0 && !alive.some(({ role }) => role === 'leader')) found.push('no leader among the members that answered')
+  for (const { name, divergence } of alive) {
+    if (divergence !== undefined && divergence !== null)
+      found.push(`${name} reports: ${divergence.text}; see "Diverged members" in docs/troubleshooting.md`)
+  }
+  for (const { name, diskFreeBytes } of alive) {
+    if (typeof diskFreeBytes === 'number' && diskFreeBytes < LOW_DISK_BYTES)
+      found.push(
+        `the disk of ${name} has ${Math.floor(diskFreeBytes / 1024 ** 2)} MiB left, and the member refuses writes when it is full: enlarge it, or free space on it`,
+      )
+  }
+  const hashes = new Map<number, string>()
+  for (const { stateHashIndex, stateHash, name } of clusters.size > 1 ? [] : alive) {
+    const other = hashes.get(stateHashIndex)
+    if (other !== undefined && other !== stateHash)
+      found.push(`the state of ${name} differs from another member's at index ${stateHashIndex}: report this`)
+    hashes.set(stateHashIndex, stateHash)
+  }
+  return found
 }

@@ -1,9 +1,9 @@
 import { createServer, type Server } from 'node:http'
 import { freePorts } from 'test-ports'
 import { afterEach, describe, expect, it } from 'vitest'
-import { run } from '../cli.test-support.js'
+import { run } from './cli.test-support.js'
 import { fetchCluster, fetchStatus, type MemberReport } from './member-report.js'
-import { lagOf } from './status.js'
+import { lagOf } from './commands/status.js'
 
 const servers: Server[] = []
 afterEach(async () => {
