@@ -56,7 +56,7 @@ class Table {
 }
 
 /**
- * @typedef {{ set(key: string): Promise<unknown>, remove(key: string): Promise<unknown>, keys(): Promise<string[]>, close(): Promise<void> }} App
+ * @typedef {Record<'set' | 'remove', (key: string) => Promise<unknown>> & { keys(): Promise<string[]>, close(): Promise<void> }} App
  * @type {Record<string, (dataDir: string, port: number) => Promise<App>>}
  */
 const ENTRY_POINTS = {

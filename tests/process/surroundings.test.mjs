@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -15,7 +15,7 @@ import { admits, trustsServer } from '../../scripts/compat/certificates/roles.mj
 import { BALSAD, until } from '../../scripts/local-cluster.mjs'
 import { HOST } from '../../scripts/ports.mjs'
 import { appDirectory } from './apps.mjs'
-import { credentials, tlsFlags } from './deployment.mjs'
+import { tlsFlags } from './deployment.mjs'
 import { PROGRAMS } from './entry-programs.mjs'
 
 const isSupported =
@@ -115,7 +115,7 @@ for (const name of ['balsad', ...Object.keys(PROGRAMS)]) {
     // The member probes b and c. The response does not matter, only whether it sends its request.
     const dials = [/** @type {const} */ ([foreign, members.b]), /** @type {const} */ ([revoked, members.c])].map(
       async ([files, address]) => {
-        const server = createServer(credentials(files)).listen(portOf(address), HOST)
+        const server = createServer({ cert: readFileSync(files.cert), key: readFileSync(files.key) }).listen(portOf(address), HOST)
         context.after(() => server.close())
         let bytes = 0
         server.on('secureConnection', (socket) => socket.on('error', () => undefined).on('data', (data) => (bytes += data.length)))
