@@ -11,7 +11,7 @@
  *     worker-source.cjs         a member's thread, likewise in one piece, as text that survives an application's bundler
  *     member.worker.js          runs that text
  */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.mjs'
 import { COMMONJS, inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
@@ -56,7 +56,9 @@ function copyDeclarations(files, folder, target) {
   for (const file of files.filter((path) => path.startsWith(dist))) {
     const copy = join(target, file.slice(dist.length))
     mkdirSync(dirname(copy), { recursive: true })
-    copyFileSync(file, copy)
+    // Indent with tabs, like the bundled code. The compiler's spaces would add tens of kilobytes.
+    const text = readFileSync(file, 'utf8').replace(/^(?: {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4))
+    writeFileSync(copy, text)
   }
 }
 
