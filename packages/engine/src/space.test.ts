@@ -74,6 +74,23 @@ test('reclamation that ran out of space resumes without a further write', async 
   expect(engine.totalBytes).toBeLessThan(bytesBefore - SLACK_BYTES)
 })
 
+test('reclamation ends on a quiet store although moving its nodes makes as much garbage as it frees', () =>
+  forSeeds(2, async (random) => {
+    let [isQuiet, passes] = [false, 0]
+    // Throwing fails the engine, which ends a loop.
+    const onReclaimed = () => void (isQuiet && expect(++passes).toBeLessThan(30))
+    const engine = await open(new MemoryFileSystem(), { limits: { ...limits, fanout: 6, sectorBytes: 512 }, onReclaimed })
+    for (let index = 1; index <= 700; index++) {
+      await engine.ready()
+      engine.write(index, (batch) => batch.put('current', `${'p'.repeat(100)}${random.int(400)}`, new Uint8Array(20)))
+    }
+    isQuiet = true
+    await engine.flush()
+    await idle()
+    expect(passes).toBeGreaterThan(0)
+    expect(passes).toBeLessThan(30)
+  }))
+
 test('many restarts do not leave many files', async () => {
   const fileSystem = new MemoryFileSystem()
   for (let start = 0; start < 100; start++) {

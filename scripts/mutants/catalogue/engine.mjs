@@ -78,4 +78,10 @@ export const engine = [
     patches: [['engine/tree/tree-editor', 'link.owner === owner && ', '']],
     tests: test('model'),
   },
+  {
+    key: 'T13',
+    title: 'reclamation goes on although it frees nothing',
+    patches: [['engine/maintenance/reclaimer', 'if (!mustShrink)', 'if (true)']],
+    tests: test('space'),
+  },
 ]

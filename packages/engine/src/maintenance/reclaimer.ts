@@ -3,6 +3,9 @@
  *
  * The shares below keep the files within twice the live bytes, plus a few times `slackBytes`: a pass starts at half the live bytes in
  * garbage, copies at most a fifth of them, and, once it is late, lets writers add less than it will free.
+ *
+ * A pass makes garbage too, because it rewrites the branches above the nodes that it moves. With very long keys that can be as much as it
+ * frees. The share of garbage at which that happened is then tolerated, or the passes would never end.
  */
 import { BalsaError, type Timer } from '@balsa/raft'
 import { hasCode, stopped } from '../context.js'
@@ -19,6 +22,8 @@ const MAX_FILL = 0.75
 const MAX_DEFRAGMENTED_FILL = 0.95
 /** Files from when the store was smaller are merged beyond this number, to bound the open descriptors. */
 const MAX_SMALL_FILES = 32
+/** Writers that add more than this share of the victims' garbage may be the reason why a pass has not shrunk the files. */
+const QUIET_SHARE = 0.1
 
 export interface ReclaimHooks {
   /** Throws once the engine has failed. */
@@ -35,8 +40,9 @@ interface Pass {
   written: number
 }
 
+const sizeOf = (segments: readonly Segment[]): number => segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
 const liveOf = (segments: readonly Segment[]): number => segments.reduce((sum, { liveBytes }) => sum + liveBytes, 0)
-const garbageOf = (segments: readonly Segment[]): number => segments.reduce((sum, each) => sum + each.fileBytes - each.liveBytes, 0)
+const garbageOf = (segments: readonly Segment[]): number => sizeOf(segments) - liveOf(segments)
 const fillOf = ({ liveBytes, fileBytes }: Segment): number => liveBytes / fileBytes
 
 export class Reclaimer {
@@ -47,6 +53,10 @@ export class Reclaimer {
   /** Jobs run one at a time. */
   #queue: Promise<unknown> = Promise.resolve()
   #retry: Timer | null = null
+  /** The garbage that is tolerated, as a share of the live bytes. */
+  #startShare = START_SHARE
+  /** What writers have added since the latest pass began. */
+  #writtenBytes = 0
   #isScheduled = false
   #hasConsidered = false
   #isLate = false
@@ -68,6 +78,7 @@ export class Reclaimer {
   wrote(bytes: number): void {
     // A short-lived process has its only checkpoint when it closes.
     if (!this.#hasConsidered) this.consider()
+    this.#writtenBytes += bytes
     if (this.#pass !== null && this.#isLate) this.#pass.written += bytes
   }
 
@@ -77,7 +88,7 @@ export class Reclaimer {
   }
 
   get #toleratedBytes(): number {
-    return START_SHARE * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes
+    return this.#startShare * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes
   }
 
   /** Called after each checkpoint. */
@@ -98,7 +109,7 @@ export class Reclaimer {
       // A quiet store has no further checkpoint that would notice new free space.
       if (victims.length === 0 && candidates.length > 0 && !this.#isStopped)
         this.#retry = context.clock.setTimer(context.limits.maxDelayMs, () => this.consider())
-      await this.#empty(victims)
+      await this.#reclaim(victims)
     }
     this.#enqueue(job).catch((error: unknown) => hasCode(error, 'STOPPED') || context.fail(error))
   }
@@ -126,8 +137,25 @@ export class Reclaimer {
     return victims
   }
 
-  async #empty(victims: readonly Segment[]): Promise<void> {
+  /** Runs a pass, and adjusts the tolerated garbage to whether the files have shrunk. */
+  async #reclaim(victims: readonly Segment[]): Promise<void> {
     if (victims.length === 0) return
+    const { segments, manifest } = this.#state
+    const [size, garbage, freed] = [sizeOf(segments.live), garbageOf(this.#settled), garbageOf(victims)]
+    // A merge of small files need not free anything. Moving values rewrites their leaves, and only a later pass frees the old ones.
+    const mustShrink = garbage > this.#toleratedBytes && victims.every(({ holdsNodes }) => holdsNodes)
+    // The checkpoint that ends this pass may also write changes from before it.
+    const writtenBefore = this.#writtenBytes
+    this.#writtenBytes = 0
+    await this.#empty(victims)
+    if (!mustShrink) return
+    const growth = sizeOf(segments.live) - size
+    if (growth < 0) this.#startShare = START_SHARE
+    else if (this.#state.openBatchTime === null && writtenBefore + this.#writtenBytes <= QUIET_SHARE * freed)
+      this.#startShare = Math.max(START_SHARE, (garbage + growth) / Math.max(1, manifest.usedBytes))
+  }
+
+  async #empty(victims: readonly Segment[]): Promise<void> {
     const state = this.#state
     const relocation = new Relocation(state.tables, victims, () => this.#checkpointer.changed())
     const allowance = Math.min(MAX_FILL * garbageOf(victims), WRITE_SHARE * state.manifest.usedBytes + state.context.limits.slackBytes / 2)
