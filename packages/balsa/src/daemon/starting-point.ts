@@ -59,7 +59,7 @@ export function discoveryOf(config: ServerConfig, options: StartingPointOptions)
     peers: config.join.length > 0 ? [] : peers,
     addresses,
     sameAddress,
-    probe: (address) => askPeerPort(address, false, options),
+    probe: (address) => probePeerPort(address, false, options),
     announceData: () => answer(OPENING_JSON, options),
   }
 }
@@ -115,7 +115,7 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
     waitForAllMs: waitForAllMembersMs,
     answerProbes: () => answer(emptyJson(clusterId, joins), options),
     announceData: () => answer(OPENING_JSON, options),
-    probe: (address) => (join.length > 0 ? askClientPort(address, options) : askPeerPort(address, joins, options)),
+    probe: (address) => (join.length > 0 ? probeClientPort(address, options) : probePeerPort(address, joins, options)),
     lock: () =>
       whenUnlocked(
         config,
@@ -143,12 +143,12 @@ function cannotJoin({ join, name, advertisePeer }: ServerConfig, reason: string)
   return new BalsaError('CONFIG', `cannot join the cluster: ${reason}`, { hint })
 }
 
-const askClientPort = (endpoint: string, { get = httpGet, tls = null }: StartingPointOptions): Promise<PeerState> =>
+const probeClientPort = (endpoint: string, { get = httpGet, tls = null }: StartingPointOptions): Promise<PeerState> =>
   probePeer(get(endpoint, '/status', PROBE_TIMEOUT_MS, tls))
 
-async function askPeerPort(address: string, joins: boolean, options: StartingPointOptions): Promise<PeerState> {
+async function probePeerPort(address: string, joins: boolean, options: StartingPointOptions): Promise<PeerState> {
   const state = await probePeer(options.getMembers?.(address, PROBE_TIMEOUT_MS) ?? Promise.reject(new Error('socket hang up')))
-  return joins ? retryAtClientPort(address, state, (endpoint) => askClientPort(endpoint, options)) : state
+  return joins ? retryAtClientPort(address, state, (endpoint) => probeClientPort(endpoint, options)) : state
 }
 
 /** As in etcd, --initial-cluster may name this member's host differently from its advertised URL if both resolve to the same address. */

@@ -26,7 +26,7 @@ const ACTIONS: Record<MemberActionType, MemberAction> = {
     perform({ id, life, world }) {
       life?.core?.inner.campaign(life.clock.now())
       // The replica collects the core's effects only after an input. The core ignores this one.
-      world.network.station(id)?.handlers?.onPeerState?.(id, false)
+      world.network.transportOf(id)?.handlers?.onPeerState?.(id, false)
       return `The election timer of m${id} is made to fire now.`
     },
   },

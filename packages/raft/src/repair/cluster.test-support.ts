@@ -3,7 +3,7 @@ import { BalsaError } from '../errors.js'
 import { SEGMENT_BYTES } from '../log/storage-support.test-support.js'
 import type { RunContext } from '../member/options.js'
 import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { DurableWordList, type Platter } from '../replica/durable-list.test-support.js'
+import { DurableWordList, type StoredState } from '../replica/durable-list.test-support.js'
 import type { TestReplica } from '../replica/replicas.test-support.js'
 import { bytesOf } from '../replica/word-list.test-support.js'
 import { asMemberId, type MemberId } from '../types.js'
@@ -13,11 +13,11 @@ export class RepairMember {
   readonly id: MemberId
   readonly repairs: string[] = []
   fileSystem = new MemoryFileSystem()
-  platter: Platter = { index: 0, words: [] }
+  stored: StoredState = { index: 0, words: [] }
   isStateDamaged = false
   maxLogBytes = 4000
   maxClusterVersion = 2
-  machine = new DurableWordList(this.platter)
+  machine = new DurableWordList(this.stored)
   replica: TestReplica | null = null
   /** Resolves to the error that ended the member. */
   stopped: Promise<unknown> = Promise.resolve()
@@ -35,9 +35,9 @@ export class RepairMember {
 
   /** Takes a crash-consistent copy. The returned function restores it. */
   copy(): () => void {
-    const [fileSystem, platter, { isStateDamaged }] = [this.fileSystem.fork(), { ...this.platter }, this]
+    const [fileSystem, stored, { isStateDamaged }] = [this.fileSystem.fork(), { ...this.stored }, this]
     fileSystem.crash()
-    return () => void Object.assign(this, { fileSystem: fileSystem.fork(), platter: { ...platter }, isStateDamaged })
+    return () => void Object.assign(this, { fileSystem: fileSystem.fork(), stored: { ...stored }, isStateDamaged })
   }
 
   start(): void {
@@ -58,7 +58,7 @@ export class RepairMember {
       storage: { segmentBytes: SEGMENT_BYTES },
       repair: {
         maxClusterVersion: this.maxClusterVersion,
-        quarantineState: async () => void Object.assign(this, { platter: { index: 0, words: [] }, isStateDamaged: false }),
+        quarantineState: async () => void Object.assign(this, { stored: { index: 0, words: [] }, isStateDamaged: false }),
         withState: async (use) => use(this.#openState().durable),
         onEvent: (event) => void (event.type === 'repaired' && this.repairs.push(event.method)),
       },
@@ -73,7 +73,7 @@ export class RepairMember {
 
   #openState(): DurableWordList {
     if (this.isStateDamaged) throw new BalsaError('CORRUPT', 'the state is damaged')
-    return new DurableWordList(this.platter)
+    return new DurableWordList(this.stored)
   }
 
   async #open(context: RunContext): Promise<void> {

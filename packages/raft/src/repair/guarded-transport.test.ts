@@ -16,7 +16,7 @@ it('the vote floor survives restarts until the member has an entry of that term'
   await cluster.write(1)
   await cluster.stop()
   const { lastTerm, configuration } = await surveyStore(complete.store)
-  const quarantineState = async () => void (reset.platter = { index: 0, words: [] })
+  const quarantineState = async () => void (reset.stored = { index: 0, words: [] })
   await resetLog(
     await locateFiles(reset.store),
     { term: lastTerm, leader: complete.id, configuration },

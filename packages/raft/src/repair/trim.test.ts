@@ -26,7 +26,7 @@ async function damage({ fileSystem }: RepairMember, command: number, shift = 0, 
   }
 }
 
-const diagnose = (member: RepairMember) => diagnoseStore(member.store, [], async () => member.platter.index)
+const diagnose = (member: RepairMember) => diagnoseStore(member.store, [], async () => member.stored.index)
 
 describe('a single node with a damaged log', () => {
   it.each([

@@ -17,7 +17,7 @@ import { configurationOf } from './configuration.test-support.js'
 import { Replica } from './replica.js'
 import type { TestReplica } from './replicas.test-support.js'
 import { TestDisk, TestStorage } from './storage.test-support.js'
-import { DurableWordList, type Platter } from './durable-list.test-support.js'
+import { DurableWordList, type StoredState } from './durable-list.test-support.js'
 import { bytesOf, WordList } from './word-list.test-support.js'
 
 interface Disk {
@@ -66,7 +66,7 @@ function fileDisk(clock: ManualClock, random: SeededRandom, memberId: MemberId):
   }
 }
 
-class Life {
+class Incarnation {
   readonly machine: WordList
   replica: TestReplica | null = null
 
@@ -80,17 +80,17 @@ class Chaos {
   readonly random: SeededRandom
   readonly network: MemoryNetwork
   readonly disks = new Map<MemberId, Disk>()
-  readonly lives = new Map<MemberId, Life>()
+  readonly incarnations = new Map<MemberId, Incarnation>()
   readonly acknowledged: string[] = []
   readonly refused: string[] = []
   readonly fatal: BalsaError[] = []
   /** Durable states, which survive crashes. Null if the state machines are in memory only. */
-  readonly platters: Map<MemberId, Platter> | null
+  readonly storedStates: Map<MemberId, StoredState> | null
   adoptions = 0
   #next = 0
 
   constructor(seed: number, useFiles: boolean, isDurable: boolean) {
-    this.platters = isDurable ? new Map() : null
+    this.storedStates = isDurable ? new Map() : null
     this.random = new SeededRandom(seed)
     this.network = new MemoryNetwork(this.clock, this.random.fork(), { minDelayMs: 1, maxDelayMs: 6 })
     for (const id of configuration.voters) {
@@ -99,55 +99,55 @@ class Chaos {
   }
 
   start(id: MemberId): void {
-    const life = new Life(this.#newMachine(id))
-    this.lives.set(id, life)
-    void this.#open(id, life)
+    const incarnation = new Incarnation(this.#newMachine(id))
+    this.incarnations.set(id, incarnation)
+    void this.#open(id, incarnation)
   }
 
   #newMachine(id: MemberId): WordList {
-    if (this.platters === null) return new WordList()
-    const platter = this.platters.get(id) ?? { index: 0, words: [] }
-    this.platters.set(id, platter)
-    const machine: DurableWordList = new DurableWordList(platter, () => this.random.bool(0.3), true)
+    if (this.storedStates === null) return new WordList()
+    const stored = this.storedStates.get(id) ?? { index: 0, words: [] }
+    this.storedStates.set(id, stored)
+    const machine: DurableWordList = new DurableWordList(stored, () => this.random.bool(0.3), true)
     machine.onAdopted = () => void (this.adoptions += 1)
     return machine
   }
 
-  async #open(id: MemberId, life: Life): Promise<void> {
+  async #open(id: MemberId, incarnation: Incarnation): Promise<void> {
     try {
       const storage = await this.disks.get(id)?.open()
-      if (storage === undefined || this.lives.get(id) !== life) return
+      if (storage === undefined || this.incarnations.get(id) !== incarnation) return
       const replica = await Replica.open({
         id,
         clock: this.clock,
         random: this.random.fork(),
         transport: this.network.transport(id),
         storage,
-        stateMachine: life.machine,
+        stateMachine: incarnation.machine,
         core: { snapshotChunkBytes: 64, snapshotWindowBytes: 256, logCacheBytes: 100, maxMessageBytes: 200 },
         snapshots: { maxLogBytes: 1500, trailingEntries: 3 },
         limits: { maxApplyEntries: 5 },
       })
-      if (this.lives.get(id) !== life) return void replica.close()
-      life.replica = replica
+      if (this.incarnations.get(id) !== incarnation) return void replica.close()
+      incarnation.replica = replica
       void replica.closed.then((error) => {
-        if (error !== null && this.lives.get(id) === life) this.fatal.push(error)
+        if (error !== null && this.incarnations.get(id) === incarnation) this.fatal.push(error)
       })
     } catch (error) {
-      if (this.lives.get(id) === life) this.fatal.push(error as BalsaError)
+      if (this.incarnations.get(id) === incarnation) this.fatal.push(error as BalsaError)
     }
   }
 
   crash(id: MemberId): void {
-    const life = this.lives.get(id)
-    this.lives.delete(id)
+    const incarnation = this.incarnations.get(id)
+    this.incarnations.delete(id)
     this.disks.get(id)?.crash()
     // Closes the crashed replica so that it sends nothing more, without waiting.
-    life?.replica?.close({ timeoutMs: 0 }).catch(() => undefined)
+    incarnation?.replica?.close({ timeoutMs: 0 }).catch(() => undefined)
   }
 
   write(): void {
-    const replica = this.random.pick([...configuration.voters].map((id) => this.lives.get(id)?.replica ?? null))
+    const replica = this.random.pick([...configuration.voters].map((id) => this.incarnations.get(id)?.replica ?? null))
     if (replica === null) return
     const word = `w${this.#next++}`
     replica.propose(bytesOf(word), { timeoutMs: 500 }).then(
@@ -160,18 +160,18 @@ class Chaos {
 
   #fault(): void {
     const id = this.random.pick(configuration.voters)
-    const dice = this.random.next()
-    if (dice < 0.3) this.crash(id)
-    else if (dice < 0.4)
+    const roll = this.random.next()
+    if (roll < 0.3) this.crash(id)
+    else if (roll < 0.4)
       this.network.partition(
         [id],
         configuration.voters.filter((other) => other !== id),
       )
-    else if (dice < 0.5) this.network.cut(id, this.random.pick(configuration.voters))
-    else if (dice < 0.6)
+    else if (roll < 0.5) this.network.cut(id, this.random.pick(configuration.voters))
+    else if (roll < 0.6)
       this.network.conditions = { ...this.network.conditions, dropRate: 0.1, duplicateRate: 0.1, maxDelayMs: 60, ordered: false }
-    else if (dice < 0.7)
-      void this.lives
+    else if (roll < 0.7)
+      void this.incarnations
         .get(id)
         ?.replica?.takeSnapshot()
         .catch(() => undefined)
@@ -183,7 +183,7 @@ class Chaos {
     const endMs = this.clock.now() + ms
     while (this.clock.now() < endMs) {
       if (this.random.bool(0.03)) this.#fault()
-      for (const id of configuration.voters) if (!this.lives.has(id) && this.random.bool(0.05)) this.start(id)
+      for (const id of configuration.voters) if (!this.incarnations.has(id) && this.random.bool(0.05)) this.start(id)
       const writes = this.random.int(4)
       for (let i = 0; i < writes; i++) this.write()
       await this.clock.advanceAsync(5)
@@ -193,13 +193,13 @@ class Chaos {
   async heal(): Promise<void> {
     this.network.heal()
     this.network.conditions = { ...this.network.conditions, dropRate: 0, duplicateRate: 0, maxDelayMs: 6, ordered: true }
-    for (const id of configuration.voters) if (!this.lives.has(id)) this.start(id)
+    for (const id of configuration.voters) if (!this.incarnations.has(id)) this.start(id)
     const endMs = this.clock.now() + 30_000
     while (this.clock.now() < endMs && !(await this.#settled())) await this.clock.advanceAsync(50)
   }
 
   async #settled(): Promise<boolean> {
-    const statuses = [...this.lives.values()].map(({ replica }) => replica?.status())
+    const statuses = [...this.incarnations.values()].map(({ replica }) => replica?.status())
     const leader = statuses.find((status) => status?.role === 'leader')
     if (leader === undefined || leader.pendingProposals > 0) return false
     return statuses.every((status) => status !== undefined && status.term === leader.term && status.appliedIndex === leader.lastIndex)
@@ -211,7 +211,7 @@ async function check(seed: number, useFiles: boolean, isDurable: boolean): Promi
   await chaos.run(4000)
   await chaos.heal()
   expect(chaos.fatal.map((error) => `${error.code}: ${error.message}`)).toEqual([])
-  const states = configuration.voters.map((id) => chaos.lives.get(id)?.machine.words ?? [])
+  const states = configuration.voters.map((id) => chaos.incarnations.get(id)?.machine.words ?? [])
   const [first = []] = states
   for (const words of states) expect(words).toEqual(first)
   const applied = new Set(first)
@@ -219,7 +219,7 @@ async function check(seed: number, useFiles: boolean, isDurable: boolean): Promi
   expect(chaos.acknowledged.filter((word) => !applied.has(word))).toEqual([])
   // A refused command must never be applied.
   expect(chaos.refused.filter((word) => applied.has(word))).toEqual([])
-  const closing = Promise.all([...chaos.lives.values()].map(async ({ replica }) => replica?.close()))
+  const closing = Promise.all([...chaos.incarnations.values()].map(async ({ replica }) => replica?.close()))
   await chaos.clock.advanceAsync(600)
   await closing
   expect(chaos.clock.pending).toBe(0)
@@ -231,9 +231,9 @@ const count = Number(process.env['REPLICA_SEEDS'] ?? 12)
 const seeds = wanted > 0 ? [wanted] : Array.from({ length: count }, (_, position) => position + 1)
 
 describe.each([
-  ['a disk of the test', false, false],
+  ['a test disk', false, false],
   ['the production log on a simulated disk', true, false],
-  ['the production log and a durable state that travels as it is', true, true],
+  ['the production log and a durable state that is transferred directly', true, true],
 ] as const)('chaos over %s', (_name, useFiles, isDurable) => {
   it.each(seeds)('seed %i', async (seed) => {
     const replay = `REPLICA_SEED=${seed} npx vitest run packages/raft/src/replica/chaos.test.ts`

@@ -22,7 +22,7 @@ async function write(cluster: TestReplicas, member: TestMember, ...all: readonly
 /** Returns a member other than these. */
 function another(cluster: TestReplicas, ...members: readonly TestMember[]): TestMember {
   const found = cluster.members.find((member) => !members.includes(member))
-  if (found === undefined) throw new Error('everybody is excluded')
+  if (found === undefined) throw new Error('all members are excluded')
   return found
 }
 

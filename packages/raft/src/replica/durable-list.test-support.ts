@@ -5,7 +5,7 @@ import { asIndex, type LogIndex } from '../types.js'
 import { bytesOf, textOf, WordList } from './word-list.test-support.js'
 
 /** The part of a {@link DurableWordList} that survives a crash. */
-export interface Platter {
+export interface StoredState {
   index: number
   words: readonly string[]
   /** A state that was fully received from a peer, but not yet adopted. */
@@ -18,10 +18,10 @@ const never = (): Promise<void> => new Promise(() => undefined)
 
 /** A word list with its own disk. It flushes occasionally, and never ahead of the durable log. */
 export class DurableWordList extends WordList {
-  readonly platter: Platter
+  readonly stored: StoredState
   readonly durable: DurableState
   /** Decides whether to flush after a batch. */
-  readonly #eagerness: () => boolean
+  readonly #shouldFlush: () => boolean
   #index: number
   /** The durable end of the log. Unlimited until the replica first reports it. */
   #limit = Number.POSITIVE_INFINITY
@@ -38,12 +38,12 @@ export class DurableWordList extends WordList {
   refuses = false
   readonly #waiting: (() => void)[] = []
 
-  constructor(platter: Platter, eagerness: () => boolean = () => false, transfers = false) {
+  constructor(stored: StoredState, flushChance: () => boolean = () => false, transfers = false) {
     super()
-    this.platter = platter
-    this.words = [...platter.words]
-    this.#index = platter.index
-    this.#eagerness = eagerness
+    this.stored = stored
+    this.words = [...stored.words]
+    this.#index = stored.index
+    this.#shouldFlush = flushChance
     const appliedIndex = (): number => this.#index
     this.durable = {
       get appliedIndex() {
@@ -63,7 +63,7 @@ export class DurableWordList extends WordList {
     const last = batch.at(-1)?.index ?? 0
     if (last <= this.#index) throw new Error(`${last} is applied at ${this.#index}`)
     this.#index = last
-    if (this.#eagerness()) this.#write()
+    if (this.#shouldFlush()) this.#write()
     return results
   }
 
@@ -74,9 +74,9 @@ export class DurableWordList extends WordList {
     if (text.startsWith(REFERENCE)) {
       const index = Number(text.slice(1))
       if (this.#index >= index) return
-      const { staged } = this.platter
+      const { staged } = this.stored
       if (staged?.index !== index) throw new BalsaError('CORRUPT', 'the state is older than its reference')
-      Object.assign(this.platter, { ...staged, staged: null })
+      Object.assign(this.stored, { ...staged, staged: null })
       this.words = [...staged.words]
       this.#index = index
       this.onAdopted()
@@ -92,9 +92,9 @@ export class DurableWordList extends WordList {
   readonly #transfer: StateTransfer = {
     share: async (): Promise<SharedState> => {
       await this.#flush(asIndex(this.#index))
-      const bytes = bytesOf(this.platter.words.join(' '))
+      const bytes = bytesOf(this.stored.words.join(' '))
       this.open += 1
-      const state = { index: this.platter.index, sizeBytes: bytes.length + 1, closed: false }
+      const state = { index: this.stored.index, sizeBytes: bytes.length + 1, closed: false }
       return {
         ...state,
         read: async (offset, length) => Uint8Array.of(...bytes, 0).slice(offset, offset + length),
@@ -113,7 +113,7 @@ export class DurableWordList extends WordList {
         finish: async () => {
           this.incoming = 0
           if (this.refuses || !text.endsWith('\0')) return false
-          this.platter.staged = { index, words: text.slice(0, -1).split(' ') }
+          this.stored.staged = { index, words: text.slice(0, -1).split(' ') }
           return true
         },
         abort: async () => {
@@ -127,21 +127,21 @@ export class DurableWordList extends WordList {
   #logDurable(index: LogIndex): void {
     this.#limit = index
     for (const wake of this.#waiting.splice(0)) wake()
-    if (this.#eagerness()) this.#write()
+    if (this.#shouldFlush()) this.#write()
   }
 
   #write(): void {
     if (this.#index > this.#limit) return
-    this.platter.index = this.#index
-    this.platter.words = [...this.words]
+    this.stored.index = this.#index
+    this.stored.words = [...this.words]
   }
 
   async #flush(index: LogIndex): Promise<void> {
     this.flushes += 1
     this.#index = Math.max(index, this.#index)
     while (this.#limit < this.#index) await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    this.platter.index = this.#index
-    this.platter.words = [...this.words]
+    this.stored.index = this.#index
+    this.stored.words = [...this.words]
   }
 }
 

@@ -4,7 +4,7 @@ import { MemoryFileSystem } from '../memory/memory-file-system.js'
 import { SeededRandom } from '../memory/seeded-random.js'
 import { BalsaError } from '../errors.js'
 import type { LogIndex, MemberId } from '../types.js'
-import { DurableWordList, type Platter } from './durable-list.test-support.js'
+import { DurableWordList, type StoredState } from './durable-list.test-support.js'
 import type { TestMember } from './replicas.test-support.js'
 import { TestReplicas } from './replicas.test-support.js'
 import { bytesOf, textOf } from './word-list.test-support.js'
@@ -13,10 +13,10 @@ const words = (from: number, to: number): string[] => Array.from({ length: to - 
 const SMALL_LOG = { maxLogBytes: 400, trailingEntries: 0 }
 
 class Durables {
-  readonly platters = new Map<MemberId, Platter>()
+  readonly storedStates = new Map<MemberId, StoredState>()
   readonly random = new SeededRandom(11)
   /** The probability of a flush after a batch. */
-  eagerness = 0.3
+  flushChance = 0.3
   readonly #transfers: boolean
 
   /** `transfers` enables direct state transfer in place of snapshot files. */
@@ -25,9 +25,9 @@ class Durables {
   }
 
   readonly newMachine = (id: MemberId): DurableWordList => {
-    const platter = this.platters.get(id) ?? { index: 0, words: [] }
-    this.platters.set(id, platter)
-    return new DurableWordList(platter, () => this.random.next() < this.eagerness, this.#transfers)
+    const stored = this.storedStates.get(id) ?? { index: 0, words: [] }
+    this.storedStates.set(id, stored)
+    return new DurableWordList(stored, () => this.random.next() < this.flushChance, this.#transfers)
   }
 
   open(size: number, snapshots = SMALL_LOG, { diskMs = 1, seed = 1 } = {}): Promise<TestReplicas> {
@@ -59,7 +59,7 @@ describe('a durable state', () => {
     const [member] = cluster.members as [TestMember]
     await cluster.leader()
     await write(cluster, member, ...words(0, 40))
-    const held = durables.platters.get(member.id)?.words.length ?? 0
+    const held = durables.storedStates.get(member.id)?.words.length ?? 0
     expect(held).toBeGreaterThan(0)
     await cluster.crash(member)
     await cluster.restart(member)
@@ -103,7 +103,7 @@ describe('a durable state', () => {
     const leader = await cluster.leader()
     await write(cluster, leader, ...words(0, 40))
     for (const member of cluster.members) await cluster.crash(member)
-    const held = durables.platters.get(leader.id)?.index ?? 0
+    const held = durables.storedStates.get(leader.id)?.index ?? 0
     expect(held).toBeGreaterThan(0)
     await cluster.restart(leader)
     expect(leader.replica.status()).toMatchObject({ commitIndex: held, appliedIndex: held })
@@ -132,7 +132,7 @@ describe('a durable state', () => {
 
   it('has its log compacted even if the member restarts frequently', async () => {
     const durables = new Durables()
-    durables.eagerness = 1
+    durables.flushChance = 1
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
     for (let start = 0; start < 30; start++) {
@@ -207,7 +207,7 @@ describe('a durable state', () => {
     await cluster.leader()
     await write(cluster, member, ...words(0, 60))
     await cluster.crash(member)
-    durables.platters.clear()
+    durables.storedStates.clear()
     await expect(cluster.restart(member)).rejects.toMatchObject({
       code: 'CORRUPT',
       message: expect.stringContaining('older than its reference'),

@@ -37,10 +37,10 @@ describe('a member that forwards', () => {
 
   it.each(['forward', 'forwardResponse'] as const)('gets the exact result after losing %s messages', async (type) => {
     const { cluster, leader, propose, drop } = await forwardingCluster()
-    const mend = drop(type)
+    const restore = drop(type)
     const result = propose('a')
     await cluster.clock.advanceAsync(1000)
-    mend()
+    restore()
     expect(await cluster.run(result)).toBe(1)
     expect(leader.machine.words).toEqual(['a'])
   })

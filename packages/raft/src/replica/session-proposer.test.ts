@@ -12,11 +12,11 @@ import { bytesOf } from './word-list.test-support.js'
 describe('exactlyOnce', () => {
   it('retries an unknown outcome on the next leader, and returns the first result', async () => {
     const { cluster, leader, origin, propose, drop } = await forwardingCluster({ exactlyOnce: true })
-    const mend = drop('forwardResponse')
+    const restore = drop('forwardResponse')
     const result = propose('a')
     await cluster.until(() => origin.machine.words.length === 1)
     await cluster.crash(leader)
-    mend()
+    restore()
     expect([await cluster.run(result), origin.machine.words]).toEqual([1, ['a']])
   })
 

@@ -4,7 +4,7 @@ import { type EventOwner, type Scheduler, DEFAULT_IDLE_ROUNDS } from '../world/s
 import { asError } from '../world/violation.js'
 import { Refusals } from './refusals.js'
 import type { SimDisk } from './sim-disk.js'
-import { NOWHERE, type SimFile } from './sim-file.js'
+import { DROPPED, type SimFile } from './sim-file.js'
 
 export type DiskOperation = FileOperation | 'close'
 
@@ -165,7 +165,7 @@ export class DiskPort implements FileSystem {
     scheduler.unsettled = true
     if (this.refusals.isRefused(operation)) {
       const giveUp = (): Promise<T> => Promise.reject(ioError(operation, path, 'a passing error'))
-      return this.refusals.outlast(operation).then(() => this.call(operation, path, effect), giveUp)
+      return this.refusals.waitOut(operation).then(() => this.call(operation, path, effect), giveUp)
     }
     let result: T
     try {
@@ -370,13 +370,13 @@ class DiskHandle implements FileHandle {
     return conditions.writeErrorRate > 0 && random.bool(conditions.writeErrorRate) ? 'EIO' : null
   }
 
-  /** Returns the offset where the write really lands: null for the intended one, or NOWHERE if it is lost. */
+  /** Returns the offset where the write really lands: null for the intended one, or DROPPED if it is lost. */
   #misdirection(conditions: DiskConditions, position: number, length: number): number | null {
     const { hooks } = this.#port
     if (conditions.nextWriteLost) {
       conditions.nextWriteLost = false
       hooks.damaged('lostWrite', this.path, position)
-      return NOWHERE
+      return DROPPED
     }
     if (conditions.nextWriteMisdirected && position >= 1024 + length) {
       conditions.nextWriteMisdirected = false

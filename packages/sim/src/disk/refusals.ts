@@ -30,7 +30,7 @@ export class Refusals {
   }
 
   /** Resolves when the operation is no longer refused. Rejects if the retries give up. */
-  async outlast(operation: DiskOperation): Promise<void> {
+  async waitOut(operation: DiskOperation): Promise<void> {
     const policy = POLICIES[operation] ?? { codes: [], limitMs: 0 }
     const error = Object.assign(new Error('refused'), { code: operation === 'read' ? 'EIO' : 'EBUSY' })
     this.pending++

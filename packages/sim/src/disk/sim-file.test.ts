@@ -1,10 +1,10 @@
 import { SeededRandom } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
-import { NOWHERE, SimFile } from './sim-file.js'
+import { DROPPED, SimFile } from './sim-file.js'
 
 const bytes = (value: number): Uint8Array => new Uint8Array(512).fill(value)
 
-function platter(file: SimFile, position: number): number {
+function durableByte(file: SimFile, position: number): number {
   file.crash('lost', new SeededRandom(1))
   return file.read(position, 1)[0] ?? -1
 }
@@ -12,17 +12,17 @@ function platter(file: SimFile, position: number): number {
 describe('SimFile', () => {
   it('restores a lost write that no durable batch follows, because no log could detect that loss', () => {
     const file = new SimFile()
-    file.write(1024, bytes(1), NOWHERE)
+    file.write(1024, bytes(1), DROPPED)
     file.sync(file.writeCount)
-    expect(platter(file, 1024)).toBe(1)
+    expect(durableByte(file, 1024)).toBe(1)
   })
 
   it('does not restore a lost write that was overwritten since', () => {
     const file = new SimFile()
-    file.write(1024, bytes(1), NOWHERE)
+    file.write(1024, bytes(1), DROPPED)
     file.sync(file.writeCount)
     file.write(1024, bytes(2))
     file.sync(file.writeCount)
-    expect(platter(file, 1024)).toBe(2)
+    expect(durableByte(file, 1024)).toBe(2)
   })
 })

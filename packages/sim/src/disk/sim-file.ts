@@ -8,7 +8,7 @@ function isWrittenOver(chunk: FileWrite, next: FileWrite | undefined): boolean {
 }
 
 /** The `misdirectedTo` of a write that never arrives. */
-export const NOWHERE = -1
+export const DROPPED = -1
 
 /** Incremented whenever the durable contents of a disk's files change. */
 export interface DiskVersion {
@@ -50,7 +50,7 @@ export class SimFile extends MemoryFile {
     if (this.#misplaced.length > 0)
       this.#misplaced = this.#misplaced.filter(({ position, data }) => position >= end || position + data.length <= chunk.position)
     if (chunk.misdirectedTo !== null) this.#misplaced.push(chunk)
-    if (chunk.misdirectedTo !== NOWHERE) this.durable.write(chunk.misdirectedTo ?? chunk.position, chunk.data)
+    if (chunk.misdirectedTo !== DROPPED) this.durable.write(chunk.misdirectedTo ?? chunk.position, chunk.data)
     this.#record(chunk.position, chunk.data)
   }
 

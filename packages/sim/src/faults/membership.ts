@@ -174,7 +174,7 @@ export const wipe: Fault = (arena) => {
   const { world, random } = arena
   const metByAll = (victim: SimMember): boolean =>
     world.members.every(
-      (other) => other === victim || other.lost || world.network.station(other.id)?.hasMet(victim.id, victim.incarnation) === true,
+      (other) => other === victim || other.lost || world.network.transportOf(other.id)?.hasMet(victim.id, victim.incarnation) === true,
     )
   const candidates = world.members.filter(
     (member) => !member.lost && member.lives > 0 && metByAll(member) && arena.survival.mayLose(member),

@@ -99,7 +99,7 @@ function clogLink(arena: Arena, from: number, to: number, forMs: number): void {
 /** Isolates random members one by one, and reconnects them in another order, like FoundationDB's swizzle. */
 export const swizzle: Fault = (arena) => {
   const victims = arena.random.shuffle(idsOf(arena).filter(() => arena.random.bool(0.6)))
-  const everybody = idsOf(arena)
+  const allIds = idsOf(arena)
   const spreadMs = 1000 + arena.random.next() * 4000
   arena.world.coverage.hit('fault swizzle')
   const release = arena.random.shuffle(victims)
@@ -112,7 +112,7 @@ export const swizzle: Fault = (arena) => {
         'swizzle',
         acrossGroups(
           [victim],
-          everybody.filter((id) => id !== victim),
+          allIds.filter((id) => id !== victim),
         ),
         backMs - stopMs,
       ),

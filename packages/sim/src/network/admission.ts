@@ -10,7 +10,7 @@ export interface Admission {
   readonly clusterId?: number
   /** Called when this member refuses a member of another cluster. */
   foreign?(from: number, clusterId: number): void
-  readonly meetings: IncarnationTable
+  readonly peerIncarnations: IncarnationTable
   /** Called when this member accepts a peer with this disk incarnation. */
   accepted(from: number, incarnation: number): void
   /** Called when a peer refuses this member. */

@@ -18,7 +18,12 @@ async function membersThatNeverMet(): Promise<{ scheduler: Scheduler; network: S
   const network = new SimNetwork(scheduler, new SeededRandom(1), new Coverage())
   const heard: number[] = []
   for (const id of [1, 2]) {
-    const admission = { incarnation: 10 + id, meetings: await incarnationTable(), accepted: () => undefined, refused: () => undefined }
+    const admission = {
+      incarnation: 10 + id,
+      peerIncarnations: await incarnationTable(),
+      accepted: () => undefined,
+      refused: () => undefined,
+    }
     const transport = network.transport(id, OWNER, admission)
     await transport.start({ onMessage: (_from, [first = -1]) => void heard.push(first) })
     transport.setPeers([1, 2].map((peer) => ({ id: asMemberId(peer), address: '', clientAddress: '', name: '' })))

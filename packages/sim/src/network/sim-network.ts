@@ -99,7 +99,7 @@ export class SimNetwork {
   readonly #random: SeededRandom
   readonly #coverage: Coverage
   readonly #links = new Map<number, Link>()
-  readonly #stations = new Map<number, SimTransport>()
+  readonly #transports = new Map<number, SimTransport>()
   /** Whether peers refuse a removed member and tell it so. If false, only the Raft protocol protects them from it. */
   tellsRemoved = true
 
@@ -162,27 +162,27 @@ export class SimNetwork {
   }
 
   attach(transport: SimTransport): void {
-    this.#stations.set(transport.id, transport)
+    this.#transports.set(transport.id, transport)
   }
 
-  station(id: number): SimTransport | undefined {
-    return this.#stations.get(id)
+  transportOf(id: number): SimTransport | undefined {
+    return this.#transports.get(id)
   }
 
   detach(id: number, owner: EventOwner): void {
-    if (this.#stations.get(id)?.owner !== owner) return
-    this.#stations.delete(id)
-    if (this.conditions.closeHints) for (const other of this.#stations.keys()) this.#hint(id, other)
+    if (this.#transports.get(id)?.owner !== owner) return
+    this.#transports.delete(id)
+    if (this.conditions.closeHints) for (const other of this.#transports.keys()) this.#hint(id, other)
   }
 
   /** Tells `to` that its connections with `from` have closed. */
   #hint(from: number, to: number): void {
-    const station = this.#stations.get(to)
-    if (station === undefined) return
+    const transport = this.#transports.get(to)
+    if (transport === undefined) return
     const arrive = (): void => {
-      if (this.#stations.get(to) !== station || !station.owner.alive || this.link(from, to).cuts.size > 0) return
-      if (station.owner.paused) this.#scheduler.hold(station.owner, arrive)
-      else station.handlers?.onPeerState?.(from as MemberId, false)
+      if (this.#transports.get(to) !== transport || !transport.owner.alive || this.link(from, to).cuts.size > 0) return
+      if (transport.owner.paused) this.#scheduler.hold(transport.owner, arrive)
+      else transport.handlers?.onPeerState?.(from as MemberId, false)
     }
     // The close arrives after all messages already sent on the link.
     this.#scheduler.at(Math.max(this.#scheduler.nowMs + this.conditions.delayMs, ...this.link(from, to).lastArrivalMs), null, arrive)
@@ -274,28 +274,28 @@ export class SimNetwork {
 
   readonly #arrive = (packet: Packet): void => {
     const { link, message, incarnation } = packet
-    const station = this.#stations.get(link.to)
-    if (station === undefined || !station.owner.alive || link.cuts.size > 0) return
-    if (station.owner.paused) {
-      this.#scheduler.hold(station.owner, () => this.#arrive(packet))
+    const transport = this.#transports.get(link.to)
+    if (transport === undefined || !transport.owner.alive || link.cuts.size > 0) return
+    if (transport.owner.paused) {
+      this.#scheduler.hold(transport.owner, () => this.#arrive(packet))
       return
     }
     // A message dies with its connection, so it never reaches a process that was started with an older release since.
-    if (station.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
-    const { clusterId = link.clusterId } = station.admission ?? {}
-    if (link.clusterId !== undefined && link.clusterId !== clusterId) return station.admission?.foreign?.(link.from, link.clusterId)
-    if (!station.admits(link.from, incarnation, packet)) return
+    if (transport.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
+    const { clusterId = link.clusterId } = transport.admission ?? {}
+    if (link.clusterId !== undefined && link.clusterId !== clusterId) return transport.admission?.foreign?.(link.from, link.clusterId)
+    if (!transport.admits(link.from, incarnation, packet)) return
     // The sender also checks the receiver, as both sides of a handshake do.
-    const caller = this.#stations.get(link.from)
+    const caller = this.#transports.get(link.from)
     if (
       caller !== undefined &&
       caller.admission?.incarnation === incarnation &&
-      !caller.admits(link.to, station.admission?.incarnation ?? 0, packet)
+      !caller.admits(link.to, transport.admission?.incarnation ?? 0, packet)
     )
       return
     this.delivered++
     if (isReplicaMessage(message)) this.markUnsettled()
-    station.handlers?.onMessage(link.from as MemberId, message)
+    transport.handlers?.onMessage(link.from as MemberId, message)
   }
 }
 
@@ -341,12 +341,12 @@ class SimTransport implements Transport {
 
   /** A partition does not close a connection, so a peer counts as connected while its process runs. */
   peerVersion(peer: MemberId): number | null {
-    const theirs = this.#network.station(peer)?.versions
+    const theirs = this.#network.transportOf(peer)?.versions
     return theirs === undefined || commonVersion(this.versions, theirs) === null ? null : theirs.max
   }
 
   send(to: MemberId, lane: Lane, message: Uint8Array, version = 1): void {
-    if ((commonVersion(this.versions, this.#network.station(to)?.versions ?? this.versions) ?? 0) < version) return
+    if ((commonVersion(this.versions, this.#network.transportOf(to)?.versions ?? this.versions) ?? 0) < version) return
     const known = this.#peers.includes(to) || (this.#callers.has(to) && !this.#removed.has(to))
     if (!this.owner.alive || !known) return
     this.#network.link(this.id, to).clusterId = this.admission?.clusterId
@@ -366,7 +366,7 @@ class SimTransport implements Transport {
     }
     const { admission } = this
     if (this.#network.tellsRemoved && this.#removed.has(from)) return this.#refuse(from, incarnation, 'REMOVED')
-    const known = admission === null ? incarnation : admission.meetings.meet(from as MemberId, incarnation)
+    const known = admission === null ? incarnation : admission.peerIncarnations.meet(from as MemberId, incarnation)
     if (typeof known !== 'number') {
       this.#awaitHandshake(from, known, [packet])
       // The disk write may start only after some microtasks, so the scheduler must drain them.
@@ -397,7 +397,7 @@ class SimTransport implements Transport {
 
   /** Refuses the peer, and tells it why if the link to it is open. */
   #refuse(from: number, incarnation: number, why: Refusal): false {
-    const other = this.#network.station(from)
+    const other = this.#network.transportOf(from)
     const reachable = this.#network.link(this.id, from).cuts.size === 0
     if (reachable && other?.admission?.incarnation === incarnation) other.admission.refused(why)
     return false

@@ -217,7 +217,7 @@ const SHARES: Readonly<Partial<Record<Profile, number>>> = {
 }
 
 /** The group commit delay in event-loop iterations. It must be 0 where an iteration takes no virtual time. */
-const GATHER_TURNS = 4
+const GROUP_COMMIT_TURNS = 4
 
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
@@ -240,7 +240,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
     slowness: slownessOf(usual, seed),
     network: { ...usual.network, closeHints: seed % 2 === 0 },
     disk: { ...usual.disk, syncAtOnceRate: seed % 7 < 2 ? 0.8 : 0 },
-    gatherMs: seed % 5 === 0 ? GATHER_TURNS * usual.turnMs : 0,
+    gatherMs: seed % 5 === 0 ? GROUP_COMMIT_TURNS * usual.turnMs : 0,
     durableState: profile !== 'load' && Math.floor(seed / 4) % 2 === 0,
   }
   if (profile === 'churn') return churned(plan, random)
@@ -349,9 +349,9 @@ function leased(plan: Plan, random: SeededRandom): Plan {
 
 /** Three members, one kind of disk fault, and elections during the repair. */
 function repairing(plan: Plan, random: SeededRandom): Plan {
-  const trouble = random.pick([{ bitFlip: 2 }, { bitFlip: 2 }, { lostFile: 1 }, { lostFile: 1 }, { wipe: 1, diskFull: 0.5 }])
+  const fault = random.pick([{ bitFlip: 2 }, { bitFlip: 2 }, { lostFile: 1 }, { lostFile: 1 }, { wipe: 1, diskFull: 0.5 }])
   const core = { ...plan.core, heartbeatIntervalMs: 30, electionTimeoutMs: 120 }
-  const rates = { ...NO_FAULTS, crash: 0.7, oneWay: 0.5, filter: 0.5, ...trouble }
+  const rates = { ...NO_FAULTS, crash: 0.7, oneWay: 0.5, filter: 0.5, ...fault }
   return { ...plan, size: 3, chaosMs: 8000, core, crashPerCall: 0, disk: QUICK_DISK, rates }
 }
 

@@ -34,8 +34,8 @@ describe('a simulated run', () => {
   })
 
   it('rejects a `settle` that returns a promise instead of calling back', async () => {
-    const promising = (() => Promise.resolve()) as unknown as () => void
-    const { violation } = await runSeed(2, { settle: promising })
+    const returnsPromise = (() => Promise.resolve()) as unknown as () => void
+    const { violation } = await runSeed(2, { settle: returnsPromise })
     expect(violation?.message).toContain('settle takes a callback and returns no promise')
   })
 
@@ -67,21 +67,21 @@ describe('a simulated run', () => {
   )
 
   it('detects the use of real time or real randomness', async () => {
-    const cheats: (() => unknown)[] = [
+    const forbiddenCalls: (() => unknown)[] = [
       () => Date.now(),
       () => Math.random(),
       () => new WeakRef({}),
       () => setTimeout(() => undefined, 1),
       () => performance.now(),
     ]
-    for (const cheat of cheats) {
+    for (const call of forbiddenCalls) {
       const { violation } = await runSeed(4, {
         globals: globalThis,
         onTrace: (line) => {
-          if (line.includes('propose')) cheat()
+          if (line.includes('propose')) call()
         },
       })
-      expect(violation?.invariant, String(cheat)).toBe('only-virtual-time')
+      expect(violation?.invariant, String(call)).toBe('only-virtual-time')
     }
     expect(Date.now()).toBeGreaterThan(0)
     expect(Math.random()).toBeLessThan(1)
@@ -92,9 +92,9 @@ describe('a simulated run', () => {
     const leak = (line: string): void => {
       if (line.includes(' heal ')) void Promise.reject(new Error('leaked'))
     }
-    const guilty = await runSeed(1, { ...options, onTrace: leak })
+    const leaking = await runSeed(1, { ...options, onTrace: leak })
     const next = await runSeed(2, options)
-    expect(guilty.violation).toMatchObject({ invariant: 'no-unhandled-rejection', message: expect.stringContaining('leaked') })
+    expect(leaking.violation).toMatchObject({ invariant: 'no-unhandled-rejection', message: expect.stringContaining('leaked') })
     expect(next.violation).toBeNull()
   })
 

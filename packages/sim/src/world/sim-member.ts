@@ -218,7 +218,7 @@ export class SimMember {
     const { world } = this
     // A member under repair has no core. As over TCP, its transport reports the refusal.
     if (life.alive && life.core === null && why === 'DISK_REPLACED')
-      world.network.station(this.id)?.handlers?.onExpelled?.(new BalsaError(why, 'a peer has refused this member'))
+      world.network.transportOf(this.id)?.handlers?.onExpelled?.(new BalsaError(why, 'a peer has refused this member'))
     if (!life.alive || life.replica === null || life.refused) return
     world.coverage.hit(`refused by a peer ${why}`)
     this.recordRefusal(life, why)
@@ -283,7 +283,7 @@ export class SimMember {
     life.peerIncarnations = incarnationTable
     return this.world.network.transport(this.id, life, {
       incarnation,
-      meetings: incarnationTable,
+      peerIncarnations: incarnationTable,
       clusterId: identity.clusterId,
       foreign: (from, clusterId) => onForeignHello?.({ clusterId, memberId: asMemberId(from) }),
       accepted: (from, given) => this.#accepted(from, given),

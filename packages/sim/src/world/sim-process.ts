@@ -156,7 +156,7 @@ export class SimProcess {
       const early = peer.process.#announced
       if (early !== null) return early
       // The transport listens, and the replica may not serve yet.
-      if (world.network.station(to) !== undefined) return toState(peer.process.view()) ?? OPENING
+      if (world.network.transportOf(to) !== undefined) return toState(peer.process.view()) ?? OPENING
     }
     const responds = peer.running && peer.life?.paused === false && !isCut && !random.bool(world.options.probeLoss ?? PROBE_LOSS)
     const view = responds ? (peer.process?.view() ?? null) : null
