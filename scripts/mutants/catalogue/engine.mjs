@@ -51,7 +51,7 @@ export const engine = [
   {
     key: 'T8',
     title: 'reclamation continues during an open batch',
-    patches: [['engine/maintenance/reclaimer', 'state.openBatchTime === null && ', '']],
+    patches: [['engine/maintenance/reclaimer', 'return state.openBatchTime === null && ', 'return ']],
     tests: test('model'),
   },
   {
