@@ -57,7 +57,8 @@ for (const [what, folder = ''] of [['the data directory'], ['the data file', 'ta
     const member = cluster.member('n3')
     const lead = () => until(async () => (await cluster.balsactl(['transfer-leader', 'n3'])).code === 0, { what: 'n3 to lead' })
     /** @param {string} call */
-    const ask = async (call) => (await fetch(`http://${member.endpoint}/v3/kv/${call}`, { method: 'POST', body: '{"key":"aw=="}' })).text()
+    const ask = async (call, key = 'k') =>
+      (await fetch(`http://${member.endpoint}/v3/kv/${call}`, { method: 'POST', body: JSON.stringify({ key: btoa(key) }) })).text()
     /** @param {number} value */
     const gauge = (value) =>
       until(async () => (await (await fetch(`http://${member.endpoint}/metrics`)).text()).includes(`\nbalsa_disk_full ${value}`), {
@@ -71,7 +72,8 @@ for (const [what, folder = ''] of [['the data directory'], ['the data file', 'ta
       for (let at = 0; at < 40; at++) await store.put(`key${at}`, valueOf(at))
       await gauge(1)
       await until(async () => ![null, member].includes(await cluster.leader()), { what: 'another leader' })
-      assert.match(await ask('put'), /space exceeded/)
+      // A follower still forwards writes for a second after it has released its reserve.
+      await until(async () => (await ask('put', 'other')).includes('space exceeded'), { what: 'a refusal', intervalMs: 200 })
       assert.ok((await ask('range')).includes(btoa('before')))
       for (let at = 40; at < 80; at++) await store.put(`key${at}`, valueOf(at))
       free()
