@@ -1,14 +1,15 @@
 // @ts-check
-/** `replicate` and `Replica.open` on a small tmpfs: the log gives way, and a full member can still shrink its state. */
+/** Every entry point on a tmpfs that is smaller than its log limit: the log gives way, and a full member can still shrink its state. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { Replica, replicate } from 'balsa'
+import { connect, openStore, Replica, replicate } from 'balsa'
 import { until } from '../../scripts/local-cluster.mjs'
 import { HOST, pickPort } from '../../scripts/ports.mjs'
+import { balsad, freeUrl } from './deployment.mjs'
 
 /** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
@@ -25,6 +26,13 @@ after(() => {
   for (const path of mounted.reverse()) execFileSync(UMOUNT, ['-l', path])
   rmSync(root, { recursive: true, force: true })
 })
+
+function newDisk() {
+  const path = mkdtempSync(join(root, 'disk-'))
+  assert.ok(mount(path))
+  mounted.push(path)
+  return path
+}
 
 const ignore = () => undefined
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
@@ -97,9 +105,7 @@ const ENTRY_POINTS = {
 for (const [name, open] of Object.entries(ENTRY_POINTS)) {
   /** @param {import('node:test').TestContext} context */
   const start = async (context) => {
-    const [dataDir, port] = [mkdtempSync(join(root, 'disk-')), await pickPort()]
-    assert.ok(mount(dataDir))
-    mounted.push(dataDir)
+    const [dataDir, port] = [newDisk(), await pickPort()]
     const site = {
       dataDir,
       app: await open(dataDir, port),
@@ -152,5 +158,31 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     assert.deepEqual(await site.app.keys(), ['same', ...site.added.slice(1)])
     rmSync(ballast)
     await site.resumes()
+  })
+}
+
+/** @type {Record<string, (dataDir: string, context: import('node:test').TestContext) => Promise<import('balsa').KeyValueStore>>} */
+const STORES = {
+  'a single store': (dataDir) => openStore({ dataDir, logger }),
+  'a clustered store': async (dataDir) => openStore({ dataDir, logger, id: 'a', members: { a: `${HOST}:${await pickPort()}` } }),
+  async balsad(dataDir, context) {
+    const url = await freeUrl()
+    const member = await balsad(root, [`--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${await freeUrl()}`])
+    context.after(() => member.end('SIGKILL'))
+    return connect({ endpoints: [url] })
+  },
+}
+
+for (const [name, open] of Object.entries(STORES)) {
+  test(`${name} compacts its log and its history early`, OPTIONS, async (context) => {
+    const store = await open(newDisk(), context)
+    try {
+      // A tmpfs can fill faster than any disk, so a write may be refused while the member frees space.
+      const put = () => until(() => store.put('same', VALUE).then(() => true, ignore), { what: 'space for a put', timeoutMs: 60_000 })
+      for (let at = 0; at < 170; at++) await put()
+      await assert.rejects(store.get('same', { revision: 2 }), { code: 'COMPACTED' })
+    } finally {
+      await store.close()
+    }
   })
 }

@@ -1,5 +1,5 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
-import { crc32, type DataDirectory, formatAddress, freeDiskBytes, TcpTransport } from '@balsa/host'
+import { crc32, type DataDirectory, formatAddress, TcpTransport } from '@balsa/host'
 import { holdFile, type MemberPlan, nodePorts, openMember, viewJson } from '@balsa/host/internal'
 import {
   BalsaError,
@@ -89,7 +89,6 @@ async function planMember<Result, Query, Answer>(
     ...place,
     health,
     holdFile,
-    freeBytes: () => freeDiskBytes(lock.path),
     kind,
     reopens,
     signal,

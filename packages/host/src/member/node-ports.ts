@@ -1,4 +1,5 @@
 import type { MemberPorts } from '@balsa/raft/internal'
+import { freeDiskBytes } from '../fs/disk-space.js'
 import { fileThreads } from '../fs/file-threads.js'
 import { fileSystemOn } from '../fs/node-file-system.js'
 import { crc32 } from '../runtime/crc32.js'
@@ -9,10 +10,11 @@ import { bootId } from './boot-id.js'
 /** The file system, clock and randomness ports of a member on Node.js. */
 export const nodePorts = (
   directory: string,
-): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random'> & { readonly bootId: string } => ({
+): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random' | 'freeBytes'> & { readonly bootId: string } => ({
   bootId: bootId(),
   directory,
   fileSystem: fileSystemOn({ calls: fileThreads()?.calls }),
+  freeBytes: () => freeDiskBytes(directory),
   crc32,
   clock: new NodeClock(),
   random: new NodeRandom(),

@@ -133,8 +133,8 @@ export class Run implements RunContext {
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
     const { identity, clock, random, network, logger, minGuardedVersion, freeBytes } = this.#ports
     const isDurable = (options.stateMachine.durable ?? null) !== null
-    const logSpace = freeBytes === undefined || isDurable ? undefined : new LogSpace(clock, this.space, freeBytes)
-    const { storage, peers } = await this.#openLog(meters, logSpace !== undefined)
+    const logSpace = freeBytes && new LogSpace(clock, this.space, freeBytes)
+    const { storage, peers } = await this.#openLog(meters, logSpace !== undefined && !isDurable)
     const transport =
       network?.createTransport({
         identity,
@@ -200,12 +200,12 @@ export class Run implements RunContext {
     if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
-  async #openLog(meters: Meters, givesWay: boolean): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
+  async #openLog(meters: Meters, failsWhenFull: boolean): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
     const ports = this.#ports
     const { directory, crc32, identity } = ports
     const metered = meters.fileSystem?.(ports.fileSystem) ?? ports.fileSystem
     const files = { directory, crc32, fileSystem: waitingFileSystem(metered, this.space) }
-    const nonWaiting = { [NON_WAITING]: givesWay ? { fileSystem: metered, retry: this.space.retry } : undefined }
+    const nonWaiting = { [NON_WAITING]: failsWhenFull ? { fileSystem: metered, retry: this.space.retry } : undefined }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     const initial = { incarnation: drawIncarnation(ports.random), initialConfiguration: foundingConfiguration(ports.members) }
     const storage = await DurableStorage.open({ ...files, ...ports.storage, ...nonWaiting, ...initial, identity })

@@ -1,9 +1,9 @@
 /**
- * Keeps the log of a state machine without files of its own from filling the disk, and keeps a full member able to shrink its state.
+ * Keeps the log from filling the disk, and keeps a full member able to shrink its state.
  *
  *  - When space is short, a snapshot is due early and the log keeps no trailing entries.
- *  - A snapshot that does not fit is deleted and taken again later, from the state of that time. Meanwhile the member counts as full, and
- *    keeps the rest of its preallocated log for commands that free space.
+ *  - A snapshot of an in-memory state that does not fit is deleted and taken again later, from the state of that time. Meanwhile the member
+ *    counts as full, and keeps the rest of its preallocated log for commands that free space.
  */
 import type { BalsaError } from '../errors.js'
 import type { Clock, Timer } from '../ports/clock.js'
@@ -40,6 +40,7 @@ export class LogSpace {
 
   /** Lets a full leader accept the commands that `machine` says free space. */
   admitFor(machine: Pick<StateMachine, 'freesSpace'>): void {
+    if (machine.freesSpace === undefined) return
     this.#space.admits = (command) => {
       try {
         return !this.#space.isBlocked && machine.freesSpace?.(command) === true

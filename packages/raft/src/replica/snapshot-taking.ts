@@ -273,7 +273,8 @@ export class SnapshotTaker<Result> {
   }
 
   #failed(error: unknown): void {
-    if (this.#space !== undefined && !this.#stopped && isDiskFull(error)) return this.#space.snapshotDidNotFit(error, () => this.#retry())
+    const space = this.#durable === null && !this.#stopped ? this.#space : undefined
+    if (space !== undefined && isDiskFull(error)) return space.snapshotDidNotFit(error, () => this.#retry())
     this.#writing = false
     if (!this.#stopped) this.#hooks.failed(error)
   }
