@@ -7,7 +7,7 @@ import { until } from '../local-cluster.mjs'
 import { HOST, pickPorts } from '../ports.mjs'
 import { CASES, issuerIn } from './certificates/matrix.mjs'
 import { admits, rolesInBalsa, rolesOf, trustsServer } from './certificates/roles.mjs'
-import { Running } from './checks.mjs'
+import { execute, Running } from './checks.mjs'
 import { startEtcd } from './etcd-server.mjs'
 
 export { prepare } from './etcd-server.mjs'
@@ -29,7 +29,13 @@ export async function run({ checks, directory }) {
   const [own, data] = [issue({}), join(directory, 'data')]
   const members = await Promise.all(['a', 'b'].map(async (name) => ({ name, ...(await pickPorts()) })))
   const single = { name: 'single', ...(await pickPorts()) }
+  const versions = await Promise.all([execute('etcd', ['--version']), execute('etcdctl', ['version'])])
+  const isOld = versions.some(({ out }) => /^etcd\w* version: 3\.4\./i.test(out))
   for (const [name, { etcd, balsa = etcd, ...spec }] of Object.entries(CASES)) {
+    if (isOld && spec.isRecent) {
+      process.stdout.write(`  skip  certificates: ${name}: needs a current etcd and etcdctl\n`)
+      continue
+    }
     await checks.check(`${name}: ${etcd || 'refused'}${balsa === etcd ? '' : ` (Balsa: ${balsa})`}`, async () => {
       const files = issue(spec)
       const flags = [...QUICK, ...flagsOf({ ...own, ca: files.ca }), ...(spec.host ? [`--client-cert-allowed-hostname=${spec.host}`] : [])]

@@ -9,8 +9,9 @@ import { join } from 'node:path'
  * @typedef {{ by?: string, cn?: string, key?: string, sign?: string, days?: number, with?: Record<string, string> }} Spec
  *
  * `trust` is the CA file, where `leaf` is the certificate itself. `send` follows it in the certificate file. With `host`, the listener
- * allows only certificates for that name. `etcd` lists the accepted roles, and `balsa` is present where Balsa differs.
- * @typedef {Spec & { trust?: string, send?: string, host?: string, etcd: string, balsa?: string }} Case
+ * allows only certificates for that name. `etcd` lists the accepted roles, and `balsa` is present where Balsa differs. With
+ * `isRecent`, etcd 3.4 behaves otherwise.
+ * @typedef {Spec & { trust?: string, send?: string, host?: string, etcd: string, balsa?: string, isRecent?: boolean }} Case
  *
  * @typedef {{ ca: string, cert: string, key: string }} Files
  */
@@ -103,7 +104,7 @@ export const CASES = {
   'a SHA-1 signature': { sign: 'sha1', etcd: '' },
   'a SHA-224 signature': { sign: 'sha224', etcd: '', balsa: ALL },
   'a root without basic constraints': { by: 'unconstrained', trust: 'unconstrained', etcd: '', balsa: ALL },
-  'an unmet requireExplicitPolicy': { by: 'explicit', send: 'explicit', etcd: '', balsa: ALL },
+  'an unmet requireExplicitPolicy': { by: 'explicit', send: 'explicit', etcd: '', balsa: ALL, isRecent: true },
   'a self-issued CA below pathlen:0': { by: 'selfIssued', send: 'selfIssued last', etcd: '', balsa: ALL },
   'no extended key usage': { with: { extendedKeyUsage: '' }, etcd: ALL },
   'no key identifiers': { with: { authorityKeyIdentifier: 'none', subjectKeyIdentifier: 'none' }, etcd: ALL },
