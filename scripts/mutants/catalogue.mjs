@@ -11,6 +11,7 @@ import { engine } from './catalogue/engine.mjs'
 import { host } from './catalogue/host.mjs'
 import { jobs } from './catalogue/jobs.mjs'
 import { lifecycle } from './catalogue/lifecycle.mjs'
+import { logSpace } from './catalogue/log-space.mjs'
 import { liveness } from './catalogue/liveness.mjs'
 import { membership } from './catalogue/membership.mjs'
 import { mirrors } from './catalogue/mirrors.mjs'
@@ -53,6 +54,7 @@ export const catalogue = [
   ...clients,
   ...safety,
   ...lifecycle,
+  ...logSpace,
   ...liveness,
   ...repair,
   ...progress,
