@@ -80,7 +80,7 @@ describe('the embedded store over a real replica', () => {
       await cluster.clock.settled(store.close())
       const again = await cluster.open()
       expect((await cluster.clock.settled(again.get('log')))?.text()).toBe(expected)
-      // closeSession was one more command.
+      // Closing the store applied one more command, closeSession.
       expect(cluster.machine.appliedIndex).toBe(appliedIndex + 1)
       expect(cluster.machine.stateHash).not.toBe(stateHash)
       expect(cluster.machine.query({ type: 'stats' })).toMatchObject({ keys: (start + 1) * 60 + 2, sessions: 0, revision })
@@ -88,7 +88,7 @@ describe('the embedded store over a real replica', () => {
     }
   })
 
-  it('accepts the largest request', async () => {
+  it('accepts a put of the maximum request size', async () => {
     const cluster = new OneMember()
     const store = await cluster.open()
     const value = new Uint8Array(1536 * 1024 - 1).fill(5)

@@ -169,7 +169,7 @@ describe('EmbeddedStore', () => {
     const puts = Promise.allSettled(Array.from({ length: 10 }, () => store.put('k', 'w', { deadlineMs: 10_000 })))
     clock.advance(0)
     await settle(puts)
-    // The ten calls share their backoff, and each retries about thirty times in ten seconds.
+    // The ten calls share one backoff, so each retries about thirty times in ten seconds.
     expect(replica.proposals - before).toBeLessThan(450)
   })
 
@@ -187,7 +187,7 @@ describe('EmbeddedStore', () => {
     expect(await outcome(Promise.all([store.put('k', 'v'), store.put('l', 'v')]))).toBe('UNAVAILABLE refused')
   })
 
-  it('includes the caller in the stack of an error that ended a watch earlier', async () => {
+  it("includes the caller in the error's stack when a watch failed before `next` was called", async () => {
     const { clock, store, settle } = setup()
     await settle(store.put('a', '1'))
     await settle(store.compact((await settle(store.put('a', '2'))).revision))

@@ -14,12 +14,12 @@ import type { WatchHub } from '../watch/hub.js'
 import type { Watches, WatchRequest } from '../watch/types.js'
 import { type ChannelWatchHandlers, LocalBackend, type LocalChannel } from './local-backend.js'
 
-/** What the embedded store calls: a member's service, or a bare `Replica`. */
+/** The interface that the embedded store calls. A member's service and a bare `Replica` both implement it. */
 export interface EmbeddedReplica {
   propose(command: Uint8Array, options: { readonly signal?: AbortSignal }): Promise<{ readonly result: CommandResult }>
   readonly watches: WatchHub
   readWithAge(query: KvQuery, options: ReadMode): Promise<{ readonly answer: KvAnswer; readonly ageMs: number }>
-  /** Resolves to the fatal error when one stops it. Without it, watches do not learn of the failure. */
+  /** Resolves when the replica stops, to the fatal error if there was one. If absent, watches do not learn of a failure. */
   readonly closed?: Promise<BalsaError | null>
   /** Returns the applied cluster version. Without it, the store assumes that the state machine cannot check the order of writes. */
   clusterVersion?(): number
@@ -30,7 +30,7 @@ export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attempt
   readonly onClose?: () => Promise<void>
 }
 
-/** How often idle watches are checked for a due progress report. */
+/** How often to check whether idle watches are due a progress report. */
 const PROGRESS_MS = 2000
 
 /** The store interface, with exactly-once writes, on a replica in this process. */
@@ -44,7 +44,7 @@ export class EmbeddedStore extends SessionStore {
 
 type Target = Omit<EmbeddedReplica, 'watches'> & { readonly watches: Watches }
 
-/** Turns the store's requests into method calls. The target enforces limits, authorization and admission. */
+/** Turns the store's requests into method calls on the replica, which enforces limits, authorization and admission. */
 export class DirectChannel implements LocalChannel {
   readonly #replica: Target
   readonly #clock: Clock
@@ -163,7 +163,7 @@ export class DirectChannel implements LocalChannel {
     const { answer, ageMs } = await this.#replica.readWithAge({ type: 'get', key: request.key }, mode)
     invariant(answer.type === 'get', 'the response has the type of the query')
     const { revision, record } = answer
-    // A copy: the value belongs to the store.
+    // Copy the value, because its bytes belong to the state machine.
     const own = record === null ? null : { ...metadataOf(record), value: record.value.slice() }
     return { type: 'value', revision, ageMs: knownAge(ageMs), record: own }
   }

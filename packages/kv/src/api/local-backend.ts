@@ -7,7 +7,7 @@ import type { WatchRequest } from '../watch/types.js'
 export interface LocalChannel {
   /** False once the channel has ended and should be replaced. */
   readonly usable: boolean
-  /** The cluster version that the member had applied at its last response, or later. */
+  /** The member's applied cluster version, at least as recent as its last response. */
   readonly cluster?: { readonly version: number } | null
   request(
     request: StoreRequest,
@@ -24,7 +24,7 @@ export interface ChannelWatchHandlers extends Pick<WatchHandlers, 'onEvents'> {
 /** A member in this process. */
 export interface LocalMember {
   connect(): LocalChannel
-  /** For a member that reopens itself after a failure: resolves when it has stopped for good. Until then, its failures are retried. */
+  /** Set if the member reopens itself after a failure. Resolves when it has stopped permanently; until then, calls are retried. */
   readonly stopped?: Promise<BalsaError | null>
   close(): Promise<void>
 }
@@ -32,7 +32,7 @@ export interface LocalMember {
 const FIRST_BACK_OFF_MS = 10
 const LONGEST_BACK_OFF_MS = 500
 
-/** Refusals that a retry would only repeat. */
+/** Permanent refusals, which are not retried. */
 const FINAL: ReadonlySet<string> = new Set([
   'INVALID',
   'TOO_LARGE',
@@ -48,7 +48,7 @@ const FINAL: ReadonlySet<string> = new Set([
 
 const silent = (): number => 0
 
-/** The retry policy of a store whose member runs in the same process. There is no other endpoint to try, only a later time. */
+/** The backend of a store whose member runs in the same process. With no other endpoint to try, it retries with backoff. */
 export class LocalBackend implements StoreBackend {
   readonly #member: LocalMember
   readonly #clock: Clock
@@ -71,7 +71,7 @@ export class LocalBackend implements StoreBackend {
     })
   }
 
-  /** Known only after a write, because a member that still replays its log shows an older version. */
+  /** The cluster version. Undefined until a write has completed, because a member that is replaying its log reports an older one. */
   get clusterVersion(): number | undefined {
     return this.#hasWritten ? this.#channel?.cluster?.version : undefined
   }
@@ -89,7 +89,7 @@ export class LocalBackend implements StoreBackend {
       },
       onError: (error) => {
         const cause = this.#fatal
-        // The family must stay as it is: it tells the caller whether this attempt may have taken effect.
+        // Report STOPPED only for a refused attempt: the error's family tells the caller whether the attempt may have taken effect.
         const reported =
           cause !== null && error.family === 'refused' ? new BalsaError('STOPPED', cause.message, { cause }) : (cause ?? error)
         handlers.onError(reported, this.#retryAfterMs(reported))
@@ -118,7 +118,7 @@ export class LocalBackend implements StoreBackend {
     return this.#channel
   }
 
-  /** Calls that fail together share one backoff step. */
+  /** Returns the retry delay, or null if the error is permanent. Calls that fail together share one backoff step. */
   #retryAfterMs(error: BalsaError): number | null {
     if (FINAL.has(error.code) || (!this.#mayReopen && (error.family === 'fatal' || error.code === 'STOPPED'))) return null
     const now = this.#clock.now()

@@ -26,7 +26,7 @@ export type Selection = BytesLike | { readonly prefix: BytesLike } | { readonly 
 export interface ReadOptions extends CallOptions {
   /** How fresh the result must be. Default `linearizable`. */
   readonly consistency?: Consistency
-  /** For `stale` reads: the greatest acceptable age. A member whose state may be older refuses with TOO_STALE. */
+  /** For `stale` reads: the maximum age of the data. A member whose state may be older refuses with TOO_STALE. */
   readonly maxStaleMs?: number
 }
 
@@ -59,7 +59,7 @@ export interface Cut {
 
 /** Which entries a range returns, and in what order. */
 export interface RangeSelection extends Cut {
-  /** The most entries to return. It does not affect `count`. */
+  /** The maximum number of entries to return. It does not affect `count`. */
   readonly limit?: number
   /** The field to sort by. Default `key`. Ties are ordered by key. */
   readonly sortBy?: SortTarget
@@ -72,7 +72,7 @@ export interface RangeOptions extends RangeSelection, ReadOptions {}
 
 /** Options of {@link KeyValueStore.entries}. */
 export interface EntriesOptions extends Cut, ReadOptions {
-  /** The most entries to yield. Default: all. */
+  /** The maximum number of entries to yield. Default: all. */
   readonly limit?: number
 }
 
@@ -162,13 +162,13 @@ export type CompareAndPutResult = ComparedAndPut | CompareFailed
 
 /** The comparison held, and the value was written. */
 export interface ComparedAndPut extends PutResult {
-  /** Tells this result from {@link CompareFailed}. */
+  /** Distinguishes this result from {@link CompareFailed}. */
   readonly succeeded: true
 }
 
 /** The comparison failed, and nothing was written. */
 export interface CompareFailed {
-  /** Tells this result from {@link ComparedAndPut}. */
+  /** Distinguishes this result from {@link ComparedAndPut}. */
   readonly succeeded: false
   /** Revision of the store when it was compared. */
   readonly revision: number
@@ -180,7 +180,7 @@ export interface CompareFailed {
 export interface CompareOptions {
   /** The revision of the key's last write, or 0 if the key must not exist. */
   readonly modRevision?: number
-  /** The present value; an absent key never matches. */
+  /** The value that the key must have. A missing key never matches. */
   readonly value?: BytesLike
 }
 
@@ -208,7 +208,7 @@ export type Operation =
       readonly key: BytesLike
       readonly value: BytesLike | { readonly keep: true }
       readonly lease?: bigint | 'keep'
-      /** As {@link PutOptions.ttlMs}. Cannot be combined with `lease`. */
+      /** See {@link PutOptions.ttlMs}. Cannot be combined with `lease`. */
       readonly ttlMs?: number
       readonly previous?: boolean
     }

@@ -2,7 +2,7 @@ import { BalsaError } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { atCaller } from './at-caller.js'
 
-/** Settles from a later task whose stack lacks the caller, as every store call does. */
+/** Rejects with `error` from a later task whose stack lacks the caller, as a failed store call does. */
 const answeredWith = (error: BalsaError): Promise<void> => new Promise((resolve) => void setImmediate(() => resolve(atCaller(error))))
 
 describe('atCaller', () => {

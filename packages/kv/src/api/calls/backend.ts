@@ -20,14 +20,14 @@ export type StoreRequest =
 
 export type StoreAnswer =
   | { readonly type: 'result'; readonly result: CommandResult }
-  /** The receiver owns the value's bytes. */
+  /** The response to a `get`. The receiver owns the value's bytes. */
   | {
       readonly type: 'value'
       readonly revision: number
       readonly ageMs: number | null
       readonly record: KeyRecord | null
     }
-  /** Values may be views into a larger buffer. */
+  /** The response to a query. Its values may be views into a larger buffer. */
   | { readonly type: 'answer'; readonly ageMs: number | null; readonly answer: ClientQueryAnswer }
   | { readonly type: 'status'; readonly status: MemberStatus }
   | { readonly type: 'admin'; readonly admin: AdminAnswer }
@@ -36,8 +36,8 @@ export type StoreAnswer =
 export interface AttemptHandlers {
   onAnswer(answer: StoreAnswer): void
   /**
-   * The attempt has failed. An error of family `refused` means that it had no effect and never will; after any other it may have.
-   * `retryAfterMs` is the delay before a retry, or null for no retry.
+   * Called when the attempt fails. An error of family `refused` means that the attempt had no effect and never will. After any other error
+   * it may have taken effect. `retryAfterMs` is the delay before a retry, or null for no retry.
    */
   onError(error: BalsaError, retryAfterMs: number | null): void
 }
@@ -67,17 +67,17 @@ export interface WatchAttempt {
 }
 
 export interface BackendListener {
-  /** A working connection was lost. */
+  /** Called when an established connection is lost. */
   onDisconnect(): void
-  /** No request can succeed any more, for example because the cluster was replaced. */
+  /** Called when no request can succeed any more, for example because the cluster was replaced. */
   onFailure(error: BalsaError): void
 }
 
 /** The transport of a store's requests: a cluster over the network, or a replica in this process. */
 export interface StoreBackend {
-  /** The server's flags may raise its limits, so only requests beyond the highest ones are refused without asking it. */
+  /** True if flags can raise the server's size limits. The client then rejects only requests above the highest possible limits. */
   readonly hasAdjustableLimits?: boolean
-  /** The cluster version, if known. Calls avoid commands that need a higher one, instead of trying them first. */
+  /** The cluster version, if known. Calls use it to avoid sending commands that need a higher version. */
   readonly clusterVersion?: number | undefined
   /** Whether the cluster is known to check the order of a session's writes. Absent for a server that has no sessions. */
   readonly checksOrder?: boolean
@@ -85,7 +85,7 @@ export interface StoreBackend {
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Starts one attempt of a watch, which may deliver `credit` bytes of events. Handlers are never called synchronously. */
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt
-  /** Called once, before the first attempt. */
+  /** Registers the listener. Called once, before the first attempt. */
   listen?(listener: BackendListener): void
   close(): Promise<void>
 }

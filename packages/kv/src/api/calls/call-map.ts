@@ -8,8 +8,8 @@ interface Node<Key, Value> {
 }
 
 /**
- * A map from calls to values, in insertion order. A Map that every call passes through makes V8 promote the calls and their buffers to the
- * old generation (see NumberMap). Here a removed entry points to nothing.
+ * A map from calls to values, in insertion order. It replaces a built-in Map, which under heavy turnover makes V8 promote the calls and
+ * their buffers to the old generation (see NumberMap). A removed entry keeps no links to other entries.
  */
 export class CallMap<Key extends { readonly id: number }, Value> {
   readonly #nodes = new NumberMap<Node<Key, Value>>()
@@ -20,7 +20,6 @@ export class CallMap<Key extends { readonly id: number }, Value> {
     return this.#nodes.size
   }
 
-  /** The oldest entry. */
   get first(): { readonly key: Key; readonly value: Value } | null {
     return this.#first
   }
@@ -29,7 +28,7 @@ export class CallMap<Key extends { readonly id: number }, Value> {
     return this.#nodes.get(key.id)?.value
   }
 
-  /** The entry that follows that of `key`, which must be present. */
+  /** Returns the entry after the entry for `key`. `key` must be in the map. */
   after(key: Key): { readonly key: Key; readonly value: Value } | null {
     return this.#nodes.get(key.id)?.next ?? null
   }
@@ -43,7 +42,6 @@ export class CallMap<Key extends { readonly id: number }, Value> {
     this.#nodes.set(key.id, node)
   }
 
-  /** Returns the value that was removed. */
   remove(key: Key): Value | undefined {
     const node = this.#nodes.get(key.id)
     if (node === undefined) return undefined

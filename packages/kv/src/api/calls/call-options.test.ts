@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { checkCall, checkOperation, checkTransaction } from './call-options.js'
 
 describe('call options', () => {
-  it('rejects unknown names and wrong types', () => {
+  it('rejects unknown option names and values of the wrong type', () => {
     expect(() => checkCall('put', { lease: 1n, ifAbsent: true, deadlineMs: 5 })).not.toThrow()
     expect(() => checkCall('put', { ifAbsnet: true })).toThrow('put: unknown option ifAbsnet: did you mean ifAbsent?')
     expect(() => checkCall('get', { ifAbsent: true })).toThrow('get: unknown option ifAbsent')

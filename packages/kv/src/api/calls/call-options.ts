@@ -103,7 +103,7 @@ const OPERATIONS: Readonly<Record<Operation['type'], Readonly<Record<string, Opt
 
 export const checkTransaction = (transaction: Transaction): void => checkOptions('transaction', transaction, TRANSACTION)
 
-/** Ignores an operation of an unknown type. */
+/** Checks the options of one transaction operation. Skips the check if the operation's type is unknown. */
 export function checkOperation(operation: Operation): void {
   const { type } = operation
   if (Object.hasOwn(OPERATIONS, type)) checkOptions(`${type} in a transaction`, operation, OPERATIONS[type])

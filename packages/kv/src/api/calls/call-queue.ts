@@ -109,7 +109,7 @@ export class CallQueue {
     return this.#keeper.close()
   }
 
-  /** Resolves when `calls()` is 0 and remains so after the callers' continuations have run. */
+  /** Resolves when `calls()` returns 0. It first lets the callers' continuations run, because they may start new calls. */
   async #idle(calls: () => number): Promise<void> {
     for (;;) {
       await new Promise<void>((resolve) => this.#environment.clock.defer(resolve))
@@ -120,7 +120,6 @@ export class CallQueue {
     }
   }
 
-  /** The number of calls waiting or in flight. */
   get #size(): number {
     return this.#waitingReads.size + this.#reads.size + this.#writes.size
   }
@@ -161,7 +160,7 @@ export class CallQueue {
   }
 
   #refuseWaitingWrites(error: BalsaError): void {
-    // These writes were never sent, whatever the failure says about the session's command.
+    // The waiting writes were never sent, so report a refusal even if opening the session had an unknown outcome.
     const refusal =
       error.family === 'refused' ? error : new BalsaError('UNAVAILABLE', `no session can be opened: ${error.message}`, { cause: error })
     for (const call of this.#writes.waiting) call.refuse(refusal)

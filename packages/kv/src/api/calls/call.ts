@@ -15,8 +15,8 @@ export interface CallEnvironment {
 
 export interface CallOwner {
   /**
-   * The call has settled, which frees its slot. A deadline or signal often ends many calls at once, all `unanswered`. Those that are
-   * still queued must not start in between, because their outcome would become unknown.
+   * Called when the call has settled, which frees its slot. `unanswered` means that it ended without a result. A deadline or signal often
+   * ends many calls at once, so the owner must not start a queued call yet: that call's outcome would become unknown.
    */
   finished(call: Call, unanswered: boolean): void
   /** Returns the error that has kept a call from making its first attempt. */
@@ -29,7 +29,7 @@ export interface CallOwner {
   retryDue(call: Call): void
 }
 
-/** The most pending attempts per call. Beyond this, the oldest is cancelled. */
+/** The maximum number of pending attempts per call. Beyond this, the oldest attempt is cancelled. */
 const MAX_OPEN_ATTEMPTS = 8
 
 /** Refusals that the session does not record as the write's result, so an earlier attempt may still have been applied. */
@@ -52,10 +52,10 @@ let lastId = 0
 
 /**
  * One request, from its first attempt to its outcome. `undecided` counts the attempts that were sent and not definitely refused. A write
- * reports a refusal only if that count is 0, because any of those attempts may have taken effect or still can.
+ * reports a refusal only if that count is 0, because an undecided attempt may have taken effect or may do so later.
  */
 export class Call {
-  /** Its key in a CallMap. Nothing else may depend on it, because all stores share the counter. */
+  /** The call's key in a CallMap. Use it for nothing else, because all stores share the counter. */
   readonly id: number = ++lastId
   readonly #environment: CallEnvironment
   readonly #owner: CallOwner
@@ -96,7 +96,6 @@ export class Call {
     this.#deadlineTimer = Number.isFinite(this.#deadlineMs) ? environment.clock.setTimer(this.#deadlineMs, () => this.#expired()) : null
   }
 
-  /** The error of the latest failed attempt. */
   get lastError(): BalsaError | null {
     return this.#lastError
   }

@@ -4,11 +4,11 @@ export class ClientSession {
   readonly ttlMs: number
   #next = 1
   #firstUnanswered = 1
-  /** Answered sequences above the first unanswered one. */
+  /** The sequence numbers above `#firstUnanswered` that already have a response. */
   readonly #answered = new Set<number>()
   /** False once the cluster has reported the session as expired. */
   alive = true
-  /** Set by every response to a write, which also renews the session. The keep-alive timer resets it. */
+  /** Whether a write has renewed the session since the keep-alive timer last fired. Set by each response to a write. */
   used = false
 
   constructor(id: number, ttlMs: number) {
@@ -20,7 +20,7 @@ export class ClientSession {
     return this.#firstUnanswered
   }
 
-  /** The number of sequences assigned from `firstUnanswered` on. The cluster keeps at most that many results. */
+  /** How many sequence numbers have been assigned, counting from `firstUnanswered`. The cluster caches at most that many results. */
   get span(): number {
     return this.#next - this.#firstUnanswered
   }

@@ -7,23 +7,23 @@ import type { CallName } from './call-options.js'
 /** A write command before it is given its session and sequence number. */
 export type Draft = WriteCommand & { readonly stamp: null }
 
-/** A place in the order of writes, for a call that has to prepare its write with other requests. Later writes wait for it. */
+/** Holds a position in the write queue for a call that must send other requests before its write. Later writes wait behind it. */
 export interface Reservation {
-  /** The first write that `write` starts, before it returns, takes the place. Later calls get no special place. */
+  /** Runs `write`. The first write that it starts synchronously takes the reserved position; any others queue as usual. */
   fill<Result>(write: () => Result): Result
-  /** Gives the place up, unless it was filled. */
+  /** Cancels the reservation, unless a write has already filled it. */
   release(): void
 }
 
-/** For calls that take one command on a current cluster, and fall back to several requests on an older one or on etcd. */
+/** Sends raw commands, for calls that need one command on a current cluster but several requests on an older cluster or etcd. */
 export interface Commands {
-  /** False if the cluster is known to lack the rule. */
+  /** Returns false if the cluster version is known to be too old for the feature. */
   mayHave(rule: 'keyExpiry' | 'lockCommand'): boolean
   reserve(): Reservation
   /** Sends the command exactly once. */
   write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result>
 }
 
-/** Whether a command was refused because the cluster does not have it. */
+/** Whether the error means that the cluster does not support the command. */
 export const isUnavailable = (error: unknown): boolean =>
   error instanceof BalsaError && (error.code === 'FEATURE_UNAVAILABLE' || error.code === 'UNSUPPORTED')

@@ -9,7 +9,7 @@ import { toLease } from './selection.js'
 
 type RunQuery = <Result>(query: () => ClientQuery, map: (answer: ClientQueryAnswer) => Result) => Promise<Result>
 
-/** Reads the lease's keys page by page, each at the then current revision. Returns null if the lease is missing on any page. */
+/** Reads a lease and its keys page by page. Pages may have different revisions. Returns null if the lease disappears meanwhile. */
 export async function leaseInfo(id: bigint, options: LeaseInfoOptions, runQuery: RunQuery): Promise<LeaseInfo | null> {
   checkCall('leaseInfo', options)
   const { keys: withKeys = false } = options

@@ -9,7 +9,6 @@ import { cutOf, restOf, toKeyRange, toNumber, toRangeRequest } from './selection
 import { toKeyValue } from './transactions.js'
 import { PLAIN_RANGE } from '../../model/key-range.js'
 
-/** The page size of `entries`. */
 const PAGE_ENTRIES = 1000
 
 export const rangeQuery = (selection: Selection, options: RangeSelection, counted: boolean): RangeQuery => ({

@@ -10,16 +10,16 @@ import { CONSISTENCIES, type ReadMode } from '../../protocol/read-mode.js'
 
 const textEncoder = new TextEncoder()
 const EMPTY = new Uint8Array(0)
-/** Up to this length a loop is faster than TextEncoder, which needs a native call. */
+/** Strings up to this length are encoded with a loop, which is faster than TextEncoder's native call. */
 const SHORT_TEXT = 64
-/** As the start of a range it means the first key; as the end, no upper bound. */
+/** A single zero byte. As the start of a range it means the first key; as the end it means no upper bound. */
 const ZERO = Uint8Array.of(0)
 
 export const invalid = (text: string): BalsaError => new BalsaError('INVALID', text)
 
-/** Always a copy: the caller may reuse its bytes while the call waits or is retried. */
+/** Converts text or bytes to a new array. It always copies, because the caller may reuse its bytes while the call is pending. */
 export function toBytes(value: BytesLike, name: string): Uint8Array {
-  // Not `value.slice()`, which does not copy a Node.js Buffer.
+  // Avoid `value.slice()`, which does not copy a Node.js Buffer.
   if (value instanceof Uint8Array) return new Uint8Array(value)
   if (typeof value !== 'string') throw noBytes(value, name)
   const short = value.length <= SHORT_TEXT ? asciiOf(value) : null
@@ -51,13 +51,13 @@ export function toKey(value: BytesLike): Uint8Array {
   return key
 }
 
-/** Requires a safe integer of at least `least`. */
+/** Returns `value`, or throws INVALID unless it is a safe integer >= `least`. */
 export function toNumber(value: number, name: string, least = 0): number {
   if (Number.isSafeInteger(value) && value >= least) return value
   throw invalid(`${name} must be an integer of at least ${least}, not ${describeValue(value)}`)
 }
 
-/** Requires a signed 64-bit id. */
+/** Returns the lease id, or throws INVALID unless it is a signed 64-bit bigint. */
 export function toLease(value: bigint): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
   throw invalid(`a lease id must be a 64-bit bigint, not ${typeof value === 'bigint' ? value : typeof value}`)
@@ -146,5 +146,5 @@ export function positive(value: number, name: string): number {
   throw new BalsaError('INVALID', `${name} must be greater than 0, not ${value}`)
 }
 
-/** Describes a rejected number. Strings are labelled, because "0" and 0 look alike. */
+/** Formats an invalid numeric argument for an error message. Strings are labelled, because "0" and 0 look alike. */
 export const describeValue = (value: unknown): string => (typeof value === 'string' ? `the string ${JSON.stringify(value)}` : String(value))

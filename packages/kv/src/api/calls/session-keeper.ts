@@ -13,7 +13,7 @@ export interface SessionKeeperHandlers {
   onFailed(error: BalsaError): void
 }
 
-/** A keep-alive is sent after a third of the TTL without a response to a write, so the session survives two lost ones. */
+/** A keep-alive is sent after a third of the TTL without a write response, so the session survives two lost keep-alives. */
 const KEEP_ALIVE_FRACTION = 3
 const CLOSE_DEADLINE_MS = 1000
 
@@ -42,12 +42,12 @@ export class SessionKeeper {
     return null
   }
 
-  /** Cancels a pending open, because no write is waiting for it. */
+  /** Cancels a pending request to open a session. Called when no write is waiting for the session. */
   needNone(): void {
     this.#opening?.stop()
   }
 
-  /** Why no session is open yet. */
+  /** The last error of the pending request to open a session, or null. */
   get lastError(): BalsaError | null {
     return this.#opening?.lastError ?? null
   }

@@ -89,10 +89,10 @@ export type { SessionStoreOptions }
 
 const DEFAULT_DEADLINE_MS = 10_000
 
-/** Members report every watch's progress several times in this period. A longer silence means the watch or connection is lost. */
+/** A watch reconnects after this long without a message. A healthy member reports progress several times in this period. */
 const WATCH_SILENCE_MS = 35_000
 
-/** Long enough for a leader change, and shorter than the usual grace period of a terminating process. */
+/** How long `close` waits for pending calls: enough for a leader change, but less than a terminating process's usual grace period. */
 const CLOSING_MS = 3000
 
 /**
@@ -400,7 +400,7 @@ export class SessionStore implements Store {
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(CLOSING_MS, resolve)
       void this.#coordinator
-        // Only writes can need a lease, so a slow read does not delay the release of locks.
+        // Wait only for writes before releasing leases and locks: reads never use a lease, and a slow read must not delay the release.
         .close(() => this.#calls.writesFinished())
         .then(() => this.#calls.allFinished())
         .then(() => {
@@ -414,7 +414,7 @@ export class SessionStore implements Store {
     await backend.close()
   }
 
-  /** A closing store still accepts `revokeLease`, so that it can release its leases and locks. */
+  /** Throws if the store has failed or is closed. A closing store still accepts `revokeLease`, to release its leases and locks. */
   #requireOpen(call: CallName): void {
     if (this.#failure !== null) throw new BalsaError(this.#failure.code, this.#failure.message, this.#failure)
     if (this.#state === 'open' || (this.#state === 'closing' && call === 'revokeLease')) return
@@ -452,7 +452,7 @@ export class SessionStore implements Store {
   }
 }
 
-/** Throws the refusal that the state machine would return for this command in any state. */
+/** Throws if the state machine would refuse this command regardless of its state. */
 function requireAllowed(command: Draft, backend: StoreBackend): void {
   const refusal = refusalOf(command, backend.hasAdjustableLimits === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
   if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)

@@ -4,7 +4,7 @@ import type { JobPorts } from '../jobs/types.js'
 export interface SessionStoreOptions {
   readonly clock: Clock
   readonly random: Random
-  /** The clock on which mirrors age and hide expired keys. Default: `clock`. */
+  /** The clock that mirrors use to measure their age and to hide expired keys. Default: `clock`. */
   readonly mirrorClock?: Clock
   /** What queues and schedules need from the host. Without a calendar, `cron` throws UNSUPPORTED. */
   readonly jobs?: JobPorts
@@ -14,12 +14,12 @@ export interface SessionStoreOptions {
   readonly attemptTimeoutMs?: number
   /** The cluster drops this client's session after it has been idle for this long. Default 60,000 ms. */
   readonly sessionTtlMs?: number
-  /** The most reads, and the most writes, in flight. Further calls wait. Default 1024. */
+  /** The maximum number of reads in flight, and separately of writes. Further calls wait. Default 1024. */
   readonly maxInFlight?: number
-  /** The most calls waiting or in flight. Further calls reject with OVERLOADED. Default 20,000. */
+  /** The maximum number of calls waiting or in flight. Further calls reject with OVERLOADED. Default 20,000. */
   readonly maxCalls?: number
-  /** The most bytes of keys and values in those calls. Further calls reject with OVERLOADED. Default 64 MiB. */
+  /** The maximum bytes of keys and values in pending calls. Further calls reject with OVERLOADED. Default 64 MiB. */
   readonly maxCallBytes?: number
-  /** The most conditions, and operations per branch, in a transaction (TOO_MANY_OPERATIONS). Default: the server's limit. */
+  /** The maximum conditions, or operations per branch, in a transaction (TOO_MANY_OPERATIONS). Default: the server's limit. */
   readonly maxTxnOperations?: number
 }

@@ -63,7 +63,7 @@ function toCompare(condition: Condition): Compare {
   const given = Object.entries(condition).filter(([name, value]) => name !== 'key' && name !== 'is' && value !== undefined)
   const [name, operand]: readonly [string?, unknown?] = given[0] ?? []
   const target = TARGETS.find((one) => one === name)
-  // The type allows two targets, but one of them would be ignored.
+  // The TypeScript type allows a condition with two targets. Reject it, because one target would be ignored.
   if (target === undefined || given.length > 1)
     throw invalid(
       `a condition must name exactly one of ${TARGETS.join(', ')}, not ${given.map(([other]) => other).join(' and ') || 'nothing'}`,
@@ -105,7 +105,7 @@ function toOperation(operation: Operation): TxnOperation {
 const isKept = (value: (Operation & { readonly type: 'put' })['value']): value is { readonly keep: true } =>
   typeof value === 'object' && value !== null && 'keep' in value
 
-/** Copies the bytes, so that the user owns them. */
+/** Converts a stored entry to a KeyValue. Copies the bytes, so that the user owns them. */
 export const toKeyValue = (entry: KeyEntry, revision: number, ageMs: number | null = 0): KeyValue =>
   new KeyValue(keyFromString(entry.key), entry.value.slice(), entry, revision, ageMs)
 
@@ -113,7 +113,7 @@ export const unexpectedResponse = (type: string): BalsaError => new BalsaError('
 
 type TxnResult = CommandResult & { readonly type: 'txn' }
 
-/** Requires a result with its responses. On a retry they are missing if they were too large for the session to keep. */
+/** Returns the transaction's result, or throws OUTCOME_UNKNOWN if it lacks the responses, which were too large to cache for a retry. */
 function wholeTxn(result: CommandResult): TxnResult & { readonly responses: readonly OperationOutcome[] } {
   if (result.type !== 'txn') throw unexpectedResponse(result.type)
   if (result.responses !== null) return { ...result, responses: result.responses }
@@ -124,7 +124,7 @@ function wholeTxn(result: CommandResult): TxnResult & { readonly responses: read
   )
 }
 
-/** Takes the keys of puts from `txn`, because responses do not repeat them. */
+/** Converts a transaction's result to the public form. The keys of puts come from `txn`, because responses omit them. */
 export function toTransactionResult(result: CommandResult, txn: Txn): TransactionResult {
   const whole = wholeTxn(result)
   return { revision: whole.revision, ...toOutcome(whole, txn, whole.revision) }
@@ -218,7 +218,7 @@ export function putOperation(key: Uint8Array, value: Uint8Array, options: PutOpt
 
 interface Guarded {
   readonly revision: number
-  /** The key before the write. */
+  /** The key's metadata before the write. */
   readonly before: KeyMetadata | null
   readonly outcome: OperationOutcome
 }
@@ -273,7 +273,7 @@ export function guardedDelete({ revision, before, outcome }: Guarded): DeleteRes
   return { deleted: outcome.deleted > 0, count: outcome.deleted, revision, previous: before, entries }
 }
 
-/** Whether a plain command suffices, without a transaction. Null options from JavaScript are rejected later, by `checkCall`. */
+/** Whether a plain delete command suffices, without a transaction. Tolerates null options, which `checkCall` rejects later. */
 export const isPlainDelete = (selection: Selection, options: DeleteOptions | null): boolean =>
   isSingle(selection) && options?.fence === undefined && options?.previous !== true
 

@@ -1,4 +1,4 @@
-/** See also watching.test.ts in @balsa/client for broken connections, and conformance/key-value-store.ts for everything else. */
+/** Other watch tests: watching.test.ts in @balsa/client covers broken connections, and conformance/key-value-store.ts the rest. */
 import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import type { StoreEvent } from '../../model/key-record.js'

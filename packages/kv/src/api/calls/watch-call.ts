@@ -17,7 +17,6 @@ export interface WatchEnvironment {
 export interface WatchCallOptions {
   readonly progress: boolean
   readonly signal: AbortSignal | undefined
-  /** Called once, when the watch has ended. */
   readonly onEnd: (call: WatchCall) => void
 }
 
@@ -38,8 +37,8 @@ interface Waiter {
 }
 
 /**
- * A watch across reconnections. Each attempt resumes after the last complete revision, so no event is lost or repeated. If a revision
- * arrived in part, those events are skipped when it is resent: their order within a revision is fixed.
+ * A watch that survives reconnections. Each attempt resumes after the last complete revision, so no event is lost or repeated. If only some
+ * events of a revision arrived, they are skipped when the member resends that revision: events within a revision have a fixed order.
  */
 export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   readonly #environment: WatchEnvironment
@@ -227,7 +226,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   }
 }
 
-/** Copies the bytes, which may be views into a frame or belong to the store. */
+/** Converts a queued event to a WatchEvent. Copies the bytes, which may be views into a frame or belong to the store. */
 function shown({ event, revision, more }: Queued): WatchEvent {
   if (event === null) return { type: 'progress', revision }
   const key = event.key.slice()

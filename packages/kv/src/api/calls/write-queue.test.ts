@@ -10,7 +10,7 @@ import { EmbeddedStore } from '../embedded-store.js'
 /** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */
 type Route = number | 'refused' | 'unknown' | 'lost'
 
-/** A store on a state machine, with a scripted route between them. */
+/** Creates a store over a real state machine. `script.route` decides the delay or failure of each proposal. */
 async function setup(clusterVersion: number, seed = 1) {
   const clock = new ManualClock()
   const machine = new KvStateMachine()
@@ -49,7 +49,7 @@ async function setup(clusterVersion: number, seed = 1) {
 
 const valueOf = (command: Command): string => ('value' in command ? keyToString(command.value) : '')
 
-/** Takes each scripted route once. */
+/** Returns a route function that uses up the scripted outcomes for each value in order, and then applies proposals after 1 ms. */
 const routes = (script: Record<string, Route[]>) => (value: string) => script[value]?.shift() ?? 1
 
 const codesOf = async (calls: readonly Promise<unknown>[]): Promise<string[]> =>
@@ -66,14 +66,14 @@ describe('at cluster version 4', () => {
     expect(script.sent).toEqual(['a', 'b', 'c'])
   })
 
-  it.each<Route>([50, 'refused', 'unknown'])('keeps the order when the first write takes the route %s', async (route) => {
+  it.each<Route>([50, 'refused', 'unknown'])('keeps the order of writes when the first is delayed (in ms) or fails: %s', async (route) => {
     const { clock, store, script, value } = await setup(4)
     script.route = routes({ a: [route] })
     await clock.settled(Promise.all(['a', 'b', 'c'].map((part) => store.append('k', part))))
     expect(value()).toBe('abc')
   })
 
-  it('continues after a write has timed out, and never applies that one later', async () => {
+  it('continues after a write times out, and never applies the timed-out write later', async () => {
     const { clock, store, script, value } = await setup(4)
     script.route = routes({ b: [500] })
     const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]
@@ -82,7 +82,7 @@ describe('at cluster version 4', () => {
     expect(value()).toBe('ac')
   })
 
-  it('reports a write that timed out behind another as not applied', async () => {
+  it('reports DEADLINE, not OUTCOME_UNKNOWN, for a write that times out behind a slow write', async () => {
     const { clock, store, script, value } = await setup(4)
     script.route = routes({ a: [500] })
     const calls = [store.append('k', 'a'), store.append('k', 'b', { deadlineMs: 100 }), store.append('k', 'c')]
@@ -90,7 +90,7 @@ describe('at cluster version 4', () => {
     expect(value()).toBe('ac')
   })
 
-  it('keeps the order when the session expires', async () => {
+  it('keeps the order of writes when the session expires', async () => {
     const { clock, store, script, value } = await setup(4)
     script.skewMs = 100_000
     script.route = routes({ a: [30], b: [20] })
@@ -100,7 +100,7 @@ describe('at cluster version 4', () => {
     expect(value()).toBe('abcd')
   })
 
-  it('needs a linear number of attempts after an outage', async () => {
+  it('retries 200 writes after an outage with a linear number of attempts', async () => {
     const { clock, store, script } = await setup(4)
     const untilMs = clock.now() + 3000
     script.route = () => (clock.now() < untilMs ? 'refused' : 1)
@@ -109,7 +109,7 @@ describe('at cluster version 4', () => {
   })
 
   const seeds = process.env['BALSA_SEED'] === undefined ? [1, 2, 3, 4, 5, 6] : [Number(process.env['BALSA_SEED'])]
-  it.each(seeds)('applies every kind of write in order over random routes (BALSA_SEED=%i)', async (seed) => {
+  it.each(seeds)('applies every kind of write in order under random delays and failures (BALSA_SEED=%i)', async (seed) => {
     const { clock, store, script, value } = await setup(4, seed)
     const random = new SeededRandom(seed)
     script.route = () => (random.bool(0.8) ? 1 : random.pick<Route>([random.int(300), 'refused', 'unknown', 'lost']))
@@ -137,7 +137,7 @@ describe('at cluster version 4', () => {
 })
 
 describe('below cluster version 4', () => {
-  it('sends the writes of one iteration together, and later ones when those have their results', async () => {
+  it('sends the writes of one event-loop iteration as a batch, and holds later writes until it completes', async () => {
     const { clock, store, script, value } = await setup(3)
     script.route = routes({ a: [100], b: [100] })
     const calls = [store.append('k', 'a'), store.append('k', 'b')]
@@ -149,7 +149,7 @@ describe('below cluster version 4', () => {
     expect(value()).toBe('abc')
   })
 
-  it('keeps the place of a put with a TTL while it grants its lease, or until that fails', async () => {
+  it('holds later writes behind a put with a TTL until its lease grant succeeds or fails', async () => {
     const { clock, store, script, value } = await setup(2)
     await clock.settled(store.put('other', '', { ttlMs: 1000 }))
     const calls = [store.put('k', 'a', { ttlMs: 9000 }), store.append('k', 'b'), store.touch('k', 9000), store.append('k', 'c')]
@@ -167,7 +167,7 @@ describe('below cluster version 4', () => {
     expect(value()).toBe('abc')
   })
 
-  it('never applies a write that timed out after the next batch', async () => {
+  it('never applies a timed-out write once the next batch has been applied', async () => {
     const { clock, store, script, value } = await setup(3)
     script.route = routes({ a: [500] })
     const first = codesOf([store.append('k', 'a', { deadlineMs: 100 })])

@@ -1,18 +1,18 @@
 /**
  * Sends a store's writes in the order of their calls.
  *
- * From cluster version 4, the state machine refuses a write until the one before it has a result or lies below `firstUnanswered`. Writes
- * can therefore be pipelined over any route. A write that the client gives up is applied before the next one or never, because the next
- * one passes it only by raising `firstUnanswered`, which makes it stale.
+ * From cluster version 4, the state machine refuses a write until the previous write has a result or lies below `firstUnanswered`. Writes
+ * can therefore be pipelined through any member. A write that the client abandons is applied before the next write or never: the next write
+ * can skip it only by raising `firstUnanswered`, which makes the abandoned write stale.
  *
- * Older clusters check nothing. For them, the writes of one event-loop iteration leave together, and the next batch waits for their
- * results, so that only a leader change in the middle of a batch can reorder them.
+ * Older clusters do not check the order. For them, the writes of one event-loop iteration are sent as a batch, and the next batch waits for
+ * their results, so that only a leader change in the middle of a batch can reorder writes.
  *
- * After a failure, new writes wait and only the oldest write retries. Each result then lets two more go, so a failure costs a number of
- * attempts that is linear in the writes in flight. The exception is a member that reports a timeout: it still has the proposals, and a
- * retry joins them only until they are applied. All writes then follow the oldest at once, in order, so that none enters the log twice.
+ * After a failure, new writes wait and only the oldest write retries. Each result then releases two more retries, so the number of attempts
+ * stays linear in the writes in flight. A member that reports a timeout is the exception: it still has the proposals, and merges retries
+ * with them only until they are applied. All writes then retry at once, in order, so that none enters the log twice.
  *
- * A full disk refuses only writes that add data. If they kept retrying, the deletes that free space and release locks would never leave.
+ * A full disk refuses only writes that add data. Such writes are failed if they block a delete, which may free space or release a lock.
  */
 import type { BalsaError } from '@balsa/raft'
 import { addsData } from '../../model/adds-data.js'
@@ -27,15 +27,15 @@ import type { Draft, Reservation } from './commands.js'
 import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESULT = 2
-/** Longer than a full leader needs to hand over to a healthy member, and than any delay between retries. */
+/** How long NO_SPACE must persist before writes are failed. It exceeds a full leader's leadership transfer, and any retry delay. */
 const FULL_DISK_GRACE_MS = 2000
 
 interface Write {
   readonly draft: Draft
   readonly bytes: number
-  /** The position among all calls of this store. */
+  /** The write's position in call order. */
   readonly number: number
-  /** `failed`: it waits for its retry delay or, as the oldest write, for a result. `held`: its retry is due, but it is not the oldest. */
+  /** `failed`: waiting for its retry delay or, if oldest, for its retry's result. `held`: due for a retry, but behind older writes. */
   stage: 'waiting' | 'sent' | 'failed' | 'held'
 }
 
@@ -44,24 +44,24 @@ export class WriteQueue {
   readonly #keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>
   readonly #maxInFlight: number
   readonly #waiting = new CallMap<Call, Write>()
-  /** A write has joined the end of `#waiting` that belongs further ahead. */
+  /** Whether `#waiting` is out of order, because a write with a lower number was appended. */
   #needsSorting = false
-  /** In the order of their sequence numbers. All belong to `#session`. */
+  /** The writes that have been sent, in sequence order. All belong to `#session`. */
   readonly #inFlight = new CallMap<Call, Write>()
-  /** How many of them are `failed` or `held`. */
+  /** The number of in-flight writes whose stage is `failed` or `held`. */
   #retrying = 0
-  /** The oldest write has retried after a member's timeout, and no attempt has failed in another way since. */
+  /** True while retries may merge with a member's pending proposals: the oldest write retried after a timeout at that member. */
   #isRejoining = false
   #session: ClientSession | null = null
-  /** Changes only while no write is in flight: the state machine's check relies on the preceding write having passed it too. */
+  /** Whether writes request the order check. Changes only with no write in flight, as the check assumes the previous write had it too. */
   #isOrdered = false
   #isBatchClosed = false
   #nextNumber = 1
-  /** The numbers of the open reservations, lowest first. */
+  /** The write numbers of the unfilled reservations, lowest first. */
   readonly #reserved = new Set<number>()
   /** The number for the next write, while a reservation is being filled. */
   #filling: number | null = null
-  /** When the current run of NO_SPACE refusals began, and when the last one arrived. */
+  /** When the current series of NO_SPACE refusals began. `#fullHeardMs` is when the latest refusal arrived. */
   #fullSinceMs = Number.NEGATIVE_INFINITY
   #fullHeardMs = Number.NEGATIVE_INFINITY
 
@@ -84,7 +84,7 @@ export class WriteQueue {
   }
 
   add(call: Call, draft: Draft, bytes: number): void {
-    // A reservation waits for such grants, so they cannot wait for it.
+    // Grants of key leases go to the front: a reservation waits for them, so queueing them behind it would deadlock.
     const isPreparation = this.#reserved.size > 0 && draft.type === 'leaseGrant' && isKeyLease(draft.lease)
     const number = isPreparation ? 0 : (this.#filling ?? this.#nextNumber++)
     this.#needsSorting ||= isPreparation || this.#filling !== null
@@ -111,7 +111,7 @@ export class WriteQueue {
     }
   }
 
-  /** Returns the bytes that the call held, or null if it is not in this queue. */
+  /** Removes the call and returns its size in bytes, or null if it is not in this queue. */
   remove(call: Call): number | null {
     const write = this.#inFlight.remove(call) ?? this.#waiting.remove(call)
     if (write === undefined) return null
@@ -120,7 +120,7 @@ export class WriteQueue {
     return write.bytes
   }
 
-  /** Takes back a write that its expired session has certainly not applied. */
+  /** Moves a write back to the waiting queue, after its session expired without applying it. */
   requeue(call: Call): void {
     const write = this.#inFlight.remove(call)
     if (write === undefined) return
@@ -129,7 +129,7 @@ export class WriteQueue {
     this.#needsSorting = true
   }
 
-  /** Why a waiting write has not been sent. */
+  /** Returns the error that keeps a waiting write from being sent, or null. */
   blockedBy(call: Call): BalsaError | null {
     return this.#waiting.get(call) !== undefined ? (this.#oldest?.lastError ?? this.#keeper.lastError) : null
   }
@@ -150,7 +150,7 @@ export class WriteQueue {
     if (this.#isRejoining) this.#release(Number.POSITIVE_INFINITY, timedOutAtMember)
   }
 
-  /** Sends what may be sent now. `hasProgressed`: the cluster has just responded to a write. */
+  /** Sends all retries and waiting writes that may be sent now. `hasProgressed` means that the cluster has just responded to a write. */
   pump(hasProgressed = false): void {
     if (this.#retrying > 0) this.#release(hasProgressed ? RETRIES_PER_RESULT : 0)
     if (this.#retrying > 0 || this.#waiting.size === 0) return
@@ -185,7 +185,7 @@ export class WriteQueue {
     if (backend.checksOrder === false) clock.defer(() => (this.#isBatchClosed = !this.#isOrdered))
   }
 
-  /** If the disk stays full, fails the writes that add data and precede one that does not. */
+  /** If the disk stays full, fails each write that adds data and is queued ahead of a write that adds none, such as a delete. */
   #failWritesBlockingDeletes(refusal: BalsaError): void {
     const nowMs = this.#environment.clock.now()
     if (nowMs - this.#fullHeardMs > FULL_DISK_GRACE_MS) this.#fullSinceMs = nowMs
@@ -209,7 +209,7 @@ export class WriteQueue {
     for (const { key, value } of writes.sort((a, b) => a.value.number - b.value.number)) this.#waiting.add(key, value)
   }
 
-  /** Retries the oldest write if it is held, and up to `limit` others, none ahead of one that waits for its delay or may not retry. */
+  /** Retries the oldest write if held, then up to `limit` other held writes in order. Stops at a `failed` write or if `mayRetry` fails. */
   #release(limit: number, mayRetry: (call: Call) => boolean = () => true): void {
     const oldest = this.#oldest
     let left = limit
@@ -231,7 +231,7 @@ export class WriteQueue {
   #retryOldest(call: Call, write: Write): void {
     this.#setStage(write, 'failed')
     this.#isRejoining = timedOutAtMember(call)
-    // Otherwise the bytes stay the same, so that a member can match the retry with its pending proposal.
+    // Re-encode only after OUT_OF_ORDER. Other retries keep their bytes, so that a member can match them with its pending proposal.
     if (call.lastError?.code !== 'OUT_OF_ORDER' || call.stamp === null) return call.retry()
     call.retry(this.#request(write, call.stamp.session, call.stamp.sequence))
   }
@@ -249,5 +249,5 @@ export class WriteQueue {
 
 const isRetrying = (stage: Write['stage']): boolean => stage === 'failed' || stage === 'held'
 
-/** A lost connection gives the same code, with a cause. */
+/** Whether the member itself reported a timeout. A lost connection also gives OUTCOME_UNKNOWN, but with a cause. */
 const timedOutAtMember = ({ lastError }: Call): boolean => lastError?.code === 'OUTCOME_UNKNOWN' && lastError.cause === undefined

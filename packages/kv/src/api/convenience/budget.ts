@@ -46,7 +46,7 @@ export class Budget {
     })
   }
 
-  /** Exponential backoff with full jitter. */
+  /** Waits before a retry, using exponential backoff with full jitter. */
   backOff(): Promise<void> {
     const delayMs = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** this.#retries++) * this.#environment.random.next()
     return this.wait((waiting) => waiting.pause(delayMs))

@@ -12,7 +12,7 @@ import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, 
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import { writeWithGrantedLeases } from './granted-expiry.js'
 
-/** `lease` is reported only for a put with a condition. */
+/** Puts a key with a TTL. The returned `lease` is 0n for a plain put, and the key's lease for a put that needs a transaction. */
 export async function expiringPut(
   environment: ConvenienceEnvironment,
   givenKey: BytesLike,
@@ -49,7 +49,7 @@ export async function expiringTransaction(environment: ConvenienceEnvironment, t
   return toTransactionResult(await write(environment, 'transaction', options, () => txn), txn)
 }
 
-/** `shortcut` is a cheaper command with the same effect as the transaction. */
+/** Sends the transaction, or the cheaper equivalent `shortcut`. On clusters without key expiry, grants the leases first. */
 async function write(
   environment: ConvenienceEnvironment,
   call: 'put' | 'touch' | 'transaction',

@@ -11,7 +11,7 @@ export function toKeys(keys: readonly BytesLike[]): Uint8Array[] {
   return Array.from(keys, toKey)
 }
 
-/** Reads in transactions that are as large as the server allows. The first one fixes the revision for the rest. */
+/** Reads the keys in transactions as large as the server allows. Later transactions read at the revision of the first. */
 export async function getMany(
   environment: ConvenienceEnvironment,
   given: readonly BytesLike[],

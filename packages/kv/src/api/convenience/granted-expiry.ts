@@ -6,7 +6,7 @@ import type { PutOperation, Txn, TxnOperation } from '../../model/txn.js'
 import type { Reservation } from '../calls/commands.js'
 import { type Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 
-/** With a longer TTL, the replaced lease is revoked. Otherwise a key that is rewritten often would pile up empty leases. */
+/** A put with a TTL above this revokes the key's previous lease. Otherwise a key that is rewritten often would pile up empty leases. */
 const MAX_ORPHAN_TTL_MS = 60_000
 
 /** Grants a lease for each put that has a TTL, and runs the transaction with those leases. */
@@ -49,7 +49,7 @@ async function grantAndWrite(environment: ConvenienceEnvironment, txn: Txn, budg
       return result
     } catch (error) {
       if (error instanceof BalsaError && error.family === 'refused') unused.push(...granted)
-      // A lease that was granted here may have expired before the put. If none has, the missing lease is the caller's.
+      // Retry LEASE_NOT_FOUND if a lease granted above expired before the put. If all still exist, the missing lease is the caller's.
       if (!hasCode(error, 'LEASE_NOT_FOUND') || (await allExist(environment, granted, budget))) throw error
     } finally {
       for (const lease of unused) void revokeIfEmpty(environment, lease)
@@ -94,9 +94,9 @@ async function leaseOf({ store }: ConvenienceEnvironment, key: Uint8Array, budge
 async function revokeIfEmpty({ store }: ConvenienceEnvironment, lease: bigint): Promise<void> {
   if (!isKeyLease(lease)) return
   try {
-    // The application may have attached other keys to it.
+    // Revoke the lease only if it has no keys, because the application may have attached other keys to it.
     if ((await store.leaseInfo(lease, { keys: true }))?.keys.length === 0) await store.revokeLease(lease)
   } catch {
-    // The lease still expires by itself.
+    // Ignore the error: the lease still expires by itself.
   }
 }

@@ -47,7 +47,7 @@ export function stringify(value: unknown): string {
   }
 }
 
-/** JSON.stringify would silently drop these, or write them as null or {}. */
+/** A JSON.stringify replacer that throws for values which would be silently dropped, or written as null or {}. */
 function refuseLoss(name: string, value: unknown): unknown {
   const kind = Object.prototype.toString.call(value).slice('[object '.length, -1)
   const isLost = typeof value === 'number' ? !Number.isFinite(value) : /^(Map|Set|Promise|Symbol|RegExp|\w*Function)$/.test(kind)

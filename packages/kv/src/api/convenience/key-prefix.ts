@@ -42,7 +42,7 @@ export class KeyPrefix {
     return this.join(toKey(key))
   }
 
-  /** No selection includes the key that equals the prefix: its name inside the namespace would be empty. */
+  /** Adds the prefix to a selection. The result excludes the key that equals the prefix, whose name in the namespace would be empty. */
   selection(selection: Selection): Selection {
     if (isSingle(selection)) return this.key(selection)
     const { key, rangeEnd } = toKeyRange(selection)
@@ -68,7 +68,7 @@ export class KeyPrefix {
     return key.slice(this.#bytes.length)
   }
 
-  /** Passes null and bare metadata through. */
+  /** Strips the prefix from the key of a KeyValue. Returns null and plain metadata unchanged. */
   entry<Entry>(entry: Entry): Entry {
     return entry instanceof KeyValue
       ? (new KeyValue(this.strip(entry.key), entry.value, entry, entry.revision, entry.ageMs) as Entry)
@@ -97,7 +97,7 @@ export class KeyPrefix {
     return stripped.type === 'put' ? { ...stripped, entry: this.entry(stripped.entry) } : stripped
   }
 
-  /** Leaves out the keys outside the prefix. */
+  /** Returns the keys that are inside the prefix, with the prefix stripped. */
   keys(keys: readonly Uint8Array[]): Uint8Array[] {
     const inside = keys.filter((key) => key.length > this.#bytes.length && this.#bytes.every((byte, at) => key[at] === byte))
     return inside.map((key) => this.strip(key))

@@ -1,4 +1,4 @@
-/** Unlike an async generator, this starts its source at once and passes on `return` while a `next` is pending, as a watch needs. */
+/** Maps an async iterable. Unlike an async generator, it starts its source at once and forwards `return` during a pending `next`. */
 export const mapIterable = <From, To>(source: () => AsyncIterable<From>, map: (item: From) => To): AsyncIterable<To> => ({
   [Symbol.asyncIterator]() {
     const iterator = source()[Symbol.asyncIterator]()

@@ -48,7 +48,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
         ),
       ),
     async transaction(transaction, options) {
-      // Rejects a malformed transaction before its parts are touched.
+      // Validate the transaction first, because adding the prefix assumes that it is well formed.
       toTxn(transaction)
       return prefix.results(await store.transaction(prefix.transaction(transaction), options))
     },
@@ -68,7 +68,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
 }
 
 function coordinationOf(store: Coordination, prefix: KeyPrefix): Coordination {
-  // Only `key` changes. The fence keeps the full key, so that it protects writes through any view of the store.
+  // Strip the prefix from `key` only. The fence keeps the full key, so that it works in any namespace of the store.
   const stripKey = <Holder extends { readonly key: Uint8Array }>(holder: Holder): Holder =>
     Object.assign(holder, { key: prefix.strip(holder.key) })
   return {
@@ -90,7 +90,7 @@ function coordinationOf(store: Coordination, prefix: KeyPrefix): Coordination {
   }
 }
 
-/** Anything that is not a function passes through, for the store to reject. */
+/** Wraps `run` so that its argument goes through `map`. A non-function is returned unchanged, for the store to reject. */
 function mapArgument<Argument, Result>(run: (argument: Argument) => Result, map: (argument: Argument) => Argument): typeof run {
   return typeof run === 'function' ? (argument) => run(map(argument)) : run
 }

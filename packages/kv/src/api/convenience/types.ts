@@ -95,7 +95,7 @@ export interface Store extends KeyValueStore, Jobs {
   json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T>
 }
 
-/** The keys under one prefix. Close the store that it came from. */
+/** A view of the keys under one prefix. It has no `close`: close the store that it came from. */
 export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
 
 /**

@@ -20,10 +20,10 @@ interface Update {
 
 const CONFLICT = Symbol('conflict')
 
-/** Read-modify-write calls. */
+/** Implements `update` and `increment`. */
 export class Updates {
   readonly #environment: ConvenienceEnvironment
-  /** The end of the queue of each contended key. Without it, n concurrent updates of one client take about n * n / 2 attempts. */
+  /** The tail of each contended key's update queue. Without queueing, n concurrent updates take about n * n / 2 attempts. */
   readonly #queues = new Map<string, Promise<unknown>>()
 
   constructor(environment: ConvenienceEnvironment) {
@@ -50,7 +50,7 @@ export class Updates {
       const draft = { type: 'increment', stamp: null, key, by, ttlMs } as const
       return await this.#environment.commands.write('increment', budget.remaining(), incrementResult, () => draft)
     } catch (error) {
-      // The last two are refusals without detail. The fallback reads the value, and can say what is wrong with it.
+      // Fall back to compare-and-swap. INVALID and TOO_LARGE fall back too, because reading the value gives a more precise error.
       if (!hasCode(error, 'FEATURE_UNAVAILABLE', 'UNSUPPORTED', 'INVALID', 'TOO_LARGE')) throw error
     }
     const updater: Updater = (current) => String(sumOf(current, by))
@@ -62,7 +62,7 @@ export class Updates {
     const name = keyToString(update.key)
     const before = this.#queues.get(name)
     const result = update.budget.wait(() => before).then(() => this.#retry(update))
-    // An update that gives up early must not let those behind it overtake the one that is running.
+    // The next update waits for `before` too, so that it cannot overtake a running update when this update gives up early.
     const end: Promise<unknown> = Promise.allSettled([before, result]).then(
       () => this.#queues.get(name) === end && this.#queues.delete(name),
     )

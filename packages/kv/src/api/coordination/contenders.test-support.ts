@@ -29,7 +29,7 @@ export class OneLog {
   readonly machine = new KvStateMachine({ clock: this.clock })
   readonly random: SeededRandom
   readonly commands: Command['type'][] = []
-  /** `silent`: no responses. `refuses`: every request gets NO_LEADER. `away`: the same, and cluster time stands still. */
+  /** `silent`: no responses. `refuses`: every request gets NO_LEADER. `away`: like `refuses`, and cluster time stands still. */
   fault: 'silent' | 'refuses' | 'away' | null = null
   #awayMs = 0
 
@@ -87,9 +87,9 @@ export class Process implements EmbeddedReplica {
   readonly leases: CoordinationEnvironment['leases'] = new Set()
   isClosing = false
   readonly watches: WatchHub
-  /** Its watches have the same latency as its calls, and deliver nothing while the process is paused or partitioned. */
+  /** The process's store. Watches have the same latency as calls, and deliver nothing while the process is paused or partitioned. */
   readonly store: KeyValueStore
-  /** The number of range reads that it has made. */
+  /** The number of range reads that this process has made. */
   ranges = 0
   /** Whether this process is partitioned from the cluster. */
   cutOff = false
@@ -126,7 +126,7 @@ export class Process implements EmbeddedReplica {
     this.#paused ??= []
   }
 
-  /** Runs the deferred timers and responses at once. */
+  /** Ends the pause, and runs the timers and responses that it delayed. */
   resume(): void {
     const waiting = this.#paused ?? []
     this.#paused = null

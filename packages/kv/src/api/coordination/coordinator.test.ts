@@ -19,7 +19,6 @@ function setup(count: number) {
   return { log, contenders: Array.from({ length: count }, () => new Contender(log)) }
 }
 
-/** Returns the first two contenders. */
 function pair(contenders: readonly Contender[]): readonly [Contender, Contender] {
   const [first, second] = contenders
   if (first === undefined || second === undefined) throw new Error('two are needed')
@@ -31,7 +30,7 @@ function refuseOnce({ store }: Contender, call: 'range' | 'revokeLease'): void {
 }
 
 describe('a lock', () => {
-  it('has one holder at a time, in arrival order, and a release wakes only one waiter', async () => {
+  it('grants a lock to one holder at a time in arrival order, and wakes only one waiter per release', async () => {
     const { log, contenders } = setup(8)
     const order: number[] = []
     const tokens: number[] = []
@@ -59,7 +58,7 @@ describe('a lock', () => {
     expect(log.keys('jobs/')).toEqual([])
   })
 
-  it("uses etcd's key format: name, slash, lease id in hexadecimal", async () => {
+  it("names a lock's key as etcd does: name, slash, lease id in hexadecimal", async () => {
     const { log, contenders } = setup(1)
     const held = await log.run(contenders[0]?.coordinator.lock('a/b', { value: 'me' }) ?? Promise.reject(new Error('none')))
     const [lease] = log.machine.query({ type: 'leases', from: 0n }).leases
@@ -67,7 +66,7 @@ describe('a lock', () => {
     expect(held.fence).toEqual({ key: held.key, createRevision: held.fencingToken })
   })
 
-  it('is lost by a holder that pauses too long, which sees this on waking and has its fenced writes refused', async () => {
+  it("takes the lock from a holder that pauses too long, and refuses that holder's fenced writes", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs', { ttlMs: 2000 }))
@@ -88,7 +87,7 @@ describe('a lock', () => {
     expect((await log.run(second.store.get('result')))?.text()).toBe('second')
   })
 
-  it('leaves the queue on abort, deadline or waitMs', async () => {
+  it("removes a waiter from the lock's queue on abort, deadline or waitMs", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -119,7 +118,7 @@ describe('a lock', () => {
     expect(await log.run(waiting, 5500)).toBe('DEADLINE')
   })
 
-  it('keeps waiting through cluster faults, and requeues after losing its place', async () => {
+  it('keeps a waiter waiting through cluster faults, and requeues it after its lease expires', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs', { ttlMs: 60_000 }))
@@ -139,7 +138,7 @@ describe('a lock', () => {
     expect(next.isHeld).toBe(true)
   })
 
-  it("keeps the arrival order through an outage longer than a call's deadline", async () => {
+  it("keeps the order of waiters through an outage longer than a call's deadline", async () => {
     const { log, contenders } = setup(3)
     const [holder, ...waiters] = contenders
     const held = await log.run(holder?.coordinator.lock('jobs') ?? Promise.reject(new Error('none')))
@@ -156,7 +155,7 @@ describe('a lock', () => {
     expect(order).toEqual([0])
   })
 
-  it('is free right after an outage during which its holder released it', async () => {
+  it('frees a lock right after an outage if its holder released it during the outage', async () => {
     const { log, contenders } = setup(3)
     const [holder, waiter, other] = contenders as [Contender, Contender, Contender]
     const held = await log.run(holder.coordinator.lock('jobs', { ttlMs: 20_000 }))
@@ -171,7 +170,7 @@ describe('a lock', () => {
     await log.run(other.coordinator.lock('jobs'), 1000)
   })
 
-  it('is freed even if the first revocation has an unknown outcome', async () => {
+  it('frees a lock even if the first lease revocation has an unknown outcome', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -182,7 +181,7 @@ describe('a lock', () => {
     await log.run(second.coordinator.lock('jobs'), 500)
   })
 
-  it('is freed soon even if the revocation is first rejected with OVERLOADED', async () => {
+  it('frees a lock promptly even if the first lease revocation is rejected with OVERLOADED', async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -191,7 +190,7 @@ describe('a lock', () => {
     await log.run(second.coordinator.lock('jobs'), 500)
   })
 
-  it('notices its deleted key even if the check is first rejected with OVERLOADED', async () => {
+  it("detects that a lock's key was deleted, even if the first read is rejected with OVERLOADED", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -208,7 +207,7 @@ describe('a lock', () => {
     await log.until(() => held.signal.aborted, 200)
   })
 
-  it('notices its deleted key even if the history was compacted while it waited', async () => {
+  it("detects that a lock's key was deleted, even if history was compacted while the holder waited", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     const held = await log.run(first.coordinator.lock('jobs'))
@@ -225,7 +224,7 @@ describe('a lock', () => {
     await log.until(() => next.signal.aborted, 200)
   })
 
-  it('says in a deadline error whether it waited for the holder or for the cluster', async () => {
+  it("says in a lock's DEADLINE error whether the call waited for the holder or for the cluster", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
     await log.run(first.coordinator.lock('jobs'))
@@ -236,7 +235,7 @@ describe('a lock', () => {
     await expect(log.run(second.coordinator.lock('free', { deadlineMs: 500 }))).rejects.toThrow('waiting for the cluster')
   })
 
-  it('fails at once on a permission error, a full store or a corruption alarm', async () => {
+  it('fails `lock` and `lead` at once on a permission error, a full store or a corruption alarm', async () => {
     const refusals = (['PERMISSION_DENIED', 'UNAUTHENTICATED', 'NO_SPACE', 'CORRUPT_ALARM'] as const).map((code) => refusalError(code))
     const ofEtcd = new BalsaError('OUTCOME_UNKNOWN', 'as its interface has it', { cause: refusalError('NO_SPACE') })
     for (const error of [...refusals, ofEtcd]) {
@@ -249,7 +248,7 @@ describe('a lock', () => {
     }
   })
 
-  it('ignores other keys under its name, and locks with longer names', async () => {
+  it("ignores unrelated keys under a lock's name, and the keys of locks with longer names", async () => {
     const { log, contenders } = setup(3)
     const [first, second] = pair(contenders)
     for (let at = 0; at < 20; at++) await log.run(first.store.put(`jobs/${at}`, 'a key of a user'))
@@ -263,7 +262,7 @@ describe('a lock', () => {
     await log.run(longer.release())
   })
 
-  it('rejects an invalid name', async () => {
+  it('rejects an invalid lock name', async () => {
     const { contenders } = setup(1)
     expect(await rejected(contenders[0]?.coordinator.lock('\ud800') ?? Promise.resolve())).toBe('INVALID')
   })
@@ -287,7 +286,7 @@ function observe({ coordinator }: Contender): { readonly seen: readonly string[]
 }
 
 describe('an election', () => {
-  it('shows observers each leader, proclamation and vacancy', async () => {
+  it('reports each new leader, changed leader value and vacancy to observers', async () => {
     const { log, contenders } = setup(3)
     const [first] = pair(contenders)
     const [second, third] = pair(contenders.slice(1))
@@ -326,7 +325,7 @@ describe('an election', () => {
     expect([leader?.createRevision, leader?.value.length]).toEqual([fencingToken, large.length])
   })
 
-  it('starts observing after an outage of any length', async () => {
+  it('reports the first state to an observer that started during a long outage', async () => {
     const { log, contenders } = setup(1)
     const [observer] = contenders as [Contender]
     log.fault = 'refuses'
@@ -356,7 +355,7 @@ describe('an election', () => {
   })
 })
 
-describe('lead', () => {
+describe('Coordinator.lead', () => {
   it("returns the body's result, and lets the next candidate lead at once", async () => {
     const { log, contenders } = setup(2)
     const [first, second] = pair(contenders)
@@ -394,7 +393,7 @@ describe('lead', () => {
         throw new BalsaError('OUTCOME_UNKNOWN', 'aborted', { cause: new BalsaError('ABORTED', 'aborted', { cause: signal.reason }) })
       },
     ],
-  ])("returns undefined when the body throws its signal's reason: %s", async (_, end) => {
+  ])("returns undefined when the body throws its signal's abort reason %s", async (_, end) => {
     const { log, contenders } = setup(1)
     const [{ coordinator }] = contenders as [Contender]
     const controller = new AbortController()
@@ -447,7 +446,7 @@ describe('lead', () => {
     expect(await log.run(leading)).toBe(2)
   })
 
-  it('rethrows FENCED if the fence belongs to another lock', async () => {
+  it("rethrows the body's FENCED error if the fence belongs to another lock", async () => {
     const { log, contenders } = setup(1)
     const [{ store, coordinator }] = contenders as [Contender]
     const fence = { key: Uint8Array.of(1), createRevision: 1 }
@@ -481,7 +480,7 @@ describe('lead', () => {
 })
 
 describe('closing a store', () => {
-  it('ends its elections, and resigns as soon as the leading body returns', async () => {
+  it("ends campaigns on close, and resigns as soon as the leader's body returns", async () => {
     const { log, contenders } = setup(3)
     const [{ store }, other] = pair(contenders)
     let end = (): void => undefined
@@ -506,7 +505,7 @@ describe('closing a store', () => {
     expect(await rejected(store.lead('boss', async () => 'late'))).toBe('STOPPED')
   })
 
-  it('ends the loop of an observer', async () => {
+  it("ends an observer's loop when the store closes", async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     const seen: unknown[] = []
@@ -522,7 +521,7 @@ describe('closing a store', () => {
     expect(await rejected(store.election('boss').observe()[Symbol.asyncIterator]().next())).toBe('STOPPED')
   })
 
-  it("revokes leases at once, and locks after their holders' grace period", async () => {
+  it("revokes leases at once on close, and locks after their holders' grace period", async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     const lease = await log.run(store.lease(60_000))
@@ -542,7 +541,7 @@ describe('closing a store', () => {
     expect(log.keys('long/').length).toBe(1)
   })
 
-  it('finishes as soon as the holder releases its lock, and rejects waiters with STOPPED', async () => {
+  it('finishes closing as soon as the holder releases its lock, and rejects waiters with STOPPED', async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     const held = await log.run(store.lock('job'))
@@ -554,7 +553,7 @@ describe('closing a store', () => {
     expect(await log.run(waiting)).toBe('STOPPED')
   })
 
-  it('revokes leases despite a slow read, and waits only for reads that finish in time', async () => {
+  it('revokes leases on close despite a slow read, and stops reads that do not finish in time', async () => {
     const { log, contenders } = setup(1)
     const [first] = contenders as [Contender]
     const lease = await log.run(first.store.lease(60_000))
@@ -568,7 +567,7 @@ describe('closing a store', () => {
     expect([log.keys('here'), await Promise.all(reads)]).toEqual([[], ['resolved', 'STOPPED']])
   })
 
-  it('finishes even if the cluster does not respond', async () => {
+  it('finishes closing even if the cluster does not respond', async () => {
     const { log, contenders } = setup(1)
     const [{ store }] = contenders as [Contender]
     await log.run(store.lock('job'))

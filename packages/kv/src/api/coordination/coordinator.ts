@@ -7,13 +7,15 @@ import { isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQu
 import type { CampaignOptions, Coordination, Election, Held, Lead, Leadership, LeadOptions, Lease, LockOptions } from './types.js'
 import { Waiting } from './waiting.js'
 
-/** Bounds the walk along `cause`, because an application's errors may form a cycle. */
+/** The maximum depth to which `cause` is followed, because an application's errors may form a cycle. */
 const MAX_CAUSES = 10
 const WATCH_AGAIN_MS = 200
-/** Most locks are released sooner and need no watch. A later watch misses nothing, because it starts at the key's revision. */
+/**
+ * The delay before a holder watches its own key. Most locks are released sooner. The watch starts at the key's revision, so it misses
+ * nothing.
+ */
 const WATCH_AFTER_MS = 100
 
-/** Leases, locks and elections over any store. */
 export class Coordinator implements Coordination {
   readonly #environment: CoordinationEnvironment
 
@@ -26,14 +28,14 @@ export class Coordinator implements Coordination {
   async close(idle: () => Promise<void>): Promise<void> {
     const { leases } = this.#environment
     this.#environment.isClosing = true
-    // Repeat for leases whose grants were in flight.
+    // Repeat, because grants that were in flight may have added leases.
     do {
       const ended = idle()
       await Promise.all([ended, ...[...leases].map((lease) => lease.close(ended))])
     } while (leases.size > 0)
   }
 
-  /** Renews all leases ahead of time, so that their holders soon learn whether the cluster still has them. */
+  /** Renews all leases now, so that their holders soon learn whether the cluster still has them. */
   renewLeases(): void {
     for (const lease of this.#environment.leases) lease.renewNow?.()
   }
@@ -58,7 +60,7 @@ export class Coordinator implements Coordination {
 
   async lead<Result>(name: BytesLike, body: (lead: Lead) => Promise<Result>, options: LeadOptions = {}): Promise<Result | undefined> {
     checkCall('lead', options)
-    // Check now, because the election may be won days later.
+    // Validate `body` now instead of at its first call, because the election may be won days later.
     if (typeof body !== 'function') throw new BalsaError('INVALID', 'lead: the second argument must be the function to run while leading')
     const { signal, value = '', ttlMs } = options
     const environment = this.#environment
@@ -78,7 +80,7 @@ export class Coordinator implements Coordination {
         const result = await body(leadOf(leadership, waiting.signal))
         if (leadership.isHeld || signal?.aborted === true || environment.isClosing) return result
       } catch (error) {
-        // A fenced write can notice the deleted key before the watch does. The fence may also belong to another lock.
+        // FENCED may mean that our key was deleted before the watch noticed, or may concern another lock. Read the key to find out.
         if (error instanceof BalsaError && error.code === 'FENCED') await leadership.checkKey(waiting.signal).catch(() => undefined)
         if (leadership.isHeld && !isAbort(error, waiting.signal)) throw error
         // The body was aborted, or it failed after the leadership was lost: ignore the error.
@@ -91,7 +93,7 @@ export class Coordinator implements Coordination {
   }
 }
 
-/** `lead` and `observe` end quietly when the store closes, but must throw if they are called after that. */
+/** Throws STOPPED if the store is closing. A running `lead` or `observe` ends quietly on close, but a new call must throw. */
 function requireOpen({ isClosing }: CoordinationEnvironment): void {
   if (isClosing) throw new BalsaError('STOPPED', 'the store is closed')
 }
@@ -126,7 +128,7 @@ function leadOf(leadership: Leadership, signal: AbortSignal): Lead {
 }
 
 class HeldPlace implements Leadership {
-  /** For the application only: a namespace strips its prefix from it. The fence has the full key. */
+  /** The key as the application sees it: a namespace strips its prefix. Internal code uses `fence.key`, the full key. */
   readonly key: Uint8Array
   readonly fencingToken: number
   readonly fence: Fence
@@ -177,13 +179,13 @@ class HeldPlace implements Leadership {
   async #watchOwnKey(): Promise<void> {
     const { signal } = this
     const waiting = new Waiting(this.#environment.clock, 'holding', { signal })
-    // After a long wait the key's revision may be compacted. The watch then resumes from the revision of the check.
+    // After a long wait, the key's revision may be compacted. The watch then resumes from the revision that `checkKey` read.
     for (let revision = this.fencingToken; !signal.aborted; ) {
       try {
         await untilDeleted(this.#environment, this.fence, revision, signal)
         if (!signal.aborted) revision = await this.checkKey(signal)
       } catch (error) {
-        // After a permanent error, only the keep-alives detect a loss.
+        // Stop watching after a permanent error. From then on, only the lease's keep-alives detect that the lock is lost.
         if (!(error instanceof BalsaError && TRANSIENT.has(error.code))) break
         await waiting.pause(WATCH_AGAIN_MS)
       }
@@ -225,9 +227,9 @@ class QueueElection implements Election {
     let isVacant = false
     try {
       for (;;) {
-        // No deadline: like a watch, this waits through outages.
+        // Read without a deadline, so that the observer waits through outages as a watch does.
         const { leader, revision } = await this.#first({ ...options, deadlineMs: Number.POSITIVE_INFINITY })
-        // A write to an unrelated key under the name must not report the vacancy again.
+        // Report a vacancy only once: a write to an unrelated key under the election's name also wakes this loop.
         if (leader !== null || !isVacant) yield leader
         isVacant = leader === null
         const watched = leader === null ? { prefix: this.#prefix } : leader.key

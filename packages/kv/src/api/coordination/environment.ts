@@ -7,12 +7,11 @@ export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | '
 /** The dependencies of leases, locks and elections. `random` jitters retries and picks lease ids. */
 export interface CoordinationEnvironment {
   readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'>
-  /** Without it, locks use only the calls of `store`. */
+  /** Sends the single lock command. If absent, locks use only the calls of `store`. */
   readonly commands?: Commands | undefined
   readonly clock: Clock
   readonly random: Random
   /** The leases that this store is renewing. */
   readonly leases: Set<{ close(idle: Promise<void>): Promise<void>; renewNow?(): void; abort?(reason: BalsaError): void }>
-  /** The store is closing, or closed. */
   isClosing: boolean
 }

@@ -14,7 +14,7 @@ async function setup(ttlMs = 3000, rate = 1) {
 const codeOf = (reason: unknown): unknown => (reason instanceof BalsaError ? reason.code : reason)
 
 describe('a lease', () => {
-  it('renews itself until it is released, and is then revoked', async () => {
+  it('renews a lease until it is released, and then revokes it', async () => {
     const { log, lease, existsInCluster } = await setup()
     await log.pass(60_000)
     expect([lease.signal.aborted, existsInCluster()]).toEqual([false, true])
@@ -28,21 +28,20 @@ describe('a lease', () => {
 
   for (const fault of ['silent', 'refuses'] as const) {
     for (const rate of [0.95, 1, 1.05]) {
-      it(`aborts before the cluster can expire it (fault: ${fault}, clock rate: ${rate})`, async () => {
+      it(`aborts a lease's signal before the cluster can expire it (fault: ${fault}, clock rate: ${rate})`, async () => {
         const { log, lease, existsInCluster } = await setup(3000, rate)
         await log.pass(2500)
         log.fault = fault
         await log.until(() => lease.signal.aborted, 4000)
         log.fault = null
         await log.pass(0)
-        // The cluster still has the lease.
         expect(existsInCluster()).toBe(true)
         expect(codeOf(lease.signal.reason)).toBe('LEASE_LOST')
       })
     }
   }
 
-  it('survives short faults', async () => {
+  it('keeps a lease alive through short outages', async () => {
     const { log, lease } = await setup()
     for (let round = 0; round < 5; round++) {
       log.fault = round % 2 === 0 ? 'silent' : 'refuses'
@@ -53,7 +52,7 @@ describe('a lease', () => {
     expect(lease.signal.aborted).toBe(false)
   })
 
-  it('reports its loss right after a pause, before any timer has run', async () => {
+  it('reports a lost lease right after a process pause, before any timer has run', async () => {
     const { log, process, lease } = await setup()
     process.pause()
     await log.pass(10_000)
@@ -65,7 +64,7 @@ describe('a lease', () => {
     expect(lease.remainingMs).toBe(0)
   })
 
-  it('aborts soon after another client revokes it, and at once when the store closes', async () => {
+  it("aborts a lease's signal soon after another client revokes it, and at once when the store closes", async () => {
     const { log, process, lease } = await setup()
     const other = new Process(log)
     await log.run(other.store.revokeLease(lease.id))

@@ -4,16 +4,16 @@ import type { CoordinationEnvironment, LeaseCalls } from './environment.js'
 import type { Lease } from './types.js'
 import { settledWithin } from './waiting.js'
 
-/** The share of the TTL that a holder gives up, to allow for clock drift and for stopping the protected work. */
+/** The holder treats its lease as lost this fraction of the TTL early, to allow for clock drift and for stopping its work. */
 const MARGIN_SHARE = 0.1
-/** The interval between keep-alives, as a share of the TTL. */
+/** The interval between keep-alives, as a fraction of the TTL. */
 const RENEW_SHARE = 1 / 3
-/** The delay after a failed keep-alive, as a share of the TTL. */
+/** The delay after a failed keep-alive, as a fraction of the TTL. */
 const RETRY_SHARE = 1 / 20
-/** The timeout of one keep-alive, as a share of the TTL. It is then sent again, because it may have been lost. */
+/** The timeout of one keep-alive, as a fraction of the TTL. A keep-alive that times out is sent again. */
 const TIMEOUT_SHARE = 1 / 4
 
-/** The longest that a closing store waits for a lock's holder. */
+/** The maximum time that a closing store waits for a holder to release its lock. */
 const LONGEST_STOP_MS = 2000
 /** The longest that `release` waits: enough for a leader change, and less than the usual grace period of a terminating process. */
 const RELEASING_MS = 3000
@@ -30,13 +30,13 @@ export class KeptLease implements Lease {
   readonly ttlMs: number
   readonly #store: LeaseCalls
   readonly #clock: Clock
-  /** The signal and its reason are created on first use: they would be a tenth of the cost of a lock whose holder never asks. */
+  /** Created on first use of `signal`. A signal and its abort reason would be a tenth of the cost of a lock that never uses them. */
   #controller: AbortController | null = null
-  /** Null until the lease has ended. */
+  /** Creates the signal's abort reason. Null until the lease has ended. */
   #reason: (() => BalsaError) | null = null
   #holderTimer: Timer | null = null
   readonly #leases: CoordinationEnvironment['leases']
-  /** A lock's holder gets a grace period when the store closes. */
+  /** Whether the lease backs a lock. A lock's holder gets a grace period when the store closes. */
   readonly #isLock: boolean
   /** The lease cannot expire before this time, although it can be revoked. */
   #certainUntilMs: number
@@ -45,7 +45,7 @@ export class KeptLease implements Lease {
   #releasing: Promise<void> | null = null
   #onRelease = (): void => undefined
 
-  /** `sentMs` is when the grant was sent: the cluster counts from a later moment. */
+  /** `sentMs` is when the grant request was sent. Counting the TTL from then is safe, because the cluster starts counting later. */
   constructor({ store, clock, leases }: CoordinationEnvironment, id: bigint, ttlMs: number, sentMs: number, isLock: boolean) {
     this.#store = store
     this.#clock = clock
@@ -71,7 +71,7 @@ export class KeptLease implements Lease {
     return this.#controller.signal
   }
 
-  /** Calls `callback` after the delay, unless the lease ends first. For one caller. */
+  /** Calls `callback` after the delay, unless the lease ends first. Call this only once per lease. */
   whenHeldFor(delayMs: number, callback: () => void): void {
     if (this.#reason === null) this.#holderTimer = this.#clock.setTimer(delayMs, callback)
   }
@@ -147,8 +147,8 @@ export class KeptLease implements Lease {
   }
 
   /**
-   * Retries without a time limit. Cluster time can stand still during an outage, and afterwards waiters would wait for the rest of the TTL
-   * although the lock has no holder.
+   * Revokes the lease, retrying without a time limit. Expiry is no substitute: cluster time can stand still during an outage, so waiters
+   * would afterwards wait out the rest of the TTL although the lock has no holder.
    */
   async #revoke(): Promise<void> {
     for (;;) {
@@ -156,7 +156,7 @@ export class KeptLease implements Lease {
         await this.#store.revokeLease(this.id)
         return
       } catch (error) {
-        // Revoking twice is harmless. After any other error the lease is gone, or will expire.
+        // Retry after unknown outcomes and transient errors: revoking twice is harmless. Otherwise the lease is gone or will expire.
         if (!(error instanceof BalsaError && (error.family === 'unknown' || TRANSIENT.has(error.code)))) return
       }
       await new Promise<void>((resolve) => void this.#clock.setTimer(REVOKE_AGAIN_MS, resolve))
@@ -187,7 +187,7 @@ export class KeptLease implements Lease {
 
   #renew(): void {
     this.#renewalTimer = null
-    // After a process pause, this timer may run before the expiry timer.
+    // Check for expiry first: after a process pause, the renewal timer may run before the expiry timer.
     const { remainingMs } = this
     if (remainingMs === 0) return
     const sentMs = this.#clock.now()

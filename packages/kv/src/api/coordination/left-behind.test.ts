@@ -41,7 +41,7 @@ async function disturb(log: OneLog, processes: readonly Process[], random: Seede
   }
 }
 
-it('a lock without a holder is soon free, after random faults of holders and waiters', async () => {
+it('leaves no abandoned lock behind after random faults of holders and waiters', async () => {
   const run = async (seed: number): Promise<void> => {
     const log = new OneLog(seed)
     const random = log.random.fork()

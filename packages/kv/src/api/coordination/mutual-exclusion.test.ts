@@ -19,7 +19,7 @@ class Worker extends Process {
       const held = await this.coordinator.lock('jobs', { ttlMs: 1000 + random.int(2000) })
       this.held = held
       this.acquired += 1
-      // A careless worker never checks `isHeld`, so only the fence stops it.
+      // Half of the time the worker ignores `isHeld`, so that only the fence stops its writes.
       const ignoresLoss = random.int(2) === 0
       let writes = random.int(30)
       while (writes > 0 && (ignoresLoss || held.isHeld)) writes = (await this.#write(held)) ? writes - 1 : 0
@@ -68,7 +68,7 @@ async function run(seed: number): Promise<{ readonly acquired: number; readonly 
   disturb(log, workers, log.random.fork())
   for (let passed = 0; passed < RUN_MS; passed += 10) {
     await log.pass(10)
-    // This includes paused workers, because `isHeld` reads the clock.
+    // Paused workers are checked too: `isHeld` reads the clock, so it needs no timer.
     expect(workers.filter(({ held }) => held?.isHeld === true).length).toBeLessThanOrEqual(1)
   }
   const tokens = log.keys('log')[0]?.slice('log='.length).trim().split(' ').map(Number) ?? []
@@ -78,14 +78,14 @@ async function run(seed: number): Promise<{ readonly acquired: number; readonly 
 }
 
 describe('locks under pauses, partitions, outages and clock drift', () => {
-  it('have one holder at a time, and fenced writes are in token order', async () => {
+  it('keeps at most one lock holder at a time, and applies fenced writes in token order', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), async (seed) => void (await run(seed))),
       { numRuns: 2, endOnFailure: true },
     )
   })
 
-  it('change hands and fence writes often enough for the test to be meaningful', async () => {
+  it('acquires the lock and fences writes often enough for the random test to be meaningful', async () => {
     const { acquired, fenced } = await run(1)
     expect(acquired).toBeGreaterThan(10)
     expect(fenced).toBeGreaterThan(0)

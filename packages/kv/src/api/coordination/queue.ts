@@ -29,7 +29,7 @@ export interface QueueOptions extends WaitingLimits {
 
 const DEFAULT_TTL_MS = 10_000
 const SLASH = 0x2f
-/** The page size when searching for contenders. The first key is nearly always one. */
+/** The page size when searching for contenders. It is small because the first key found is nearly always a contender's. */
 export const PAGE_KEYS = 8
 const FIRST_PAUSE_MS = 20
 const LEAVING_MS = 250
@@ -49,7 +49,7 @@ const FINAL: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
 ])
 
-/** The prefix of all keys in the queue. */
+/** Returns `name/`, the prefix of all keys in the lock's queue. */
 export function queuePrefix(name: BytesLike): Uint8Array {
   const bytes = toBytes(name, 'name')
   const prefix = new Uint8Array(bytes.length + 1)
@@ -75,7 +75,7 @@ export async function waitInQueue(environment: CoordinationEnvironment, prefix: 
   }
 }
 
-/** Returns null if the attempt failed and may be retried. */
+/** Joins the queue once and waits to be first. Returns null if the attempt failed and may be retried. */
 async function tryOnce(
   environment: CoordinationEnvironment,
   prefix: Uint8Array,
@@ -109,8 +109,8 @@ async function tryOnce(
 }
 
 /**
- * Enters the queue with one command. Returns null if the cluster does not have it. The client chooses the lease id, so that it can leave
- * the queue even if it never gets the response.
+ * Joins the queue with the single `acquire` command. Returns null if the cluster does not support that command. The client chooses the
+ * lease id, so that it can leave the queue even if it never gets the response.
  */
 async function enterWithOneCommand(
   environment: CoordinationEnvironment,
@@ -122,7 +122,7 @@ async function enterWithOneCommand(
   const { commands, clock, random } = environment
   if (commands?.mayHave('lockCommand') !== true) return null
   const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 30))
-  // Below the ids that the store chooses, and those of key leases.
+  // Choose a random lease id in a range below both the store's own ids and the ids of key leases.
   const id = (1n << 61n) | (bits() << 30n) | bits()
   const sentMs = clock.now()
   const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sentMs, true)
@@ -160,7 +160,7 @@ async function untilFirst(
   }
 }
 
-/** Retries after DEADLINE, so that an outage does not cost the waiter its place. The lease's signal reports if the place is lost. */
+/** Repeats `call` after DEADLINE, so that an outage does not cost the waiter its place. The lease's signal reports a lost place. */
 async function untilAnswered<Answer>(call: () => Promise<Answer>): Promise<Answer> {
   for (;;) {
     try {
@@ -192,7 +192,7 @@ async function findPredecessor(
   }
 }
 
-/** A contender's key ends with its own lease id. Users' keys and locks with longer names can share the prefix, but do not. */
+/** Whether the key is a contender's: the prefix plus its own lease id. Users' keys and other locks may share the prefix. */
 export function isContender(prefix: Uint8Array, { key, lease }: KeyValue): boolean {
   return lease !== 0n && bytesEqual(key, queueKey(prefix, lease))
 }

@@ -29,9 +29,9 @@ export interface LockOptions {
   readonly ttlMs?: number
   /** Cancels waiting with ABORTED. It has no effect once the lock is held. */
   readonly signal?: AbortSignal
-  /** The total time limit (DEADLINE). Default: none. */
+  /** The total time limit, after which the call rejects with DEADLINE. Default: none. */
   readonly deadlineMs?: number
-  /** The time limit for waiting behind other holders (DEADLINE). 0 acquires the lock only if it is free. Default: none. */
+  /** The time limit for waiting behind other holders, after which it rejects with DEADLINE. 0 does not wait. Default: none. */
   readonly waitMs?: number
   /** The value of the lock's key, such as the holder's name. Default: empty. */
   readonly value?: BytesLike
@@ -40,8 +40,8 @@ export interface LockOptions {
 /** A lock that is held. */
 export interface Held extends AsyncDisposable {
   /**
-   * The holder's key, `NAME/LEASE` with the lease in hexadecimal, as in etcd's recipes. Write it only with `keepLease`: without its
-   * lease it stops blocking others, and the holder is not told.
+   * The holder's key, `NAME/LEASE` with the lease id in hexadecimal, as in etcd's recipes. Write to it only with `keepLease`: a key that
+   * loses its lease no longer blocks other clients, and the holder is not notified.
    */
   readonly key: Uint8Array
   /** Increases with every holder. An external resource should reject tokens below the highest that it has seen. */
@@ -59,7 +59,7 @@ export interface Held extends AsyncDisposable {
   release(): Promise<void>
 }
 
-/** A leadership that was won. */
+/** The handle of a candidate that has won an election. */
 export interface Leadership extends Held {
   /**
    * Changes the value that observers see.

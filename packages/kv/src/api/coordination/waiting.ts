@@ -2,14 +2,14 @@ import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/ra
 
 export interface WaitingLimits {
   readonly signal?: AbortSignal | undefined
-  /** Default: no limit. */
+  /** The time limit of the wait. Default: none. */
   readonly deadlineMs?: number | undefined
 }
 
-/** Combines a deadline and any number of signals into one signal, and records which ended the wait. Must be closed. */
+/** Combines a deadline and any number of signals into one signal, and records what ended the wait. Call `close` afterwards. */
 export class Waiting {
   readonly #clock: Clock
-  /** Created on first use: a signal and its listeners are a large part of the cost of a free lock. */
+  /** Created on first use, because a signal and its listeners are a large part of the cost of an uncontended lock. */
   #created: AbortController | null = null
   readonly #sources: (readonly [AbortSignal, () => void])[] = []
   readonly #timer: Timer | null
@@ -35,7 +35,7 @@ export class Waiting {
     return this.#created?.signal.aborted === true
   }
 
-  /** The options for a call that should end with this wait. They have no signal while nothing can end it. */
+  /** The options for a call that should be aborted when this wait ends. They omit the signal if nothing can end the wait. */
   get callOptions(): { readonly signal?: AbortSignal } {
     return this.#created === null && this.#sources.length === 0 && this.#timer === null && this.#giveUpTimer === null
       ? {}
@@ -61,7 +61,7 @@ export class Waiting {
     this.#sources.push([signal, end])
   }
 
-  /** Ends the wait with DEADLINE `ms` after the first call. Later calls, such as after requeueing, do not extend it. */
+  /** Ends the wait with DEADLINE after `ms`. Calling this again, for example after requeueing, does not extend the time. */
   giveUpAfter(ms: number, why: string): void {
     const giveUp = (): void => this.#controller.abort(new BalsaError('DEADLINE', why))
     if (ms <= 0) giveUp()

@@ -5,15 +5,15 @@ import type { Condition, Operation, OperationResult, TransactionResult } from '.
 import { resultsIn, when } from './layout.js'
 
 export interface BatchItem {
-  /** Called when the item is sent, perhaps more than once. */
+  /** Builds the item's operation when the item is sent. It may be called more than once. */
   build(): Operation
-  /** Items of one group do not share a transaction, because their conditions would not see each other's writes. */
+  /** Items with the same group go in separate transactions, because their conditions would not see each other's writes. */
   readonly group?: string | undefined
-  /** The exception: an item that has this may follow another that has it, and is then built by it. */
+  /** Lets items of one group share a transaction if all of them set it. Items after the first use it instead of `build`. */
   readonly follow?: (() => Operation) | undefined
-  /** Its operation is a transaction whose conditions nearly always hold. */
+  /** Whether the operation is a transaction whose conditions nearly always hold, so that the batcher may flatten it. */
   readonly isLikely?: boolean
-  /** The size of its payload. */
+  /** The size of the item's payload in bytes. */
   readonly bytes?: number
 }
 
@@ -28,24 +28,24 @@ interface Pending {
   reject(error: unknown): void
 }
 
-/** Half of the default limit on operations. Nested transactions get the other half. */
+/** The maximum items per batch: half of the default limit on operations, which leaves the other half for nested transactions. */
 const MAX_ITEMS = 64
-/** The operations in one nested transaction of a flattened batch, before its last item. */
+/** A flattened batch starts a new nested transaction once the current one has this many operations. */
 const CHUNK_OPERATIONS = 48
 const MAX_BYTES = 256 * 1024
 
-/** Sends operations in order. Each transaction batches those that were queued while the previous one was in flight. */
+/** Sends operations in order, one transaction at a time. Each transaction batches the operations queued during the previous one. */
 export class Batcher {
   readonly #store: Pick<KeyValueStore, 'transaction'>
   readonly #clock: Clock
   readonly #deadlineMs: number
   #queue: Pending[] = []
-  /** Items before this index have been sent. */
+  /** The index of the first unsent item in `#queue`. */
   #head = 0
   #maxItems = MAX_ITEMS
   #sending: Promise<void> | null = null
 
-  /** `deadlineMs` is the store's default. */
+  /** `deadlineMs` is the store's default deadline. */
   constructor(store: Pick<KeyValueStore, 'transaction'>, clock: Clock, deadlineMs: number) {
     this.#deadlineMs = deadlineMs
     this.#store = store
@@ -104,19 +104,19 @@ export class Batcher {
       const isOutage = !(error instanceof BalsaError) || error.family !== 'refused' || hasCode(error, 'DEADLINE', 'STOPPED', 'OVERLOADED')
       if (isOutage || batch.length === 1) {
         for (const pending of batch) pending.reject(error)
-        // A timer may fire slightly early.
+        // If the batch used up its deadline, fail the queued items too. The factor 0.9 allows for a timer that fires early.
         if (isOutage && this.#clock.now() - sentMs >= 0.9 * this.#deadlineMs) this.#refuseQueued(error)
         return
       }
       if (hasCode(error, 'TOO_MANY_OPERATIONS')) this.#maxItems = Math.ceil(batch.length / 2)
-      // The refusal may concern only one of them.
+      // Retry the items one by one, because the refusal may concern only one of them.
       for (const pending of batch) await this.#sendBatch([pending], [pending.item.build()])
     }
   }
 
   /**
-   * Checks the conditions of the likely items together, and leaves out their failure branches. The store handles that much faster than
-   * a nested transaction for each. Returns null, with nothing written, if one of the conditions does not hold.
+   * Sends the batch with the conditions of all `isLikely` items merged, and without their failure branches. The store handles that much
+   * faster than one nested transaction per item. Returns null, with nothing written, if a condition does not hold.
    */
   async #tryFlat(
     batch: readonly Pending[],
@@ -145,7 +145,7 @@ export class Batcher {
     return { revision, results: lengths.map(resultOf) }
   }
 
-  /** Otherwise each batch of a long queue would wait out a deadline of its own. */
+  /** Rejects all unsent items with DEADLINE. Otherwise each batch of a long queue would wait for its own deadline in turn. */
   #refuseQueued(cause: unknown): void {
     const error = new BalsaError('DEADLINE', 'the call was not sent, because the one before it timed out', { cause })
     for (const pending of this.#queue.slice(this.#head)) pending.reject(error)

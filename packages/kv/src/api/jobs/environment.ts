@@ -5,7 +5,7 @@ import type { KeyValueStore } from '../key-value-store.js'
 import { Batcher } from './batcher.js'
 import type { JobPorts, WorkOptions } from './types.js'
 
-/** A timer for a wall-clock time checks the clock this often, because it may jump. This makes no call to the store. */
+/** The maximum timer delay while waiting for a wall-clock time, because the clock may jump. Rechecking makes no store call. */
 const CLOCK_CHECK_MS = 60_000
 const ID_SEQUENCES = 36 ** 3
 
@@ -17,9 +17,9 @@ export class JobEnvironment {
   readonly ports: JobPorts
   readonly writes: Batcher
   readonly reads: Batcher
-  /** Whether a job that may have crashed a process is running. Two of them never share a process. */
+  /** Whether this process is running a suspect: a job that may have crashed a worker before. Only one suspect runs at a time. */
   hasSuspect = false
-  /** Called when that job has ended. */
+  /** Callbacks to run when the suspect job has ended. */
   readonly onSuspectEnd: Set<() => void> = new Set()
   #idTimeMs = 0
   #idSequence = 0
@@ -51,7 +51,7 @@ export class JobEnvironment {
     return digits(this.#idTimeMs, 9) + digits(this.#idSequence, 3) + this.#idSuffix
   }
 
-  /** May fire early: the callback must check the time. */
+  /** Sets a timer, or returns null for an infinite delay. The timer may fire early, so the callback must check the time. */
   wakeIn(delayMs: number, callback: () => void): Timer | null {
     if (delayMs === Infinity) return null
     return this.clock.setTimer(Math.max(1, this.isTest ? delayMs : Math.min(delayMs, CLOCK_CHECK_MS)), callback)
@@ -65,11 +65,11 @@ export class JobEnvironment {
   }
 }
 
-/** Whether no later call on this store can succeed. */
+/** Whether the error is permanent: no later call on this store can succeed. */
 export const isFinal = (error: unknown): error is BalsaError =>
   error instanceof BalsaError && (error.family === 'fatal' || hasCode(error, 'STOPPED', 'CLUSTER_MISMATCH'))
 
-/** Whether the error passes without anyone's help. */
+/** Whether the error is transient, so that a retry may succeed without an operator's help. */
 export const isTransient = (error: unknown): boolean =>
   error instanceof BalsaError &&
   (error.family === 'unknown' ||
@@ -111,7 +111,7 @@ export class Reporter {
 
 const MAX_ERROR_LENGTH = 2000
 
-/** A handler may throw anything. */
+/** Formats any value that a handler threw as text of limited length. Never throws. */
 export function describe(error: unknown): string {
   try {
     const { stack, message } = Object(error) as Partial<Error>

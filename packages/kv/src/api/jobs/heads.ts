@@ -3,25 +3,25 @@ import type { KeyValue, Operation } from '../store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, entriesIn, groupOf, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
 
-/** What a claimed token stands for. */
+/** The result of looking up the first job for a claimed token. See layout.ts for tokens and lines. */
 export type Head =
   | { readonly type: 'job'; readonly entry: KeyValue; readonly isLast: boolean }
   | { readonly type: 'empty' }
-  /** The group has another token, which is the valid one. */
+  /** The claimed token is a duplicate. `valid` names the group's valid token. */
   | { readonly type: 'surplus'; readonly valid: string }
 
 type Position = readonly [createRevision: number, id: string]
 
 interface Order {
-  /** The group's next jobs, the first one last. */
+  /** The group's remaining jobs in reverse order, so that the next job can be popped. */
   readonly positions: Position[]
-  /** Whether these were all of its jobs. */
+  /** Whether `positions` included every job of the group at the time of the scan. */
   readonly isWhole: boolean
   usedMs: number
 }
 
 const FIRST_PAGE = 100
-/** The ids that one worker remembers, about 20 MB. Beyond that, each further group gets MIN_KEPT. */
+/** The maximum job positions that a worker caches, about 20 MB. Beyond that, each further group caches only MIN_KEPT. */
 const MAX_KEPT = 200_000
 const MIN_KEPT = 64
 const MAX_UNUSED_MS = 60_000
@@ -29,8 +29,8 @@ const MAX_UNUSED_MS = 60_000
 const compare = (a: Position, b: Position): number => a[0] - b[0] || (a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0)
 
 /**
- * Finds the first job of a line. A group is ordered by create revision, which takes a scan of its keys. Later jobs can only join at the
- * end, so the order from one scan stays right, and the scan costs one key per job.
+ * Finds the first job of a line (see layout.ts). A group's jobs are ordered by create revision, so finding the first takes a scan of its
+ * keys. New jobs only join at the end, so the scanned order is cached and stays valid, and scanning costs one key read per job.
  */
 export class Heads {
   readonly #environment: JobEnvironment
@@ -67,13 +67,13 @@ export class Heads {
       } else if (entry === undefined) return { type: 'empty' }
       else {
         await this.#scan(group, entriesIn(jobs), jobs?.type === 'range' && jobs.more, revision)
-        // A restore or migration may have changed the revisions since the token was written.
+        // Discard the token's position, because a restore or migration may have changed the revisions since it was written.
         after = undefined
       }
     }
   }
 
-  /** The id of the group's first job when its token was claimed. Undefined if the store cannot tell any more. */
+  /** Returns the id of the group's first job at the time its token was claimed, or undefined if that can no longer be read. */
   async claimedFor({ name, revision }: TokenEntry): Promise<string | undefined> {
     const layout = this.#layout
     try {
@@ -86,7 +86,7 @@ export class Heads {
     }
   }
 
-  /** Called when the group's last job has ended. */
+  /** Drops the cached order of a group. */
   forget(group: string): void {
     this.#kept -= this.#orders.get(group)?.positions.length ?? 0
     this.#orders.delete(group)
@@ -128,7 +128,7 @@ export class Heads {
     this.#kept += positions.length
   }
 
-  /** Other workers may have finished these groups. */
+  /** Evicts the cached orders that have not been used for a while, because other workers may have finished those groups. */
   #forgetUnused(nowMs: number): void {
     if (nowMs - this.#sweptMs < MAX_UNUSED_MS) return
     this.#sweptMs = nowMs

@@ -14,13 +14,13 @@ import { checkRule, Schedule, type TickData } from './schedule.js'
 import type { AddedJob, CronOptions, Job, JobInfo, JobOptions, JobPorts, Jobs, Queue, QueueOptions, Tick, Worker } from './types.js'
 import { QueueWorker, type Reservation } from './worker.js'
 
-/** The grace period of workers whose store is closed, and the wait for additions that have not been sent. */
+/** How long a closing store lets running jobs finish. It waits three times as long for unsent jobs to be added. */
 const STORE_GRACE_MS = 1000
 
 /** The queues and schedules of one store and its namespaces. */
 export class JobService {
   readonly #environment: JobEnvironment
-  /** By the id of their layout. */
+  /** The running workers of each queue, by `Layout.id`. */
   readonly #workers = new Map<string, Set<QueueWorker>>()
   readonly #schedules = new Set<Schedule>()
   #isClosing = false
@@ -43,7 +43,7 @@ export class JobService {
     }
   }
 
-  /** Hands back running jobs and sends pending additions. Returns null if there are none, so that the store can close at once. */
+  /** Requeues running jobs and flushes pending writes. Returns null if there is nothing to do, so that the store can close at once. */
   close(): Promise<void> | null {
     const { clock, writes } = this.#environment
     this.#isClosing = true
@@ -51,7 +51,7 @@ export class JobService {
     if (this.#workers.size === 0 && writes.sending === null) return null
     const workers = [...this.#workers.values()].flatMap((ofQueue) => [...ofQueue])
     const close = async (): Promise<void> => {
-      // The store waits for the release of the leases.
+      // No need to await this: the closing store waits for the leases to be released.
       for (const schedule of this.#schedules) void schedule.close()
       await Promise.all(workers.map((worker) => worker.handBack(STORE_GRACE_MS)))
       this.#isClosed = true

@@ -36,9 +36,9 @@ export interface JobRecord {
   readonly data?: unknown
 }
 
-/** What has happened to the first job of a line. */
+/** The value of a token key: the failure counts of a line's first job, and the worker that has claimed the line. */
 export interface Token {
-  /** The job that the counts belong to. Absent if it is not known: a worker claims a group before it reads the first job. */
+  /** The id of the job that the counts belong to. Absent if unknown, because a worker claims a group before it reads the first job. */
   readonly job?: string | undefined
   readonly failures?: number | undefined
   readonly crashes?: number | undefined
@@ -46,9 +46,9 @@ export interface Token {
   readonly retryMs?: number | undefined
   /** The create revision and id of the group's last finished job. */
   readonly after?: readonly [number, string] | undefined
-  /** Set once the token has left its first place. */
+  /** Set once the token has been requeued, which creates its `line/` key. */
   readonly moved?: true
-  /** Set while the token is claimed. */
+  /** The id of the worker that has claimed the token. Absent while the token is waiting. */
   readonly worker?: string | undefined
   readonly startedMs?: number | undefined
 }
@@ -60,19 +60,19 @@ export interface DeadRecord extends JobRecord, Pick<Token, 'failures' | 'crashes
 export interface ScheduleState {
   readonly pattern: string
   readonly timeZone: string
-  /** Ticks up to this time have been dealt with. */
+  /** Ticks up to this time have been enqueued or skipped. */
   readonly fromMs: number
   readonly nextMs: number | null
-  /** The last tick that was enqueued, and its job. */
+  /** The time of the last enqueued tick. `lastJob` is the id of that tick's job. */
   readonly lastMs: number | null
   readonly lastJob: string | null
-  /** How many instances were alive at the time. */
+  /** How many instances were alive when this state was written. */
   readonly instances: number
 }
 
-/** A token as it is stored. */
+/** A token with its key and mod revision. */
 export interface TokenEntry {
-  /** The key below the queue's prefix. */
+  /** The token's key without the queue's prefix. */
   readonly path: string
   readonly name: string
   readonly revision: number
@@ -85,7 +85,7 @@ const decoder = new TextDecoder()
 export class Layout {
   readonly name: string
   readonly namespace: KeyPrefix | null
-  /** Equal for layouts of the same keys. */
+  /** Identifies the queue: two layouts have the same id if they produce the same keys. */
   readonly id: string
   readonly #root: string
   readonly #rootBytes: number
@@ -127,7 +127,7 @@ export class Layout {
     return { type: 'range', key: this.key(path) }
   }
 
-  /** Holds while the key is unchanged. Revision 0 requires that it does not exist. */
+  /** Returns a condition that the key still has this mod revision. Revision 0 requires that the key does not exist. */
   unchanged(path: string, modRevision: number): Condition {
     return { key: this.key(path), modRevision }
   }
@@ -138,7 +138,7 @@ export class Layout {
   }
 }
 
-/** Null if another program has overwritten the value with something that is not a JSON object. */
+/** Parses a value as a JSON object. Returns null if it is not one, for example because another program overwrote it. */
 export function recordOf<T>(entry: KeyValue): T | null {
   try {
     const value: unknown = JSON.parse(decoder.decode(entry.value))
@@ -162,7 +162,7 @@ export const succeeded = (result: OperationResult | undefined): boolean => resul
 
 export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** The first path after all that start with `prefix`, which ends in an ASCII character. */
+/** Returns the exclusive end of the range of paths that start with `prefix`. `prefix` must end in an ASCII character. */
 export const endOf = (prefix: string): string => prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)
 
 export const placeOf = (kind: 'now' | 'at', timeMs: number): string =>
@@ -171,10 +171,10 @@ export const placeOf = (kind: 'now' | 'at', timeMs: number): string =>
 export const firstPlaceOf = ({ addedMs, dueMs }: JobRecord): string =>
   dueMs === undefined ? placeOf('now', addedMs) : placeOf('at', dueMs)
 
-/** The time in the path of a waiting token. */
+/** Extracts the time from the path of a waiting token. */
 export const timeOf = (path: string): number => Number(path.split('/')[2]) || 0
 
-/** The `HASH.` that a job id or token name starts with, or '' outside groups. */
+/** Returns the `HASH.` prefix of a job id or token name, or '' if the job has no group. */
 export const groupOf = (id: string): string => id.slice(0, id.indexOf('.') + 1)
 
 export function hashOf(text: string, seed = 0): number {
@@ -186,17 +186,17 @@ export function hashOf(text: string, seed = 0): number {
   return hash >>> 0
 }
 
-/** Groups whose 64-bit hashes collide share a line, which keeps the order of both. */
+/** Returns the `HASH.` prefix for a group. Groups whose 64-bit hashes collide run as one group, which keeps the order of both. */
 export const groupPrefix = (group: string): string =>
   `${[0, 0x9e3779b9].map((seed) => hashOf(group, seed).toString(36).padStart(7, '0')).join('')}.`
 
 /**
- * One step of listing all queues: returns the queue of the first key found, and the key at which to continue. Either is null if there is
- * none.
+ * One step of listing all queues. Returns the name of the queue that `key` belongs to (null if none), and the key at which to continue the
+ * listing (null at the end).
  */
 export function queueAt(key: Uint8Array | undefined): { readonly name: string | null; readonly next: string | null } {
   const [name = '', ...rest] = decoder.decode(key).slice(ROOT.length).split('/')
-  // Another program's key that is not UTF-8 cannot be skipped by its name.
+  // Stop at a foreign key that is not valid UTF-8, because its decoded name cannot be used to seek past it.
   if (key === undefined || name.includes('\ufffd')) return { name: null, next: null }
   return rest.length > 0 ? { name, next: endOf(`${ROOT}${name}/`) } : { name: null, next: `${ROOT}${name}\0` }
 }

@@ -74,7 +74,7 @@ export class QueueManager {
     return this.#info(entry, isFirst ? held : null)
   }
 
-  /** Yields the jobs in one state. Of a group, `waiting` yields only the job that is next. */
+  /** Yields the jobs that are in `state`. For `waiting`, it yields only the next job of each group. */
   async *list(state: JobInfo<unknown>['state']): AsyncGenerator<JobInfo<unknown>> {
     const layout = this.#layout
     for (const prefix of { waiting: ['todo/now/', 'todo/at/'], running: ['working/'], dead: ['dead/'] }[state]) {
@@ -82,7 +82,7 @@ export class QueueManager {
         const held = state === 'dead' ? null : layout.tokenOf(found)
         const id = held === null ? lastPart(layout.pathOf(found.key)) : await this.#firstJob(held)
         if (id === null) continue
-        // One at a time, because a payload can fill a response.
+        // Read the jobs one at a time, because a single payload can fill a response.
         const [entry] = entriesIn((await this.#read(layout.read(`${held === null ? 'dead' : 'job'}/${id}`)))[0])
         if (entry !== undefined) yield held === null ? this.#deadInfo(entry) : this.#info(entry, held)
       }
@@ -114,12 +114,12 @@ export class QueueManager {
       success: [...deletions, this.#readLine(id), ...(record ? stopCoalescing(layout, id, record) : [])],
     })
     const [wasLive, wasDead] = results.map((result) => result.type === 'delete' && result.count > 0)
-    // The job is gone even if this fails: its worker cannot commit it, and drops a token that has no job.
+    // Ignore cleanup errors: the job is already deleted, so its worker cannot commit it, and workers drop tokens that have no job.
     if (wasLive === true) await this.#tidy(id, record, results[2]).catch(() => undefined)
     return wasLive === true || wasDead === true
   }
 
-  /** Tells the worker that runs a cancelled job, or releases the token that waits for it. */
+  /** Cleans up after a cancelled job: notifies the worker that is running it, or else drops or requeues its waiting token. */
   async #tidy(id: string, record: JobRecord | null, line: OperationResult | undefined): Promise<void> {
     const layout = this.#layout
     const held = await this.#token(id, record, line)
@@ -139,7 +139,7 @@ export class QueueManager {
     return group === '' ? this.#layout.read(`line/${id}`) : { type: 'range', key: this.#layout.under(`line/${group}`), limit: 1 }
   }
 
-  /** Finds the token of the job's line. Returns null if it has moved since `line` was read. */
+  /** Finds the job's token. Returns null if the token has moved since `line` was read. */
   async #token(id: string, record: JobRecord | null, line: OperationResult | undefined): Promise<TokenEntry | null> {
     const layout = this.#layout
     const [pointer] = entriesIn(line)
@@ -196,7 +196,6 @@ function checkId(id: string): string {
   return id
 }
 
-/** Summarizes every queue and schedule. */
 export async function summarize(
   transact: Transact,
   namespace: KeyPrefix | null,

@@ -4,7 +4,7 @@ import { endOf, firstPlaceOf, groupOf, type JobRecord, type Layout, type Token, 
 
 export interface NewJob {
   readonly id: string
-  /** Without `data`. */
+  /** The job's record without its `data` payload. */
   readonly record: JobRecord
   /** The record with its data, as JSON. */
   readonly value: string
@@ -13,7 +13,7 @@ export interface NewJob {
 
 export const storeJob = (layout: Layout, { id, value }: NewJob): Operation => layout.put(`job/${id}`, value)
 
-/** Stores the job, and creates a token unless its group has one. It needs no read, so it fits into any transaction. */
+/** Returns operations that store the job and create a token unless its group has one. They need no prior read. */
 export function enqueue(layout: Layout, job: NewJob): Operation[] {
   const { id } = job
   const place = firstPlaceOf(job.record)
@@ -41,7 +41,7 @@ export function addJob(layout: Layout, job: NewJob, readsEarlier: boolean): Oper
   return when(areFree, writes, readsEarlier ? paths.map((path) => layout.read(path)) : [])
 }
 
-/** Frees the job's `coalesce` key, unless a later job has it. */
+/** Frees the job's `coalesce` key, unless a later job has taken that key. */
 export const stopCoalescing = (layout: Layout, id: string, { coalesce }: JobRecord): Operation[] =>
   coalesce === undefined ? [] : [when([{ key: layout.key(`pending/${coalesce}`), value: id }], [layout.delete(`pending/${coalesce}`)])]
 
@@ -56,7 +56,7 @@ function move(layout: Layout, held: TokenEntry, path: string, token: Token): Ope
 export const claim = (layout: Layout, waiting: TokenEntry, token: Token): Operation[] =>
   move(layout, waiting, `working/${waiting.name}`, token)
 
-/** Makes the token wait at `place`. */
+/** Returns operations that move the token back to the waiting list, at `place` (`now/TIME` or `at/TIME`). */
 export const park = (layout: Layout, held: TokenEntry, place: string, token: Token): Operation[] => [
   ...move(layout, held, `todo/${place}/${held.name}`, { ...token, moved: true, worker: undefined, startedMs: undefined }),
   layout.put(`line/${held.name}`, place),

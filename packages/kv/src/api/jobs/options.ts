@@ -10,11 +10,11 @@ import type { NewJob } from './moves.js'
 import type { CronOptions, JobOptions, QueueOptions, WorkOptions } from './types.js'
 
 const DAY_MS = 86_400_000
-/** It leaves room in a request for the error of a dead letter. */
+/** The payload limit. It leaves room in a request for the error text that a dead letter adds. */
 const MAX_PAYLOAD_BYTES = 1024 * 1024
 const MAX_NAME_LENGTH = 200
 const MAX_KEY_LENGTH = 1000
-/** Longer timers overflow. */
+/** The maximum timer delay. Longer delays overflow. */
 const MAX_TIMER_MS = 0x7fff_ffff
 
 const RETRIES = { attempts: 'number', crashes: 'number', timeoutMs: 'number', backoffMs: 'any', keepDeadMs: 'number' } as const
@@ -116,7 +116,7 @@ export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data
   if (once === undefined && onceMs !== undefined) throw invalid(`${call}: onceMs needs a once key`)
   const ttlMs = integer(call, 'onceMs', Math.ceil(onceMs ?? DAY_MS), 1, MAX_LEASE_TTL_MS)
   const payload = stringify(data)
-  // A UTF-16 code unit takes at most three bytes.
+  // Skip encoding short payloads: a UTF-16 code unit takes at most three bytes of UTF-8.
   if (payload.length * 3 > MAX_PAYLOAD_BYTES && toBytes(payload, 'payload').length > MAX_PAYLOAD_BYTES)
     throw new BalsaError('TOO_LARGE', `${call}: the payload exceeds ${MAX_PAYLOAD_BYTES} bytes of JSON`, {
       hint: 'Store the data elsewhere, and put its key into the job.',

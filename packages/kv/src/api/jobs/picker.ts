@@ -1,9 +1,9 @@
 /** Decides which tokens a worker claims next. */
 import type { Candidate } from './window.js'
 
-/** Each token has an owner among the workers, by its hash. The others leave it alone for this long, which avoids lost claims. */
+/** A token's hash assigns it to one worker. Other workers wait this long before they claim it, which avoids conflicting claims. */
 export const STEAL_AFTER_MS = 10
-/** After this long, every worker treats a token as its own. Slow jobs therefore start in order. */
+/** Once a token has waited this long, every worker treats it as assigned to itself, so that a backlog of slow jobs starts in order. */
 const OVERDUE_MS = 1000
 
 export interface PickInput {
@@ -12,9 +12,9 @@ export interface PickInput {
   readonly nowMs: number
   readonly wallMs: number
   readonly stealAfterMs: number
-  /** Whether the worker has no job at all. */
+  /** Whether the worker is neither running nor claiming any job. */
   readonly isIdle: boolean
-  /** Whether the process is running a suspect already. */
+  /** Whether the process is already running a suspect job (see `isSuspect`). */
   readonly hasSuspect: boolean
   isOwn(candidate: Candidate): boolean
 }
@@ -25,7 +25,7 @@ export interface Pick {
   readonly waitMs: number
 }
 
-/** A job that was running when a worker died. It runs alone, so that the next crash has only one possible cause. */
+/** Whether the job was running when a worker died. Such a job runs alone, so that the next crash has only one possible cause. */
 export const isSuspect = ({ token }: { readonly token: Candidate['token'] }): boolean => (token.crashes ?? 0) > 0
 
 export function pick(input: PickInput): Pick {
@@ -49,7 +49,7 @@ export function pick(input: PickInput): Pick {
     else if (!isSuspect(candidate)) (isOwn || ageMs >= OVERDUE_MS ? chosen : stealable).push(candidate)
     else if (input.hasSuspect) continue
     else if (input.isIdle && chosen.length === 0) return { chosen: [candidate], waitMs }
-    // Only the owner runs dry for a suspect. The other workers carry on.
+    // The assigned worker stops claiming until it is idle and can run the suspect alone. Other workers skip the suspect.
     else if (isOwn) return { chosen, waitMs }
   }
   return { chosen: [...chosen, ...stealable].slice(0, free), waitMs }

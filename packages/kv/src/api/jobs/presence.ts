@@ -11,15 +11,15 @@ export interface PresenceOptions {
   value(): string
   /** Runs one session: reads the current state, and follows it until `signal` aborts. */
   serve(signal: AbortSignal): Promise<void>
-  /** Others may soon see the key disappear. */
+  /** Called when the lease is lost, after which other instances may soon see the key disappear. */
   onLost?(reason: unknown): void
-  /** The store has ended. */
+  /** Called when the store has closed or failed permanently. */
   onEnd(error: BalsaError): void
 }
 
 /** How often an instance tries to register while the store is over its quota. */
 const FULL_RETRY_MS = 5000
-/** Five years, so that a test's clock need not stop for renewals. */
+/** The lease TTL in tests: five years, so that advancing a test's clock triggers no renewals. */
 const TEST_TTL_MS = 5 * 365 * 86_400_000
 
 /**
@@ -27,17 +27,17 @@ const TEST_TTL_MS = 5 * 365 * 86_400_000
  * conditional on the lease therefore cannot take effect in a later session, even if their outcome was unknown.
  */
 export class Presence {
-  /** Null while the key is not known to exist. A session runs without it only if the store is over its quota. */
+  /** The lease of the instance's key, or null if the key may not exist. A session runs without a lease only in a full store. */
   lease: Lease | null = null
-  /** Holds while the key is on that lease. */
+  /** A transaction condition that holds while the instance's key is attached to `lease`. */
   isRegistered: Condition | null = null
   readonly #environment: JobEnvironment
   readonly #options: PresenceOptions
   readonly #stop = new AbortController()
   #session = new AbortController()
-  /** Still set after it was lost: the cluster may keep it for longer than this instance can be sure of. */
+  /** The most recent lease. It is kept for release even after it was lost, because the cluster may not have expired it yet. */
   #lastLease: Lease | null = null
-  /** Granted, but the key is not known to be on it yet. */
+  /** A newly granted lease to which the key is not yet known to be attached. */
   #nextLease: Lease | null = null
   #failures = 0
 
@@ -47,7 +47,7 @@ export class Presence {
     environment.clock.defer(() => void this.#run())
   }
 
-  /** Ends the session because of an error. */
+  /** Ends the current session because of an error. A new session starts unless the error is permanent. */
   restart(error: unknown): void {
     if (this.#stop.signal.aborted) return
     if (isFinal(error)) this.#options.onEnd(error)
@@ -62,7 +62,7 @@ export class Presence {
     this.#session.abort()
   }
 
-  /** Removes the key. */
+  /** Stops the sessions and releases the leases, which deletes the instance's key. */
   async close(): Promise<void> {
     this.#stop.abort()
     this.#session.abort()
@@ -89,7 +89,7 @@ export class Presence {
     }
   }
 
-  /** Returns false if the store is over its quota. */
+  /** Puts the instance's key on a new lease. Returns false if the store is over its quota. */
   async #register(): Promise<boolean> {
     const { store, isTest } = this.#environment
     const { key, ttlMs, reporter } = this.#options

@@ -36,11 +36,11 @@ export interface RunContext {
   readonly handler: (job: Job<unknown>) => unknown
   /** Whether the worker may start a handler for this token now. */
   mayStart(held: TokenEntry): boolean
-  /** The store is too full to move the token. The worker remembers its new contents, and takes it up again at `dueMs`. */
+  /** Called when the store is too full to requeue the token. The worker keeps the token in memory, and retries it at `dueMs`. */
   keep(held: TokenEntry, dueMs: number): void
 }
 
-/** The job that a token stands for. */
+/** The job that a claimed token lets the worker run: the first of its group, or a job without a group. */
 export interface HeadJob {
   readonly id: string
   readonly createRevision: number
@@ -53,10 +53,10 @@ type Outcome = { readonly threw: false } | { readonly threw: true; readonly erro
 
 /** The time that an aborted handler gets to end before its job is released. */
 export const UNWIND_MS = 500
-/** The wait after a crash, per crash. It lets the process, and a member in it, come back first. */
+/** The retry delay after a crash, multiplied by the crash count. It gives the process and its embedded member time to restart. */
 const CRASH_DELAY_MS = 1000
 
-/** The token of a job whose worker has died, and the time of its next run. */
+/** Returns the token with one more crash counted, and with the time of the next retry. */
 export function afterCrash(token: Token, nowMs: number): Token & { readonly retryMs: number } {
   const crashes = (token.crashes ?? 0) + 1
   return {
@@ -67,18 +67,18 @@ export function afterCrash(token: Token, nowMs: number): Token & { readonly retr
   }
 }
 
-/** Runs the first job of a claimed line once, and records the outcome. Every write is conditional on the claim. */
+/** Runs the first job of a claimed token once, and records the outcome. Every write requires that the claim still holds. */
 export class Run {
   readonly held: TokenEntry
   readonly #context: RunContext
   /** Frees the worker's slot. */
   readonly #onIdle: () => void
-  /** Created on first use: most handlers never ask for it. */
+  /** Created on first use, because most handlers never read `job.signal`. */
   #controller: AbortController | null = null
   #interruption: { readonly kind: Interruption; readonly reason: unknown } | null = null
   #onInterrupt: (() => void) | null = null
   #job: HeadJob | null = null
-  /** The jobs that were cancelled before this run knew its own. */
+  /** The ids of jobs that were cancelled before this run had read which job it is running. */
   #cancelled: string[] | null = null
   #commit: Promise<unknown> | null = null
   #isCommitted = false
@@ -103,7 +103,7 @@ export class Run {
     else if (this.#job.id === id) this.interrupt('cancelled', new BalsaError('ABORTED', `job ${id} was cancelled`))
   }
 
-  /** `known` is the job, if this instance has just added it. Rejects only if the job cannot be read. */
+  /** Runs the job. `known` saves the read if this instance has just added the job. Rejects only if the job cannot be read. */
   async start(known: HeadJob | null): Promise<void> {
     const { environment, layout, policy } = this.#context
     const job = known ?? (await this.#find())
@@ -111,12 +111,12 @@ export class Run {
     this.#job = job
     if (this.#cancelled?.includes(job.id) === true) return this.#finish(job)
     const stored = this.held.token
-    // The counts are those of a cancelled job. They must be cleared first, or a crash would be charged to it.
+    // The token's counts belong to a cancelled job. Requeue it without them, or a crash of this job would be counted for that job.
     if (stored.job !== undefined && stored.job !== job.id) return this.#park({ after: stored.after }, null)
     const token: Token = { ...stored, job: job.id }
     if ((token.crashes ?? 0) >= policy.crashes)
       return this.#markDead(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
-    // The token of a group comes up as soon as the job before this one has ended or was cancelled.
+    // A group's token becomes ready as soon as the previous job ends, so requeue it if this job is not due yet.
     const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
     if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(token, dueMs)
     if (job.record.coalesce !== undefined) {
@@ -127,7 +127,7 @@ export class Run {
     return this.#record(job, token, await this.#handle(job, token))
   }
 
-  /** Returns null if there is nothing to run, after releasing the token. */
+  /** Reads the token's first job. If there is nothing to run, releases the token and returns null. */
   async #find(): Promise<HeadJob | null> {
     const { layout, heads, environment } = this.#context
     const { held } = this
@@ -170,7 +170,7 @@ export class Run {
       const call = async (): Promise<void> => {
         try {
           await handler(given)
-          // The handler may have forgotten to await its commit.
+          // Wait for a pending commit, in case the handler forgot to await it.
           if (this.#commit !== null) await this.#commit
           if (this.#interruption === null || this.#interruption.kind === 'lost') resolve({ threw: false })
         } catch (error) {
@@ -256,8 +256,8 @@ export class Run {
   }
 
   /**
-   * Deletes the job and passes its token on. A group's token goes to the back of the queue, or with `close` is dropped if the group is
-   * empty. With `stay` it is left where it is, which needs no space.
+   * Returns operations that delete the job and release its token. For a group, `requeue` moves the token to the back of the queue, `close`
+   * does the same but drops the token if the group is empty, and `stay` leaves the token in place, which needs no free space.
    */
   #ending(job: HeadJob, mode: 'requeue' | 'close' | 'stay'): Operation[] {
     const { layout, environment, heads } = this.#context
@@ -281,7 +281,7 @@ export class Run {
     this.#context.keep({ ...this.held, token: { after: [job.createRevision, job.id], worker: this.held.token.worker } }, 0)
   }
 
-  /** Writes the run's outcome, through any outage. If the store is full, the worker keeps the token with the contents `kept`. */
+  /** Writes the run's outcome, retrying through outages. If the store is full, the worker keeps `kept` in memory as the token. */
   async #settle(operations: readonly Operation[], kept: Token | null, dueMs = 0, payload = ''): Promise<'done' | 'full'> {
     const { environment, layout, reporter, halted } = this.#context
     const { held } = this
@@ -294,7 +294,7 @@ export class Run {
     }
     for (let failures = 0; !halted.aborted; failures++) {
       const sent = environment.writes.send(item)
-      // The batcher keeps the order, so the next claim can share this transaction.
+      // Free the slot now, so that the next claim can share this transaction. The batcher keeps them in order.
       this.#onIdle()
       try {
         await sent
@@ -334,7 +334,7 @@ export class Run {
     const { environment, layout, halted } = this.#context
     const { held } = this
     const compare = [layout.unchanged(held.path, held.revision), isStored(layout, job)]
-    // The writes may add to this group. A condition would not see that, so the token is never dropped here.
+    // Never drop the token here: the caller's writes may add a job to this group, and the emptiness check would not see that job.
     let mode: 'requeue' | 'stay' = 'requeue'
     let unknown: BalsaError | null = null
     for (let failures = 0; ; failures++) {
@@ -351,7 +351,7 @@ export class Run {
         if (error instanceof BalsaError && error.family === 'unknown') unknown = error
         continue
       }
-      // After a lost response, the claim may be gone because the first try has succeeded.
+      // After a lost response, report the unknown outcome instead of FENCED: the earlier attempt may have succeeded.
       if (!result.succeeded) throw unknown ?? fenced(job)
       this.#isCommitted = true
       if (mode === 'stay') this.#keepAfter(job)

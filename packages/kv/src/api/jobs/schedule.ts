@@ -31,9 +31,9 @@ interface Session {
   timer: Timer | null
 }
 
-/** The group of all ticks, and the `coalesce` key of the one that has not started. */
+/** Used as the group of all tick jobs, and as the `coalesce` key of the tick job that has not started. */
 const TICKS = 'ticks'
-/** An instance that returns alone gives the others this long to start, before it trusts its own clock. */
+/** If the schedule last had several instances, a lone instance waits this long for the others before it trusts its own clock. */
 const ALONE_MS = 5000
 
 /** Throws INVALID unless the pattern and time zone are usable. */
@@ -50,7 +50,7 @@ export function checkRule(calendar: Calendar, { pattern, timeZone, missed }: Rul
   }
 }
 
-/** One instance's part in enqueuing the ticks of a schedule. ticks.ts has the rules. */
+/** Runs on each instance of a schedule, and enqueues due ticks. The decisions are made in ticks.ts. */
 export class Schedule {
   readonly #environment: JobEnvironment
   readonly #layout: Layout
@@ -131,14 +131,14 @@ export class Schedule {
     session.awaitedRevision = Infinity
     const write = async (): Promise<void> => {
       const result = await environment.store.transaction(this.#writeOf(step, input), { signal: session.signal })
-      // The write comes back as an event. So does the one that it lost to.
+      // Wait for the watch to deliver this write or, if its condition failed, the competing write.
       session.awaitedRevision = result.succeeded ? result.revision : revision + 1
       this.#step(session)
     }
     write().catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
   }
 
-  /** Returns null if this instance's key is gone. */
+  /** Builds the input of `nextStep` from the schedule's keys. Returns null if this instance's key is gone. */
   #inputOf(keys: Session['keys']): TickInput | null {
     const instances: Instance[] = []
     let self: Instance | undefined
@@ -162,7 +162,7 @@ export class Schedule {
     }
   }
 
-  /** Null for another instance's pattern or time zone that this one does not understand. */
+  /** Returns the cached next-tick function. Returns null if this instance cannot parse another instance's pattern or time zone. */
   #patternOf({ pattern, timeZone }: Pick<Rule, 'pattern' | 'timeZone'>): ((afterMs: number) => number) | null {
     const key = `${timeZone} ${pattern}`
     try {
@@ -186,7 +186,7 @@ export class Schedule {
     const { lastJob, nextMs, fromMs } = step.state
     const newest = jobs.at(-1)
     if (replaces && newest !== undefined) {
-      // The previous tick gives way to this one if it has not started.
+      // Delete the previous tick's job if it has not started, because the new tick replaces it.
       if (lastJob !== null) success.push(when([{ key: layout.key(`pending/${TICKS}`), value: lastJob }], [layout.delete(`job/${lastJob}`)]))
       success.push(layout.put(`pending/${TICKS}`, newest.id))
     }

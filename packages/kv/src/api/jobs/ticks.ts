@@ -1,11 +1,11 @@
 /**
- * Decides what one instance of a schedule does next. There is no leader: every instance publishes its clock when it finds a tick due, and
- * any of them enqueues the tick once a majority of the live instances has reached it. One wrong clock therefore fires nothing early.
+ * Decides what one instance of a schedule does next. There is no leader: each instance publishes its clock when it finds a tick due, and
+ * any instance enqueues the tick once a majority of the live clocks has reached it. One fast clock therefore cannot fire a tick early.
  */
 import type { ScheduleState } from './layout.js'
 import type { CronOptions } from './types.js'
 
-/** The value of an instance's key. */
+/** The value of an instance's key: its schedule, and the wall-clock time that it last published. */
 export interface Reading {
   readonly pattern: string
   readonly timeZone: string
@@ -31,13 +31,13 @@ export interface TickInput {
 export type TickStep =
   | { readonly type: 'publish' }
   | { readonly type: 'advance'; readonly state: ScheduleState; readonly ticks: readonly number[] }
-  /** `untilMs` has passed already if the instance is waiting for the others. */
+  /** Wait for the tick at `untilMs`. That time is in the past if this instance is waiting for the other instances' clocks. */
   | { readonly type: 'wait'; readonly untilMs: number }
 
 const DAY_MS = 86_400_000
-/** No tick older than this is made up for, and a schedule that no instance runs is forgotten this long after its next tick. */
+/** Missed ticks older than this are dropped. The state of a schedule without instances expires this long after its next tick. */
 export const MEMORY_MS: number = 30 * DAY_MS
-/** With `skip`, a tick that is later than this is dropped. */
+/** With `missed: 'skip'`, a tick that is overdue by more than this is dropped. */
 export const LATE_MS = 60_000
 const MAX_TICKS_AT_ONCE = 8
 const TOLERANCE_MS = 1000
@@ -53,7 +53,7 @@ export function nextStep(input: TickInput): TickStep {
   const newest = instances.reduce((a, b) => (a.createRevision > b.createRevision ? a : b))
   const freshRevision = Math.max(newest.createRevision, stateRevision)
   const isChanged = state === null || state.pattern !== newest.pattern || state.timeZone !== newest.timeZone
-  // A fast clock that was alone may have left the schedule in the future. A tick is repeated only to undo an error of over a day.
+  // A lone fast clock may have moved the schedule into the future. Rewinding repeats ticks, so after a tick allow a day of error.
   const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
   const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
   const nextMs = state?.nextMs ?? Infinity
@@ -78,7 +78,7 @@ export function nextStep(input: TickInput): TickStep {
   }
   const fresh = instances.filter(({ modRevision }) => modRevision >= freshRevision)
   const freshMs = agreedMs(fresh, instances.length)
-  // Where clocks disagree, the missing readings could change the result.
+  // Proceed only if all instances have published or a majority agrees. Otherwise the missing clocks could change the result.
   const agreeing = fresh.filter(({ clockMs }) => Math.abs(clockMs - freshMs) <= AGREEMENT_MS).length
   if (isInDoubt && (fresh.length === instances.length || 2 * agreeing > instances.length)) {
     const referenceMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
@@ -95,7 +95,7 @@ function dueTicks(input: TickInput, state: ScheduleState, untilMs: number): numb
     return ticks
   }
   if (input.missed === 'all') return ticksAfter(Math.max(state.fromMs, untilMs - MEMORY_MS), MAX_TICKS_AT_ONCE)
-  // Searches backwards in growing spans, so that a long outage does not mean a walk through all its ticks.
+  // Find the latest due tick by searching backwards in growing spans, to avoid iterating over every tick of a long outage.
   for (let spanMs = 1000; ; spanMs *= 4) {
     const fromMs = Math.max(state.fromMs, untilMs - spanMs)
     const ticks = ticksAfter(fromMs, Infinity)

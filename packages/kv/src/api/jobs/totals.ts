@@ -6,10 +6,10 @@ import type { QueueCounts } from './types.js'
 
 export type JobTotals = Omit<QueueCounts, 'workers'>
 
-/** It runs without a pause, so it is bounded. */
+/** The maximum number of queues that `jobTotals` counts. It is bounded because the function runs synchronously. */
 const MAX_QUEUES = 500
 
-/** Sums up the queues outside namespaces from a member's own state, for its metrics. */
+/** Sums the job counts of all queues outside namespaces, for a member's metrics. It reads the member's local state. */
 export function jobTotals(query: (query: RangeQuery) => RangeAnswer, wallMs: number): JobTotals {
   const range = (keys: Selection, options: RangeSelection): RangePage =>
     pageOf(query({ ...rangeQuery(keys, options, false), includesExpired: true }), 0)

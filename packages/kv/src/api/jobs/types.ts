@@ -22,7 +22,7 @@ export interface Jobs {
   cron(name: string, pattern: string, handler: (tick: Tick) => unknown): Worker
 }
 
-/** Options of {@link Jobs.queue}. Workers apply them; they are not stored. */
+/** Options of {@link Jobs.queue}. They are not stored: each worker applies the options of its own queue object. */
 export interface QueueOptions {
   /** A job becomes a dead letter when this many runs have thrown or timed out. Default 5. */
   readonly attempts?: number
@@ -32,9 +32,9 @@ export interface QueueOptions {
   readonly timeoutMs?: number
   /** The delay before a retry, or a function of the number of failures. Default: one second, doubling up to an hour. */
   readonly backoffMs?: number | ((failures: number) => number)
-  /** The most jobs that run at once across all instances. Default: no limit. */
+  /** The maximum number of jobs that run at once across all instances. Default: no limit. */
   readonly limit?: number
-  /** How long dead letters are kept: 0 for not at all, Infinity for forever. Default 14 days. */
+  /** How long dead letters are kept. 0 discards them, and Infinity keeps them forever. Default 14 days. */
   readonly keepDeadMs?: number
 }
 
@@ -46,11 +46,11 @@ export interface JobOptions {
   readonly at?: Date | number
   /** The jobs of a group run one at a time, in the order of their commits. A delayed or retried job holds back the rest. */
   readonly group?: string
-  /** Add nothing if a job was added with this key within `onceMs`. */
+  /** A deduplication key. The job is not added if a job with the same key was added within `onceMs`. */
   readonly once?: string
   /** How long the `once` key is remembered. Default one day. */
   readonly onceMs?: number
-  /** Add nothing if a job with this key is waiting for its first run. */
+  /** A deduplication key. The job is not added if a job with the same key is waiting for its first run. */
   readonly coalesce?: string
 }
 
@@ -64,9 +64,9 @@ export interface AddedJob {
 
 /** Options of {@link Queue.work}. */
 export interface WorkOptions {
-  /** The most jobs that this worker runs at once. Default 1. */
+  /** The maximum number of jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number
-  /** Other workers take over its jobs this long after it has died or frozen. Default 30,000; at least 1000. */
+  /** Other workers take over this worker's jobs this long after it dies or freezes. Default 30,000; at least 1000. */
   readonly ttlMs?: number
   /**
    * Receives the error of each failed run with the job's id, and errors of the store that the worker keeps retrying. Default: a process
@@ -80,21 +80,21 @@ export interface CronOptions extends Omit<QueueOptions, 'limit'>, Omit<WorkOptio
   /** An IANA time zone, such as `Europe/Berlin`. Default `UTC`. */
   readonly timeZone?: string
   /**
-   * Which of the ticks that fell into an outage or a long run are made up for: the `latest` (default), `all` of them in order, or with
-   * `skip` none that is more than a minute late.
+   * Which ticks still run after they were missed during an outage or a long run. `latest` (default) runs the last one, `all` runs each in
+   * order, and `skip` drops ticks that are more than a minute late.
    */
   readonly missed?: 'latest' | 'all' | 'skip'
 }
 
 /** One run of a job. The job is complete when the handler returns, so a handler that stops early must throw. */
 export interface Job<T> {
-  /** The same in every run. Use it as the idempotency key of outside effects, which happen at least once. */
+  /** The job's id, the same in every run. Use it as the idempotency key of external side effects, which happen at least once. */
   readonly id: string
   /** The payload. */
   readonly data: T
   /** The job's group, or null. */
   readonly group: string | null
-  /** One more than the number of runs that have failed. */
+  /** The attempt number: 1 plus the number of failed runs. */
   readonly attempt: number
   /** Aborts with DEADLINE on a timeout, ABORTED on `cancel`, STOPPED on `close`, and LEASE_LOST before another worker can take over. */
   readonly signal: AbortSignal
@@ -116,7 +116,7 @@ export interface Worker extends AsyncDisposable {
   /** Resolves when the worker has stopped: to null after `close`, or to the error that ended its store. Never rejects. */
   readonly stopped: Promise<BalsaError | null>
   /**
-   * Takes no more jobs, and waits `graceMs` (default 10,000) for running ones. Then it aborts them and hands them back, which uses no
+   * Stops claiming jobs, and waits `graceMs` (default 10,000) for running jobs. Then it aborts and requeues them, without counting a failed
    * attempt. Closing the store does the same with a grace period of one second.
    */
   close(options?: { readonly graceMs?: number }): Promise<void>
@@ -140,15 +140,15 @@ export interface QueueCounts {
 export interface JobInfo<T> {
   /** The job's id. */
   readonly id: string
-  /** `dead` once it has used up its attempts or crashes. */
+  /** The job's state. A job is `dead` once it has reached the `attempts` or `crashes` limit. */
   readonly state: 'waiting' | 'running' | 'dead'
   /** The payload. */
   readonly data: T
   /** The job's group, or null. */
   readonly group: string | null
-  /** The Unix time at which it was added. */
+  /** When the job was added, as a Unix time in ms. */
   readonly addedAtMs: number
-  /** The Unix time at which it is due, started or died, depending on `state`. */
+  /** When the job is due (`waiting`), started (`running`) or failed for the last time (`dead`), as a Unix time in ms. */
   readonly atMs: number
   /** The number of runs that threw or timed out. */
   readonly failures: number
@@ -185,23 +185,23 @@ export interface Queue<T> {
 
 /** Evaluates cron patterns. It is a port because time zone rules come from the host. */
 export interface Calendar {
-  /** Returns a function from a Unix time to the first tick after it, or to Infinity. Throws for a bad pattern or time zone. */
+  /** Returns a function that gives the first tick after a Unix time, or Infinity if none. Throws for a bad pattern or time zone. */
   parse(pattern: string, timeZone: string): (afterMs: number) => number
-  /** Converts a Unix time. */
+  /** Converts a Unix time in ms to a Date. */
   date(timeMs: number): Date
 }
 
 /** What jobs need from the host besides a clock. */
 export interface JobPorts {
-  /** Without it, `cron` throws UNSUPPORTED. */
+  /** Evaluates cron patterns. Without it, `cron` throws UNSUPPORTED. */
   readonly calendar?: Calendar
   /** Reports a problem for which the application has no `onError`. */
   warn?(message: string): void
   /** Returns the text to store for a failed run. Default: the error's stack, which depends on the host and the build. */
   describeError?(error: unknown): string
   /**
-   * Set by a store whose time a test advances. It is given each running handler. Workers then set no periodic timers, so that a month
-   * passes in a few steps.
+   * Set only by test stores with a virtual clock, and called with the promise of each running handler. If it is set, workers use no
+   * periodic timers, so that a test can advance a month in a few steps.
    */
   trackForTest?(handler: Promise<unknown>): void
 }

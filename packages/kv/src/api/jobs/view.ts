@@ -6,17 +6,17 @@ import { PAGE_TOKENS, Window } from './window.js'
 export interface ViewListener {
   onChange(): void
   onWorkerGone(id: string): void
-  /** `cancel` has written a job's id to the worker's key. */
+  /** Called when `queue.cancel` has written a job's id to a worker's key. */
   onCancel(worker: string, jobId: string): void
   onError(error: unknown): void
 }
 
-/** What a worker knows of its queue during one session. One watch keeps it current, so an idle worker makes no calls. */
+/** A worker's local copy of its queue's state during one session. A watch keeps it current, so an idle worker makes no calls. */
 export class QueueView {
   readonly windows: readonly Window[]
   /** The ids of the live workers, sorted. */
   workers: string[] = []
-  /** The paths of claimed tokens at `revision`. They are followed only for a queue with a limit. */
+  /** The paths of the claimed tokens at `revision`. Tracked only if the queue has a `limit`. */
   readonly running: Set<string> = new Set()
   revision = 0
   readonly #environment: JobEnvironment
@@ -44,7 +44,7 @@ export class QueueView {
     await Promise.all(this.windows.map(async (window) => this.#refill(window)))
   }
 
-  /** Runs until the session ends. */
+  /** Applies watch events to the view until the session ends. */
   async follow(): Promise<void> {
     const options = { fromRevision: this.revision + 1, signal: this.#signal }
     for await (const event of this.#environment.store.watch(this.#layout.between('todo/', this.#end), options)) {

@@ -5,11 +5,11 @@ import { endOf, hashOf, type Layout, timeOf, type TokenEntry } from './layout.js
 export interface Candidate extends TokenEntry {
   /** The wall-clock time by which candidates are ordered. */
   readonly timeMs: number
-  /** Whether it must wait for that time. */
+  /** Whether the token may be claimed only once `timeMs` is reached. */
   readonly isTimed: boolean
-  /** Decides which worker has the first pick. */
+  /** The hash of the token's name. It decides which worker may claim the token first. */
   readonly hash: number
-  /** The monotonic time at which this worker first found it due. */
+  /** The monotonic time at which this worker first saw that the token was due. */
   seenMs: number | null
 }
 
@@ -32,12 +32,12 @@ export const PAGE_TOKENS = 256
  */
 export class Window {
   readonly prefix: string
-  /** Sorted by path. */
+  /** The tokens in the window, sorted by path. */
   readonly candidates: Candidate[] = []
   readonly #layout: Layout
-  /** Tokens from this path on are not in the window. Null if it has all. */
+  /** The exclusive upper bound of the paths in the window, or null if the window holds all waiting tokens. */
   #end: string | null
-  /** The changes beyond the end since the page that is in flight was requested. */
+  /** Changes beyond `#end` that arrived while a page read is in flight, to be applied after it. Null if no read is in flight. */
   #missed: Map<string, TokenEntry | null> | null = null
 
   constructor(layout: Layout, prefix: string) {
@@ -50,7 +50,7 @@ export class Window {
     return this.#end === null
   }
 
-  /** Reads the next page if the window is running low. Returns null if it is not. */
+  /** Reads the next page if the window is running low. Returns null if no read was started. */
   refill(read: (from: string, to: string) => Promise<Pick<RangePage, 'entries' | 'more'>>): Promise<void> | null {
     if (this.#end === null || this.#missed !== null || this.candidates.length >= PAGE_TOKENS / 2) return null
     const missed = (this.#missed = new Map<string, TokenEntry | null>())
@@ -62,7 +62,7 @@ export class Window {
     })
   }
 
-  /** Records a put, or with null a delete. */
+  /** Applies a put of the token at `path`, or a delete if `entry` is null. */
   apply(path: string, entry: TokenEntry | null): void {
     if (this.#end !== null && path >= this.#end) return void this.#missed?.set(path, entry)
     const { candidates } = this

@@ -15,7 +15,7 @@ import type { Job, Worker } from './types.js'
 import { QueueView } from './view.js'
 import { type Candidate, candidateOf } from './window.js'
 
-/** A slot that is reserved for a job which this instance is adding. The job is claimed in the same transaction. */
+/** A worker slot reserved for a job that this instance is adding. One transaction both adds and claims the job. */
 export interface Reservation {
   readonly operation: Operation
   settle(sent: Promise<BatchResult>): void
@@ -27,11 +27,11 @@ interface Claim {
   readonly settle: (isWon: boolean, revision: number) => void
 }
 
-/** The claims in one transaction. */
+/** The maximum number of claims in one transaction. */
 const MAX_CLAIMS = 32
-/** How long `close` waits for the store to take the last results. */
+/** How long `close` waits for the outcomes of the last jobs to be written. */
 const SETTLE_MS = 2000
-/** How long a worker waits while another one drains a full store. */
+/** How long a worker pauses when the store is full and another worker is running the jobs (see `#runUnclaimed`). */
 const FULL_PAUSE_MS = 1000
 
 /** Claims the tokens of one queue, runs their jobs, and recovers those of dead workers. */
@@ -46,14 +46,14 @@ export class QueueWorker implements Worker {
   readonly #halt = new AbortController()
   readonly #runs = new Set<Run>()
   readonly #claims = new Set<Promise<void>>()
-  /** Candidates outside the view, by path: tokens that a full store could not move, and those of a claim that must be repeated. */
+  /** Tokens held in memory, by path, because a full store could not requeue them or because their claim must be retried. */
   readonly #kept = new Map<string, Candidate>()
-  /** Null between sessions. */
+  /** The current session's view of the queue. Null between sessions. */
   #view: QueueView | null = null
   /** Slots in use, by claims in flight and by running handlers. */
   #busy = 0
   #hasSuspect = false
-  /** With a limit, the next claim waits until the view has passed this revision. */
+  /** If the queue has a `limit`: the revision at which the last claim counted running jobs. The next claim needs a newer view. */
   #countedRevision = 0
   #maxClaims = MAX_CLAIMS
   #pausedUntilMs = -Infinity
@@ -121,7 +121,7 @@ export class QueueWorker implements Worker {
     await settledWithin(clock, UNWIND_MS + SETTLE_MS, drained)
   }
 
-  /** Reserves a slot if no other job is waiting for one. The job then starts after one write, without a watch event or a read. */
+  /** Reserves a slot for a new job if no other job is due. The job then starts after one write, without a watch event or a read. */
   reserve(job: NewJob): Reservation | null {
     const view = this.#view
     const isRegistered = this.#presence.isRegistered
@@ -181,12 +181,12 @@ export class QueueWorker implements Worker {
       },
       signal,
     )
-    // After this, each token that names this worker either has a run or was claimed with an unknown outcome.
+    // Wait for claims in flight. Then each token that names this worker either has a run or was claimed with an unknown outcome.
     await Promise.all(this.#claims)
     await view.load()
     if (this.#presence.lease !== null && !view.workers.includes(this.#id)) return this.#presence.lose()
     await this.#recover(view, true)
-    // A view must not outlive its session: a worker that has one but no lease assumes a full store, and runs jobs without a claim.
+    // Clear the view when its session ends. A worker with a view but no lease assumes a full store, and runs jobs without a claim.
     if (signal.aborted) return
     signal.addEventListener('abort', () => (this.#view = null))
     this.#view = view
@@ -195,7 +195,7 @@ export class QueueWorker implements Worker {
     await view.follow()
   }
 
-  /** Moves back the tokens of dead workers, and with `includesOwn` those of this worker that have no run. */
+  /** Requeues the tokens of dead workers. With `includesOwn`, also requeues this worker's claimed tokens that have no run. */
   async #recover(view: QueueView, includesOwn: boolean): Promise<void> {
     const { store } = this.#environment
     const { layout } = this
@@ -215,7 +215,7 @@ export class QueueWorker implements Worker {
   async #moveBack(held: TokenEntry, worker: string): Promise<void> {
     const { layout } = this
     const isOwn = worker === this.#id
-    // A crash count must name its job. Otherwise cancelling a job of the group would clear the count, or pass it to the next job.
+    // Record which job of the group crashed. Otherwise cancelling a job would clear the crash count, or pass it to the next job.
     const isUnnamed = !isOwn && held.token.job === undefined && groupOf(held.name) !== ''
     const job = isUnnamed ? await this.#context.heads.claimedFor(held) : held.token.job
     const nowMs = this.#environment.wallMs()
@@ -244,7 +244,7 @@ export class QueueWorker implements Worker {
     return this.#isClosing || this.#hasSuspect ? 0 : this.#concurrency - this.#busy
   }
 
-  /** Runs `#pump` once, after the results and events that have arrived together. */
+  /** Schedules one `#pump` in a microtask, so that results and events that arrive together are handled together. */
   readonly #wake = (): void => {
     if (this.#isPumpDue) return
     this.#isPumpDue = true
@@ -289,7 +289,7 @@ export class QueueWorker implements Worker {
     view.refill()
   }
 
-  /** Removes the candidates from the view. Returns those that this worker is not dealing with already. */
+  /** Removes the chosen candidates from the view, and returns those that this worker is not already running or keeping. */
   #take(view: QueueView, chosen: readonly Candidate[]): Candidate[] {
     const unclaimed = new Set<string>()
     for (const { held } of this.#runs) if (!this.#isMine(held)) unclaimed.add(identity(held))
@@ -300,7 +300,7 @@ export class QueueWorker implements Worker {
       view.windows.find(({ prefix }) => path.startsWith(prefix))?.apply(path, null)
       return kept?.revision !== revision && (unclaimed.size === 0 || !unclaimed.has(identity(candidate)))
     })
-    // A kept token may have moved since. One transaction cannot claim it at both places.
+    // A token in `#kept` may also appear at a newer path. Take only the newest copy: one transaction cannot claim both.
     return taken.filter(({ name, revision }) => !taken.some((other) => other.name === name && other.revision > revision))
   }
 
@@ -325,7 +325,7 @@ export class QueueWorker implements Worker {
     if (this.#context.policy.limit === Infinity) {
       for (const candidate of candidates) {
         const { moves, settle } = claimOf(candidate)
-        // A lost lease looks like a lost race here. The watch reports it, and the next session reads the tokens again.
+        // A lost lease fails this condition just as a lost race does. The watch reports the loss, and the next session rereads tokens.
         const build = (): Operation => when([isRegistered, layout.unchanged(candidate.path, candidate.revision)], moves)
         const sent = writes
           .send({ build, isLikely: view.workers.length === 1 })
@@ -334,7 +334,7 @@ export class QueueWorker implements Worker {
       }
       return
     }
-    // The count of running jobs is valid only if no token was claimed since. This needs a transaction of its own.
+    // With a limit, claim only if no token was claimed since the view counted the running jobs. That check cannot be batched.
     const claims = candidates.map(claimOf)
     const isCounted: Condition = { key: layout.under('working/'), is: '<', modRevision: view.revision + 1 }
     this.#countedRevision = view.revision
@@ -348,7 +348,7 @@ export class QueueWorker implements Worker {
       if (!hasLease) throw lostLease()
       if (!succeeded(counted)) return this.#putBack(candidates)
       const won = resultsIn(counted).map(succeeded)
-      // Nothing was written, so no event may come that takes the view past this count.
+      // If no claim succeeded, nothing was written and no event may follow, so do not wait for the view to advance.
       if (!won.includes(true)) this.#countedRevision = 0
       claims.forEach(({ settle }, at) => settle(won[at] === true, revision))
     })
@@ -387,8 +387,8 @@ export class QueueWorker implements Worker {
   }
 
   /**
-   * A full store refuses claims, but accepts the deletion of a finished job. The first registered worker then runs jobs without a claim.
-   * If none is registered, all do.
+   * Runs jobs without claiming them, because a full store refuses claims but accepts the deletion of a finished job. Only the first
+   * registered worker does this, or every worker if none is registered.
    */
   #runUnclaimed(candidates: readonly Candidate[]): void {
     const drainer = this.#view === null ? null : (this.#view.workers[0] ?? this.#id)

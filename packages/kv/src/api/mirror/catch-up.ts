@@ -1,7 +1,7 @@
 /**
- * Waits until a mirror has reached a revision. Events move the mirror only when its own keys change, so for any other revision it needs
- * proof that nothing is missing. From cluster version 4 the member reports the watch's position on request. Older members and etcd are
- * asked for the selection's key count and newest put instead, which costs them a scan of its keys.
+ * Waits until a mirror has reached a revision. Events advance the mirror only when its own keys change, so for any other revision it needs
+ * proof that no event is missing. From cluster version 4 the member reports the watch's position on request. With older members and etcd,
+ * the client reads the selection's key count and newest put instead, which makes the server scan those keys.
  */
 import { BalsaError, offAbort, onAbort, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
@@ -10,15 +10,15 @@ import type { Selection } from '../store-types.js'
 import type { Contents } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'
 
-/** The watch's member may not have applied the revision yet. */
+/** The first delay before a progress request is repeated, in case the watch's member had not applied the revision yet. */
 const FIRST_RETRY_MS = 5
 const MAX_RETRY_MS = 500
-/** The event of a write normally arrives within this time, which saves the scan. */
+/** How long to wait for a write's own event before falling back to a scan. The event normally arrives within this time. */
 const EVENT_WAIT_MS = 50
 
 /**
- * The selection had `count` keys at `revision`, none of them written after `newestPut`. A mirror that has reached `newestPut` holds all of
- * them, so with that many keys it holds nothing else.
+ * The result of a scan: the selection had `count` keys at `revision`, none of them written after `newestPut`. A mirror that has reached
+ * `newestPut` holds all of those keys, so if it has exactly `count` keys, it is current at `revision`.
  */
 interface Summary {
   readonly revision: number
@@ -55,7 +55,7 @@ export class CatchUp {
     this.#source = source
   }
 
-  /** Resolves when the mirror has reached `revision`, or rejects when `signal`, which must include the mirror's, aborts. */
+  /** Resolves when the mirror has reached `revision`. Rejects when `signal` aborts, which it must also do when the mirror closes. */
   reach(revision: number, signal: AbortSignal, cause: 'write' | 'read'): Promise<void> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) throw aborted()
@@ -78,7 +78,7 @@ export class CatchUp {
     })
   }
 
-  /** Called after the contents have changed. */
+  /** Resolves the waiters whose revision the mirror has reached. Called after the contents have changed. */
   advanced(): void {
     const { contents } = this.#source
     const summary = this.#summary
@@ -105,7 +105,7 @@ export class CatchUp {
     this.#retry = null
   }
 
-  /** The waiters of one event-loop iteration share a request. */
+  /** Schedules a progress request, which all waiters of one event-loop iteration share. */
   #requestSoon(): void {
     if (this.#isRequestDue) return
     this.#isRequestDue = true
@@ -121,7 +121,7 @@ export class CatchUp {
     this.#retry = null
     this.#retryAfter(retryMs)
     if (this.#hasProgressRequests) this.#source.requestProgress()
-    // A summary that is still open needs only events.
+    // Do not scan again while an earlier scan's summary is pending: only watch events are still missing.
     else if (!this.#isScanning && this.#summary === null && this.#source.contents.revision > 0) void this.#scan()
   }
 
@@ -133,7 +133,7 @@ export class CatchUp {
     const { selection, contents, signal } = this.#source
     const newest = { sortBy: 'modRevision', order: 'descending', limit: 1, keysOnly: true, minModRevision: contents.revision + 1 } as const
     this.#isScanning = true
-    // The retry timer repeats a failed scan, and the follower reports the failures that matter.
+    // Ignore a failed scan: the retry timer repeats it, and the Follower reports permanent errors.
     const page = await this.#environment.store.range(selection, { ...newest, signal }).catch(() => null)
     this.#isScanning = false
     if (page === null || signal.aborted) return

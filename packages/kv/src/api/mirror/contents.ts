@@ -5,11 +5,11 @@ import type { KeyValue } from '../store-types.js'
 import type { KeyTtl, KeyTtls } from './key-ttls.js'
 import type { MirrorChange } from './types.js'
 
-/** Roughly the heap that an entry takes beside its key and value. */
+/** The approximate heap overhead of one entry, excluding its key and value. */
 const ENTRY_BYTES = 500
 const textDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** The name under which a key is found: its text, so that a read by string encodes nothing. No text has a lone surrogate. */
+/** Returns a key's lookup name: its text, so that reads by string need no encoding. Non-UTF-8 keys get a lone surrogate as a prefix. */
 export function nameOf(key: Uint8Array): string {
   try {
     return textDecoder.decode(key)
@@ -29,16 +29,16 @@ export interface Version {
   readonly ttl: KeyTtl | null
 }
 
-/** A put, or with a null version a delete. */
+/** A put, or a delete if `version` is null. */
 export interface Write {
   readonly key: Uint8Array
   readonly version: Version | null
 }
 
 interface Slot extends Version {
-  /** The key as a byte string, which sorts as the store does. */
+  /** The key as a byte string, which sorts in the store's key order. */
   readonly order: string
-  /** Whether listeners were last told that the key exists. */
+  /** Whether the last change reported to listeners showed the key as existing. */
   isListed: boolean
 }
 
@@ -48,7 +48,6 @@ export class Contents {
   readonly #ttls: KeyTtls
   readonly #maxBytes: number
   readonly #slots = new Map<string, Slot>()
-  /** The number of keys on each lease. */
   readonly #leases = new Map<bigint, number>()
   /** The slots in key order; null after a change. */
   #sorted: readonly Slot[] | null = null
@@ -61,12 +60,12 @@ export class Contents {
     this.#maxBytes = maxBytes
   }
 
-  /** The slots equal the selection at this revision. 0 before the first load. */
+  /** The store revision that the contents reflect. 0 before the first load. */
   get revision(): number {
     return this.#revision
   }
 
-  /** The number of keys, hidden ones included. */
+  /** The number of stored keys, including expired keys that reads hide. */
   get storedCount(): number {
     return this.#slots.size
   }
@@ -85,7 +84,7 @@ export class Contents {
     return this.#leases.has(lease)
   }
 
-  /** Applies one transaction, or with no writes only moves the revision. Throws TOO_LARGE, after which the mirror must close. */
+  /** Applies one transaction. With no writes, only advances the revision. Throws TOO_LARGE, after which the mirror must close. */
   apply(revision: number, writes: readonly Write[]): void {
     invariant(revision >= this.#revision, 'a mirror never goes back', { revision, current: this.#revision })
     this.#revision = revision
@@ -100,7 +99,7 @@ export class Contents {
     this.#notify(changes)
   }
 
-  /** Replaces everything by a fresh load. Listeners get the difference. */
+  /** Replaces the contents with a fresh load, and reports the difference to listeners. */
   replace(revision: number, versions: readonly Version[]): void {
     const missing = new Map(this.#slots)
     const writes: Write[] = []
@@ -123,7 +122,7 @@ export class Contents {
     return ttl === null || this.#clock.now() < ttl.latestMs
   }
 
-  /** Returns whether the key is visible. */
+  /** Stores a version of a key, and returns whether it is visible (not expired). */
   #add(name: string, { entry, ttl }: Version): boolean {
     const slot: Slot = { entry, ttl, order: keyToString(entry.key), isListed: this.#isVisible({ entry, ttl }) }
     this.#slots.set(name, slot)
@@ -132,7 +131,7 @@ export class Contents {
     return slot.isListed
   }
 
-  /** Returns whether listeners believe that the key exists. */
+  /** Removes a key, and returns whether listeners last saw it as existing. */
   #remove(name: string): boolean {
     const slot = this.#slots.get(name)
     if (slot === undefined) return false
@@ -164,7 +163,7 @@ export class Contents {
       try {
         if (this.listeners.has(listener)) listener(changes)
       } catch (error) {
-        // The application's error must reach the application, and neither stop the mirror nor skip other listeners.
+        // Rethrow the listener's error as an unhandled rejection, so that it neither stops the mirror nor skips other listeners.
         void Promise.resolve().then(() => {
           throw error
         })

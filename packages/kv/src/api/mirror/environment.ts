@@ -5,7 +5,7 @@ import type { Selection, WatchOptions } from '../store-types.js'
 
 /** What mirrors need from their store. */
 export interface MirrorEnvironment extends ConvenienceEnvironment {
-  /** Measures ages and TTLs, and times background work. Deadlines of calls run on `clock`. */
+  /** The clock for ages, TTLs and background timers. The deadlines of calls use `clock` instead. */
   readonly mirrorClock: Clock
   /** The cluster version, if known. etcd counts as version 1. */
   readonly backend: { readonly clusterVersion?: number | undefined }

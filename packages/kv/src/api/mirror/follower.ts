@@ -14,17 +14,17 @@ import type { MirrorEnvironment } from './environment.js'
 import { KeyTtl, KeyTtls } from './key-ttls.js'
 
 const HEARTBEAT_MS = 1000
-/** Several heartbeats fit into `maxStaleMs`, so that a slow one refuses no reads. */
+/** The minimum number of heartbeats per `maxStaleMs`, so that one slow heartbeat does not cause TOO_STALE. */
 const HEARTBEATS_PER_STALE_LIMIT = 4
 const RETRY_MS = 200
-/** Events whose leases are looked up together. */
+/** The maximum number of events in a batch. The leases of a batch's events are looked up together. */
 const MAX_BATCH_EVENTS = 1024
 const FINAL_CODES = ['STOPPED', 'CLUSTER_MISMATCH', 'PERMISSION_DENIED', 'UNAUTHENTICATED', 'INVALID', 'TOO_LARGE'] as const
 
 export interface FollowerSettings {
-  /** With the namespace's prefix. */
+  /** The mirrored keys, including the namespace's prefix. */
   readonly selection: Selection
-  /** Stripped from the keys that the mirror shows. */
+  /** The namespace's prefix, which is stripped from the keys that the mirror shows. */
   readonly prefix: KeyPrefix | null
   readonly maxStaleMs: number
   readonly maxBytes: number
@@ -41,18 +41,18 @@ export class Follower {
   readonly contents: Contents
   readonly ttls: KeyTtls
   readonly closed: Promise<BalsaError | null>
-  /** Reads throw this once the mirror has closed. */
+  /** The error that reads throw once the mirror has closed. Null while it is open. */
   error: BalsaError | null = null
   /** The contents hold every write that was acknowledged before this time. */
   currentAtMs = Number.NEGATIVE_INFINITY
-  /** The revision of the last own write that was acknowledged before the mirror had it. Reads are refused below it. */
+  /** The revision of this store's last write that resolved before the mirror had it. Reads throw until the mirror reaches it. */
   requiredRevision = 0
   readonly #environment: MirrorEnvironment
   readonly #catchUp: CatchUp
   readonly #stop = new AbortController()
-  /** For background calls, which wait out any outage. */
+  /** The options for background calls. They have no deadline, so the calls wait out any outage. */
   readonly #noDeadline = { signal: this.#stop.signal, deadlineMs: Number.POSITIVE_INFINITY }
-  /** Leases that the store has revoked, each with a revision that the mirror has not reached. */
+  /** Maps each lease that this store has revoked to the revision of the revocation, until the mirror reaches that revision. */
   readonly #revoked = new Map<bigint, number>()
   #watch: WatchCall | null = null
   #onClosed: (error: BalsaError | null) => void = () => undefined
@@ -69,7 +69,7 @@ export class Follower {
     this.closed = new Promise((resolve) => (this.#onClosed = resolve))
   }
 
-  /** Resolves after the first load. */
+  /** Starts following the store, and resolves after the first load. */
   async start(options: CallOptions): Promise<void> {
     const budget = new Budget(this.#environment, 'mirror', options)
     let isLoaded = false
@@ -82,7 +82,7 @@ export class Follower {
       })
     })
     await this.reach(1, 'mirror', budget.remaining())
-    // A long load would leave the first read too stale.
+    // Sync after a long load. Otherwise the mirror could already be too stale for its first read.
     if (this.#untilHeartbeatMs <= 0) await this.sync(budget.remaining())
     void this.#repeat(() => this.#heartbeat())
   }
@@ -93,14 +93,14 @@ export class Follower {
     const budget = new Budget(this.#environment, 'sync', options)
     const catchUp = async (): Promise<void> => this.reach(await this.#storeRevision(budget.remaining()), 'sync', budget.remaining())
     await catchUp()
-    // The local clock only bounds a key's end. A key that outlasts its lease after a further catch-up was not replaced: it has expired.
+    // Confirm expiries with the cluster. If a key's lease is gone and catching up brings no newer version, the key has expired.
     const missing = await budget.wait(() => this.ttls.confirm())
     if (missing.length > 0) await catchUp()
     for (const ttl of missing) this.ttls.hide(ttl)
     this.currentAtMs = Math.max(this.currentAtMs, startMs)
   }
 
-  /** Throws DEADLINE, ABORTED or the error that closed the mirror. */
+  /** Waits until the mirror has reached `revision`. Throws DEADLINE, ABORTED or the error that closed the mirror. */
   async reach(revision: number, call: 'mirror' | 'sync' | 'write', options: CallOptions): Promise<void> {
     if (this.error === null && this.contents.revision >= revision) return
     const waiting = new Waiting(this.#environment.clock, call, options)
@@ -114,12 +114,12 @@ export class Follower {
     }
   }
 
-  /** The store has revoked a lease on which the mirror has no key. Another client's put on that lease may still be in flight. */
+  /** Hides keys that arrive on a lease which this store has revoked. The event for another client's put may still be in flight. */
   hideLease(lease: bigint, revision: number): void {
     this.#revoked.set(lease, revision)
   }
 
-  /** `error` is null for a close by the application. */
+  /** Closes the mirror. `error` is null if the application closed it. */
   close(error: BalsaError | null): void {
     if (this.error !== null) return
     this.error = error ?? new BalsaError('STOPPED', 'the mirror is closed')
@@ -159,7 +159,7 @@ export class Follower {
     this.currentAtMs = Math.max(this.currentAtMs, startMs)
   }
 
-  /** A linearizable read of one key, which the user may read because the selection starts with it. */
+  /** Gets the store's revision with a linearizable read. It reads the selection's first key, which the user has permission to read. */
   async #storeRevision(options: CallOptions): Promise<number> {
     return (await this.#environment.store.range(this.range.key, { ...options, keysOnly: true })).revision
   }
@@ -188,7 +188,7 @@ export class Follower {
     this.#advanced()
   }
 
-  /** Ends only with an error. */
+  /** Applies watch events to the contents. It never returns normally: it ends by throwing. */
   async #follow(): Promise<void> {
     const options = { fromRevision: this.contents.revision + 1, progress: true, signal: this.#stop.signal }
     const watch = this.#environment.watch(this.settings.selection, options)
@@ -208,7 +208,7 @@ export class Follower {
     }
   }
 
-  /** Waits for one whole transaction, and adds those that have arrived behind it. */
+  /** Waits for one whole transaction, and returns it together with any further transactions that are already queued. */
   async #readBatch(watch: WatchCall): Promise<Transaction[]> {
     const batch: Transaction[] = []
     let writes: Write[] = []

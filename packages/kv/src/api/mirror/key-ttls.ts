@@ -1,6 +1,6 @@
 /**
- * When the expiring keys of a mirror end, on this process's clock. A watch reports an expiry only while the cluster is reachable and has
- * deleted the key, so a mirror hides the key by itself. Only key leases are timed: the owner of any other lease renews it unseen.
+ * Tracks when a mirror's keys expire, on this process's clock. A watch reports an expiry only if the cluster is reachable and has deleted
+ * the key, so the mirror hides expired keys itself. Only key leases are tracked: other leases are renewed without any event.
  */
 import type { Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
@@ -8,24 +8,24 @@ import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
 import { hasCode } from '../convenience/budget.js'
 import type { MirrorEnvironment } from './environment.js'
 
-/** Leaves the store's limits on pending calls to the application. */
+/** The maximum concurrent lease lookups, so that they do not use up the store's limit on pending calls. */
 const MAX_LOOKUPS_IN_FLIGHT = 64
-/** A key lease can be renewed without an event, so it is looked up again this long before its end. */
+/** A key lease can be renewed without an event, so it is looked up again this long before it expires. */
 const RECHECK_BEFORE_MS = 300
 /** How often the lease of a hidden key is looked up until the key's deletion arrives. */
 const RECHECK_HIDDEN_MS = 1000
-/** A missing lease means that the key has expired or was replaced. The event that says which has this long to arrive. */
+/** How long a key stays visible after its lease is found missing. The key may have been replaced, and that event needs time to arrive. */
 const SUCCESSOR_MS = 1000
 /** etcd rounds the remaining time down to seconds. */
 const ETCD_ROUNDING_MS = 1000
 
-/** The end of one version of a key lies between `earliestMs` and `latestMs`. */
+/** The expiry time of one version of a key. It lies between `earliestMs` and `latestMs`. */
 export class KeyTtl {
   readonly lease: bigint
   earliestMs = Number.NEGATIVE_INFINITY
-  /** The mirror hides the key from this time on. Infinity until the first lookup, and if the user may not look the lease up. */
+  /** The mirror hides the key from this time on. Infinity before the first lookup, or if the user may not read the lease. */
   latestMs = Number.POSITIVE_INFINITY
-  /** The last lookup found no lease. */
+  /** Whether the last lookup found that the lease no longer exists. */
   isMissing = false
   timer: Timer | null = null
   /** Set while the version is in the mirror. Called when the key may have become hidden or visible. */
@@ -40,7 +40,7 @@ export class KeyTtls {
   readonly #environment: MirrorEnvironment
   readonly #signal: AbortSignal
   readonly #tracked = new Set<KeyTtl>()
-  /** Lookups that wait for one in flight to end, oldest first. */
+  /** Lookups that are queued behind the concurrency limit, oldest first. */
   readonly #waiting = new Set<() => void>()
   #inFlight = 0
 
@@ -49,12 +49,12 @@ export class KeyTtls {
     this.#signal = signal
   }
 
-  /** Looks up new versions before the mirror shows them. */
+  /** Looks up the expiry times of new key versions. Called before the mirror shows them. */
   async measure(ttls: readonly KeyTtl[]): Promise<void> {
     await Promise.all(ttls.map((ttl) => this.#lookUp(ttl)))
   }
 
-  /** Looks up every key that may have ended, and returns those whose lease is gone. */
+  /** Looks up the lease of every key that may have expired, and returns the entries whose lease is gone. */
   async confirm(): Promise<KeyTtl[]> {
     const nowMs = this.#environment.mirrorClock.now()
     const possiblyExpired = [...this.#tracked].filter(({ earliestMs }) => earliestMs <= nowMs)
@@ -67,7 +67,7 @@ export class KeyTtls {
     ttl.onChange?.()
   }
 
-  /** The number of keys that are hidden now. */
+  /** The number of keys that reads currently hide because they have expired. */
   get hiddenCount(): number {
     const nowMs = this.#environment.mirrorClock.now()
     let count = 0
@@ -92,7 +92,7 @@ export class KeyTtls {
     const leftMs = ttl.latestMs - clock.now()
     ttl.timer?.cancel()
     if (ttl.onChange === null || leftMs === Number.POSITIVE_INFINITY) return
-    // The follower reports the failures that matter, and the next timer tries again.
+    // Ignore a failed lookup: the next timer retries it, and the Follower reports permanent errors.
     const recheck = (): void => void this.#refresh(ttl).catch(() => this.#schedule(ttl))
     if (leftMs <= 0) ttl.timer = clock.setTimer(RECHECK_HIDDEN_MS, recheck)
     else {
@@ -123,14 +123,14 @@ export class KeyTtls {
         ttl.latestMs = Math.min(ttl.latestMs, clock.now() + SUCCESSOR_MS)
         return
       }
-      // Version 1 may be etcd.
+      // Allow for etcd's rounding at cluster version 1, because etcd counts as version 1.
       const roundingMs = hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, 'epochs') ? 0 : ETCD_ROUNDING_MS
       const latestMs = clock.now() + info.remainingMs + roundingMs
       ttl.earliestMs = sentMs + info.remainingMs
       const isRenewed = info.remainingMs > 0 && ttl.earliestMs > ttl.latestMs
       ttl.latestMs = isRenewed ? latestMs : Math.min(ttl.latestMs, latestMs)
     } catch (error) {
-      // Another key on the lease is not the user's to read. The key then stays until its deletion arrives.
+      // Ignore a denial, which means that the user may not read another key on the lease. The key stays until its deletion arrives.
       if (!hasCode(error, 'PERMISSION_DENIED')) throw error
     } finally {
       const [next] = this.#waiting

@@ -6,7 +6,7 @@ import { OneLog, Process } from '../coordination/contenders.test-support.js'
 import { DirectChannel } from '../embedded-store.js'
 import { LocalBackend } from '../local-backend.js'
 
-/** Holds deliveries back while it is closed. */
+/** Queues deliveries while the gate is closed. */
 class Gate {
   #held: (() => void)[] | null = null
 
@@ -19,7 +19,7 @@ class Gate {
     this.#held ??= []
   }
 
-  /** Delivers one, and stays closed. */
+  /** Releases one queued delivery. The gate stays closed. */
   step(): void {
     this.#held?.shift()?.()
   }
@@ -41,7 +41,7 @@ export function currentLog(): OneLog {
 export class LinkedStore extends SessionStore {
   readonly link: { readonly responses: Gate; readonly events: Gate; readonly opening: Gate; scans: number; breakWatches(): void }
 
-  /** Below version 4, the member ignores requests for progress. */
+  /** If `clusterVersion` is below 4, the fake member ignores progress requests. */
   constructor(log: OneLog, clusterVersion: number = MAX_CLUSTER_VERSION) {
     const ports = { clock: log.clock, random: log.random.fork() }
     const local = new LocalBackend({ connect: () => channel, close: async () => undefined }, ports)

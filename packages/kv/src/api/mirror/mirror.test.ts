@@ -11,7 +11,7 @@ const shown = (mirror: Mirror): string =>
 const put = (key: string, value: string) => ({ type: 'put', key, value }) as const
 const code = (expected: string): unknown => expect.objectContaining({ code: expected })
 
-/** A mirror of `m/` in `store`, which `other` writes to as well. `changes` has one line for each call of the listener. */
+/** Opens a mirror of `m/` on `store`. `other` is a second client. `changes` records one string per listener call. */
 async function mirrored(version = 4, options: MirrorOptions = {}, selection: Selection = { prefix: 'm/' }) {
   const log = currentLog()
   const [store, other] = [new LinkedStore(log, version), new LinkedStore(log)]
@@ -24,7 +24,7 @@ async function mirrored(version = 4, options: MirrorOptions = {}, selection: Sel
 }
 
 describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
-  it('changes one whole transaction at a time', async () => {
+  it('applies each transaction to the mirror atomically', async () => {
     const { log, other, mirror, changes, link } = await mirrored(version)
     link.events.close()
     await log.run(other.transaction({ success: [put('m/c', '2'), put('n', '2'), { type: 'delete', key: 'm/b' }, put('m/a', '2')] }))
@@ -38,7 +38,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
     expect([changes, mirror.size, mirror.revision]).toEqual([['put m/c, delete m/b, put m/a'], 2, 3])
   })
 
-  it('shows each kind of own write when it is acknowledged', async () => {
+  it("shows each kind of write by the mirror's own store as soon as the write resolves", async () => {
     const { log, store, mirror, link } = await mirrored(version)
     const { id: lease } = await log.run(store.grantLease(60_000))
     const writes: (readonly [() => Promise<unknown>, RegExp])[] = [
@@ -63,7 +63,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
     }
   })
 
-  it('shows what an own write found, although it changed nothing', async () => {
+  it("shows a key as missing once its own store's delete resolves, even if the delete was a no-op", async () => {
     const { log, store, other, mirror, link } = await mirrored(version)
     link.events.close()
     await log.run(other.delete('m/a').then(() => other.put('n', '2')))
@@ -71,7 +71,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
     expect(await log.run(store.delete('m/a').then(() => mirror.get('m/a')))).toBeNull()
   })
 
-  it('is linearizable after sync, whether or not its keys have changed', async () => {
+  it('shows all earlier writes after sync, whether or not the mirrored keys have changed', async () => {
     const { log, other, mirror, link } = await mirrored(version)
     for (const [write, expected] of [
       [() => other.put('n', '2'), 'm/a=1 m/b=1'],
@@ -92,7 +92,7 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
     expect(link.scans > 0).toBe(version < 4)
   })
 
-  it('stays young while only other keys change, and refuses reads past maxStaleMs', async () => {
+  it('keeps ageMs low while only other keys change, and refuses reads past maxStaleMs', async () => {
     const { log, other, mirror, link } = await mirrored(version, { maxStaleMs: 400 })
     for (let round = 0; round < 50; round++) {
       await log.run(other.put('n', ''))
@@ -124,8 +124,8 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
   })
 })
 
-describe('own writes', () => {
-  it('succeed at their deadline if the mirror lags, which then refuses reads', async () => {
+describe("writes by a mirror's own store", () => {
+  it('resolves a write at its deadline if the mirror lags, and refuses reads until the mirror catches up', async () => {
     const { log, store, mirror, link } = await mirrored()
     link.events.close()
     expect(await log.run(store.put('m/a', '2', { deadlineMs: 100 }), 110)).toMatchObject({ version: 2 })
@@ -135,7 +135,7 @@ describe('own writes', () => {
     expect(mirror.get('m/a')?.text()).toBe('2')
   })
 
-  it('do not wait for a mirror of other keys, or one that closes', async () => {
+  it('does not delay a write for a mirror of other keys, or for a mirror that closes', async () => {
     const { log, store, mirror, link } = await mirrored()
     link.events.close()
     await log.run(
@@ -150,7 +150,7 @@ describe('own writes', () => {
     expect(await log.run(store.put('m/a', '2'), 60)).toMatchObject({ version: 2 })
   })
 
-  it("never show another client's key on a lease that they have revoked", async () => {
+  it("never shows another client's key on a lease that the mirror's store has revoked", async () => {
     const { log, store, other, mirror, changes, link } = await mirrored()
     const { id: lease } = await log.run(store.grantLease(60_000))
     link.events.close()
@@ -162,7 +162,7 @@ describe('own writes', () => {
 })
 
 describe('an expiring key', () => {
-  it('is hidden at its TTL without the cluster, and reported once', async () => {
+  it('hides a key at its TTL even without the cluster, and reports the expiry once', async () => {
     const { log, other, mirror, changes, link } = await mirrored()
     await log.run(other.put('m/t', 'x', { ttlMs: 2000 }).then(() => mirror.sync()))
     for (const gate of [link.events, link.responses]) gate.close()
@@ -175,7 +175,7 @@ describe('an expiring key', () => {
     expect(changes).toHaveLength(2)
   })
 
-  it('keeps only its remaining time when it is loaded', async () => {
+  it('hides a loaded key after its remaining TTL, not its full TTL', async () => {
     const { log, store, other, link } = await mirrored()
     await log.run(other.put('t', 'x', { ttlMs: 2000 }))
     await log.pass(1500)
@@ -186,7 +186,7 @@ describe('an expiring key', () => {
     expect(mirror.size).toBe(0)
   })
 
-  it('stays while it is touched or its lease is renewed', async () => {
+  it('keeps a key visible while it is touched or its lease is renewed', async () => {
     const { log, other, mirror, changes } = await mirrored()
     await log.run(other.put('m/t', 'x', { ttlMs: 2000 }).then(() => mirror.sync()))
     const lease = mirror.get('m/t')?.lease ?? 0n
@@ -198,7 +198,7 @@ describe('an expiring key', () => {
     expect(changes).toEqual(['put m/t', 'put m/t'])
   })
 
-  it('is not hidden when a new version has replaced its lease', async () => {
+  it('keeps a key visible when its lease is gone because a newer put replaced it', async () => {
     const { log, other, mirror, changes, link } = await mirrored()
     link.events.close()
     for (const ttlMs of [5000, 6000]) await log.run(other.put('m/t', `${ttlMs}`, { ttlMs }))
@@ -210,7 +210,7 @@ describe('an expiring key', () => {
     expect(changes).toEqual(['put m/t', 'put m/t'])
   })
 
-  it('on a granted lease stays until its deletion arrives', async () => {
+  it('keeps a key on an explicitly granted lease until its deletion arrives', async () => {
     const { log, other, mirror, link } = await mirrored()
     const lease = await log.run(other.lease(1000))
     await log.run(other.put('m/p', '', { lease: lease.id }).then(() => mirror.sync()))
@@ -220,8 +220,8 @@ describe('an expiring key', () => {
   })
 })
 
-describe('reads', () => {
-  it('take text and bytes, list in key order, and refuse a key outside the selection', async () => {
+describe('reading a mirror', () => {
+  it('accepts text and byte keys, lists entries in key order, and refuses a key outside the selection', async () => {
     const { log, store, mirror } = await mirrored()
     const [binary, text] = [Uint8Array.of(0x6d, 0x2f, 0xe9), 'm/é']
     await log.run(Promise.all([store.put(binary, 'binary'), store.put(text, 'text')]))
@@ -231,7 +231,7 @@ describe('reads', () => {
     for (const key of ['a', 'n', '', 7 as never]) expect(() => mirror.get(key)).toThrow(code('INVALID'))
   })
 
-  it('of JSON parse each version once, freeze it, and fail only for a bad value', async () => {
+  it('parses each JSON value once, freezes it, and throws only when a bad value is read', async () => {
     const { log, store } = await mirrored()
     const parse = vi.fn((value: unknown) => value as { limits: number[] })
     const mirror = await log.run(store.namespace('j/').json(parse).mirror())
@@ -248,8 +248,8 @@ describe('reads', () => {
   })
 })
 
-describe('opening and closing', () => {
-  it('refuses bad arguments, and leaves no watch behind when it fails', async () => {
+describe('opening and closing a mirror', () => {
+  it('refuses bad arguments, and leaves no watch behind when opening fails', async () => {
     const { log, store, mirror, link } = await mirrored()
     await mirror.close()
     for (const options of [{ maxStaleMs: 0 }, { maxBytes: Number.NaN }, { maxAge: 1 }, { deadlineMs: -1 }])
@@ -287,7 +287,7 @@ describe('opening and closing', () => {
     await expect(log.run(store.mirror('k'))).rejects.toEqual(code('STOPPED'))
   })
 
-  it('calls a listener no more once it is removed', async () => {
+  it('stops calling a change listener once it is removed', async () => {
     const { log, store, mirror } = await mirrored()
     const listener = vi.fn(() => remove())
     const remove: () => void = mirror.onChange(listener)

@@ -126,7 +126,7 @@ class ParsedMirror<T> extends MirrorView<JsonEvent<T>> implements JsonMirror<T> 
     return this.all().map((entry) => [entry.keyText(), this.#valueOf(entry)])
   }
 
-  /** Decodes on access, so that one bad key or value does not hide the other changes from a listener. */
+  /** Converts a change to a JsonEvent that decodes lazily, so that one bad key or value does not hide the other changes. */
   protected changeOf(change: MirrorChange): JsonEvent<T> {
     const key = { enumerable: true, get: () => keyText(change) }
     const value = change.type === 'put' ? { value: { enumerable: true, get: () => this.#valueOf(change.entry) } } : {}
@@ -143,7 +143,7 @@ class ParsedMirror<T> extends MirrorView<JsonEvent<T>> implements JsonMirror<T> 
   }
 }
 
-/** All readers share the value. Instances of classes, which only `parse` can make, are left as they are. */
+/** Freezes plain objects and arrays recursively, because all readers share the value. Class instances from `parse` stay mutable. */
 function deepFreeze<T>(value: T): T {
   const pending: unknown[] = [value]
   while (pending.length > 0) {

@@ -24,7 +24,7 @@ export class Mirrors {
     this.#environment = environment
   }
 
-  /** `prefix` is that of the namespace in which `selection` is given. */
+  /** Opens a mirror. `prefix` is the namespace prefix to add to `selection`, or null. */
   async open(selection: Selection, options: MirrorOptions = {}, prefix: KeyPrefix | null = null): Promise<Mirror> {
     checkCall('mirror', options)
     const { maxStaleMs = Number.POSITIVE_INFINITY, maxBytes = DEFAULT_MAX_BYTES } = options
@@ -34,7 +34,7 @@ export class Mirrors {
       maxStaleMs: positive(maxStaleMs, 'maxStaleMs'),
       maxBytes: positive(maxBytes, 'maxBytes'),
     })
-    // Registered before the load, which covers the writes that were acknowledged until now.
+    // Register before loading, so that no write is missed: the load covers earlier writes, and later writes wait for this mirror.
     this.#followers.set(follower, boundsOf(follower.range))
     void follower.closed.then(() => this.#followers.delete(follower))
     try {
@@ -47,8 +47,8 @@ export class Mirrors {
   }
 
   /**
-   * Returns `value`, the result of a write that began at `startMs`, once the mirrors show the write. The write has succeeded, so its
-   * deadline or signal only ends the wait. A mirror that lags then refuses reads until it has caught up.
+   * Returns `value`, the result of a write that began at `startMs`, once the mirrors show the write. The write has already succeeded, so
+   * its deadline or signal only ends the wait. A mirror that still lags then refuses reads until it has caught up.
    */
   afterWrite<Value>(value: Value, command: Draft, result: CommandResult, options: CallOptions, startMs: number): Value | Promise<Value> {
     if (this.#followers.size === 0) return value
@@ -76,7 +76,7 @@ export class Mirrors {
   }
 }
 
-/** A mirror uses its selection for as long as it lives, and the caller may reuse the bytes. Throws INVALID for a bad one. */
+/** Validates and copies a selection, because the mirror keeps it and the caller may reuse the bytes. Throws INVALID. */
 function copyOf(selection: Selection): Selection {
   toKeyRange(selection)
   if (isSingle(selection)) return toBytes(selection, 'key')
@@ -89,7 +89,7 @@ function revisionOf(result: CommandResult): number {
   return 'revision' in result ? result.revision : 0
 }
 
-/** A delete of a missing key and a failed comparison count too: the caller has learned the key's state, and may read it next. */
+/** Whether the command targets a key within `bounds`. No-op writes count too, because they reveal the key's state to the caller. */
 function mayChange(command: Draft, bounds: Bounds): boolean {
   if (command.type === 'txn') return mayChangeInTxn(command.txn, bounds)
   if (command.type === 'acquire') return isIn(bounds, keyToString(queueKey(command.key, command.lease)))

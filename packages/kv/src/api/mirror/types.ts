@@ -6,7 +6,7 @@ export interface MirrorOptions extends CallOptions {
   /** Reads throw TOO_STALE while `ageMs` exceeds this. Default: no limit, so reads continue during an outage. */
   readonly maxStaleMs?: number
   /**
-   * The most bytes of keys and values, with 500 more for each key. A selection that outgrows it closes the mirror with TOO_LARGE.
+   * The memory limit: the bytes of keys and values, plus 500 per key. If the selection outgrows it, the mirror closes with TOO_LARGE.
    * Default 64 MiB.
    */
   readonly maxBytes?: number
@@ -19,11 +19,11 @@ export type MirrorChange =
 
 /** What a {@link Mirror} and a {@link JsonMirror} have in common. */
 export interface MirrorBase<Change> extends AsyncDisposable {
-  /** The number of keys. Throws like a read. */
+  /** The number of keys. Throws if the mirror is too stale or closed. */
   readonly size: number
   /** The store's revision that the mirror shows. It never decreases. */
   readonly revision: number
-  /** The mirror holds every write that was acknowledged to any client more than this many ms ago. */
+  /** An upper bound on the mirror's staleness: it holds every write that was acknowledged more than this many ms ago. */
   readonly ageMs: number
   /** Resolves when the mirror has closed: to null after `close()` of the mirror or its store, otherwise to the error. Never rejects. */
   readonly closed: Promise<BalsaError | null>
@@ -60,8 +60,8 @@ export interface Mirror extends MirrorBase<MirrorChange> {
 }
 
 /**
- * A {@link Mirror} of JSON values. Each version of a value is parsed once and frozen. Reading a value that is not JSON, or that `parse`
- * rejects, throws. So does the `value` of its change.
+ * A {@link Mirror} of JSON values. Each version of a value is parsed once and frozen. Reading a value throws if it is not JSON or if
+ * `parse` rejects it. Accessing `value` on the change event for such a value also throws.
  */
 export interface JsonMirror<T> extends MirrorBase<JsonEvent<T>> {
   /**
