@@ -1,5 +1,5 @@
 // @ts-check
-/** Every entry point on a tmpfs that is smaller than its log limit: the log gives way, and a full member can still shrink its state. */
+/** Every entry point on a tmpfs that is too small for its usual log: the log gives way, and a full member can still shrink its state. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,11 +14,13 @@ import { balsad, freeUrl } from './deployment.mjs'
 /** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
 const DISK_MIB = 64
+/** A store also needs room for its data files and its reserve. */
+const STORE_DISK_MIB = 96
 const VALUE = 'x'.repeat(400_000)
 const FULL = { code: 'NO_SPACE' }
 const root = mkdtempSync(join(tmpdir(), 'balsa-full-log-'))
-const mount = (/** @type {string} */ path) =>
-  spawnSync(MOUNT, ['-t', 'tmpfs', '-o', `mode=700,size=${DISK_MIB}m`, 'tmpfs', path]).status === 0
+const mount = (/** @type {string} */ path, mebibytes = DISK_MIB) =>
+  spawnSync(MOUNT, ['-t', 'tmpfs', '-o', `mode=700,size=${mebibytes}m`, 'tmpfs', path]).status === 0
 const mounted = mount(root) ? [root] : []
 const OPTIONS = { timeout: 120_000, skip: mounted.length === 0 && 'mounting a tmpfs needs root, or `unshare -rm`' }
 
@@ -27,9 +29,9 @@ after(() => {
   rmSync(root, { recursive: true, force: true })
 })
 
-function newDisk() {
+function newDisk(mebibytes = DISK_MIB) {
   const path = mkdtempSync(join(root, 'disk-'))
-  assert.ok(mount(path))
+  assert.ok(mount(path, mebibytes))
   mounted.push(path)
   return path
 }
@@ -175,11 +177,11 @@ const STORES = {
 
 for (const [name, open] of Object.entries(STORES)) {
   test(`${name} compacts its log and its history early`, OPTIONS, async (context) => {
-    const store = await open(newDisk(), context)
+    const store = await open(newDisk(STORE_DISK_MIB), context)
     try {
       // A tmpfs can fill faster than any disk, so a write may be refused while the member frees space.
       const put = () => until(() => store.put('same', VALUE).then(() => true, ignore), { what: 'space for a put', timeoutMs: 60_000 })
-      for (let at = 0; at < 170; at++) await put()
+      for (let at = 0; at < 250; at++) await put()
       await assert.rejects(store.get('same', { revision: 2 }), { code: 'COMPACTED' })
     } finally {
       await store.close()
