@@ -13,7 +13,7 @@ async function failures(call: () => Promise<unknown>): Promise<number> {
   return count
 }
 
-it('counts neither overlaps, nor idle time, nor waits before a response', () => {
+it('does not count overlapping waits, idle time or waits before a response toward the silence limit', () => {
   const calls = new AbandonedCalls(500)
   expect([calls.add('a', 0, 300), calls.add('a', 0, 300), calls.add('a', 9000, 9100), calls.add('b', 9000, 9100)]).not.toContain(true)
   calls.answered('a')
@@ -21,7 +21,7 @@ it('counts neither overlaps, nor idle time, nor waits before a response', () => 
 })
 
 describe('a client whose deadlines are shorter than its attempt timeout', () => {
-  it.each([true, false])('fails over from a silent member (connected before: %s)', async (wasConnected) => {
+  it.each([true, false])('fails over from a silent member despite short deadlines (already connected: %s)', async (wasConnected) => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     if (wasConnected) await cluster.settle(client.get('k'))

@@ -14,7 +14,7 @@ export class AbandonedCalls {
     this.#waits.delete(endpoint)
   }
 
-  /** Records an abandoned call. Returns true, and starts again, when the waits reach the limit. Overlapping waits count once. */
+  /** Records an abandoned call. Returns true and resets the total when the total wait reaches the limit. Overlaps count once. */
   add(endpoint: string, beganMs: number, nowMs: number): boolean {
     const before = this.#waits.get(endpoint) ?? { totalMs: 0, untilMs: beganMs }
     const totalMs = before.totalMs + nowMs - Math.max(beganMs, before.untilMs)

@@ -15,7 +15,7 @@ function adminRespondingWith(answer: unknown): { readonly admin: Admin; readonly
 }
 
 describe('the admin calls of a client', () => {
-  it('send all changes in one request, with force off by default', async () => {
+  it('sends all membership changes in one request, with force off by default', async () => {
     const { admin, requests } = adminRespondingWith({ type: 'admin', admin: { type: 'changed', index: 9, ids: [3] } })
     const changes = [{ type: 'remove', id: asMemberId(2) }] as const
     expect(await admin.changeMembership(changes)).toEqual({ index: 9, ids: [3] })
@@ -26,13 +26,13 @@ describe('the admin calls of a client', () => {
     ])
   })
 
-  it('leave the transfer target to the leader when none is given', async () => {
+  it('lets the leader choose the transfer target when none is given', async () => {
     const { admin, requests } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     expect(await admin.transferLeadership()).toBe(4)
     expect(requests).toEqual([{ type: 'transfer', target: null }])
   })
 
-  it('reject with OUTCOME_UNKNOWN when the response has the wrong type', async () => {
+  it('rejects with OUTCOME_UNKNOWN when an admin response has the wrong type', async () => {
     const { admin } = adminRespondingWith({ type: 'admin', admin: { type: 'transferred', leaderId: 4 } })
     await expect(admin.members()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', family: 'unknown' })
   })
@@ -54,12 +54,12 @@ async function afterFirst(reaction: Reaction, call: (client: Client) => Promise<
 }
 
 describe.each(['executeAndBreak', 'executeMutely'] as const)('an admin call whose first response is lost (%s)', (reaction) => {
-  it('is retried if it is idempotent', async () => {
+  it('retries an idempotent admin call whose response is lost', async () => {
     expect(await afterFirst(reaction, (client) => client.admin.alarms())).toEqual([[], true])
     expect(await afterFirst(reaction, (client) => client.admin.disarm())).toEqual([{ alarms: [], cleared: [] }, true])
   })
 
-  it('rejects with OUTCOME_UNKNOWN if it changes the cluster', async () => {
+  it('rejects a membership change or transfer with OUTCOME_UNKNOWN if its response is lost', async () => {
     expect(await afterFirst(reaction, (client) => client.admin.transferLeadership())).toEqual(['OUTCOME_UNKNOWN unknown', false])
     expect(await afterFirst(reaction, (client) => client.admin.changeMembership([{ type: 'remove', id: asMemberId(2) }]))).toEqual([
       'OUTCOME_UNKNOWN unknown',

@@ -66,7 +66,7 @@ export class Admin {
     return (await this.#answer('alarms', { type: 'alarms', disarm: false }, options)).alarms
   }
 
-  /** Clears the alarms that operators raised, and returns the cleared and the remaining ones. Safe to repeat. */
+  /** Clears the alarms that operators raised. Returns the cleared alarms and the remaining alarms. Safe to repeat. */
   async disarm(options: CallOptions = {}): Promise<AlarmsView> {
     const { alarms, cleared } = await this.#answer('alarms', { type: 'alarms', disarm: true }, options)
     return { alarms, cleared }
@@ -83,7 +83,7 @@ export class Admin {
   }
 }
 
-/** Whether the request is not idempotent. */
+/** Whether the request is a membership change or leadership transfer, which must not be repeated. */
 export const changes = (request: LeaderRequest): boolean => request.type === 'change' || request.type === 'transfer'
 
 const isOf = <T extends AdminAnswer['type']>(answer: AdminAnswer, type: T): answer is Extract<AdminAnswer, { readonly type: T }> =>

@@ -8,7 +8,7 @@ const kinds = (cluster: ScriptedCluster): string[] => [...cluster.members.values
 const stats = (cluster: ScriptedCluster) => cluster.machine.query({ type: 'stats' })
 
 describe('sessions', () => {
-  it('open with the first write, not with reads', async () => {
+  it('opens a session on the first write, not on a read', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.get('k'))
@@ -17,7 +17,7 @@ describe('sessions', () => {
     expect(kinds(cluster)).toEqual(['get', 'openSession', 'put', 'put'])
   })
 
-  it('open only once, even if the response to openSession is lost', async () => {
+  it('opens only one session, even if the response to openSession is lost', async () => {
     const cluster = new ScriptedCluster()
     let opens = 0
     cluster.script((request) => (kindOf(request) === 'openSession' && opens++ < 3 ? 'executeAndBreak' : 'serve'))
@@ -27,7 +27,7 @@ describe('sessions', () => {
     expect(opens).toBe(4)
   })
 
-  it('are no longer requested once no call is waiting for one', async () => {
+  it('stops trying to open a session once no write is waiting for it', async () => {
     const cluster = new ScriptedCluster()
     cluster.script(() => 'ignore')
     const client = cluster.client()
@@ -40,7 +40,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('v')
   })
 
-  it('send keep-alives only while there are no writes', async () => {
+  it('sends session keep-alives only while there are no writes', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ sessionTtlMs: 9000 })
     for (let round = 0; round < 20; round++) {
@@ -56,7 +56,7 @@ describe('sessions', () => {
     expect(kinds(cluster).filter((kind) => kind === 'openSession').length).toBe(1)
   })
 
-  it('that expired before a write was sent are replaced silently', async () => {
+  it('silently replaces a session that expired before a write was sent', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '1'))
@@ -66,7 +66,7 @@ describe('sessions', () => {
     expect(kinds(cluster).filter((kind) => kind === 'openSession').length).toBe(2)
   })
 
-  it('that expired while a write was retried leave its outcome unknown, and say why', async () => {
+  it('reports OUTCOME_UNKNOWN, with the cause, if the session expires while a write is retried', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '1'))
@@ -88,7 +88,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('13')
   })
 
-  it('report OUTCOME_UNKNOWN if a retry is denied permission, because an earlier attempt may have been applied', async () => {
+  it('reports OUTCOME_UNKNOWN if a retry is denied permission, because an earlier attempt may have been applied', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '1'))
@@ -104,7 +104,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('12')
   })
 
-  it('are replaced after expiry if every attempt of the write was refused', async () => {
+  it('resends a write in a new session if its session expired and every attempt was refused', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '1'))
@@ -118,7 +118,7 @@ describe('sessions', () => {
     expect(cluster.value('k')).toBe('12')
   })
 
-  it('keep only the results of writes that may still be retried', async () => {
+  it('lets the cluster discard the cached results of writes that will not be retried', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     for (let at = 0; at < 50; at++) await cluster.settle(client.put('k', `${at}`))
@@ -129,7 +129,7 @@ describe('sessions', () => {
     expect(stats(cluster).sessionResults).toBe(1)
   })
 
-  it('hold back new writes when one stuck write would overflow the result table', async () => {
+  it("holds back new writes when one stuck write would overflow the session's result table", async () => {
     const cluster = new ScriptedCluster()
     cluster.raiseVersion(4)
     const client = cluster.client({ attemptTimeoutMs: 50_000, maxInFlight: 100 })
@@ -147,8 +147,8 @@ describe('sessions', () => {
   })
 })
 
-describe('load', () => {
-  it('batches a thousand requests into a few writes on one connection', async () => {
+describe('a client under load', () => {
+  it('batches a thousand requests into a few socket writes on one connection', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.put('k', 'v'))
@@ -210,7 +210,7 @@ describe('load', () => {
 describe('a full disk', () => {
   const refuse = new BalsaError('NO_SPACE', 'the disk is full')
 
-  /** The leader refuses puts for `fullMs`, and takes everything else. */
+  /** Creates a cluster whose leader refuses puts with NO_SPACE for `fullMs`, and serves all other requests. */
   async function filled(version: number, fullMs: number) {
     const cluster = new ScriptedCluster()
     cluster.raiseVersion(version)
@@ -222,7 +222,7 @@ describe('a full disk', () => {
     return { cluster, client, lease }
   }
 
-  it.each([3, 4])('does not keep deletes and revocations waiting behind refused puts, at cluster version %i', async (version) => {
+  it.each([3, 4])('does not keep deletes and revocations waiting behind puts refused with NO_SPACE (version %i)', async (version) => {
     const { cluster, client, lease } = await filled(version, Infinity)
     const puts = () => Array.from({ length: 50 }, () => client.put('new', 'v').catch((error: BalsaError) => error.code))
     const first = puts()
@@ -233,13 +233,13 @@ describe('a full disk', () => {
     expect([cluster.value('old'), cluster.value('new')]).toEqual([null, null])
   })
 
-  it('fails no put if it lasts only as long as a leadership transfer', async () => {
+  it('fails no put if NO_SPACE lasts only as long as a leadership transfer', async () => {
     const { cluster, client } = await filled(4, 1000)
     await cluster.settle(Promise.all([client.put('new', 'v'), client.delete('old')]))
     expect([cluster.value('old'), cluster.value('new')]).toEqual([null, 'v'])
   })
 
-  it('is waited out by puts that hold up no delete', async () => {
+  it('keeps retrying puts on a full disk if no delete is queued behind them', async () => {
     const { cluster, client } = await filled(4, 6000)
     await cluster.settle(Promise.all([client.put('new', '1'), client.put('new', '2')]))
     expect(cluster.value('new')).toBe('2')

@@ -100,7 +100,7 @@ describe('the client API', () => {
     },
   )
 
-  it('leaves no timer, connection or listener behind', async () => {
+  it('leaves no timer, connection or listener behind after close', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     let listeners = 0
@@ -124,7 +124,7 @@ describe('the client API', () => {
 })
 
 describe('finding the leader', () => {
-  it('follows the hint and remembers the leader', async () => {
+  it('follows a leader hint and remembers the leader', async () => {
     const cluster = new ScriptedCluster()
     cluster.leader = 'c:1'
     const client = cluster.client()
@@ -188,7 +188,7 @@ describe('finding the leader', () => {
     expect(cluster.clock.now() - before).toBeLessThan(1100)
   })
 
-  it('does not retry requests queued at a responsive member, until they must have been lost', async () => {
+  it('does not retry requests that are queued at a responsive member until the lost-request timeout', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('first', 'v'))
@@ -263,7 +263,7 @@ describe('finding the leader', () => {
       for (const member of cluster.members.values()) member.hint = () => `nowhere-${fresh++}:1`
     })
     for (const attempts of [circle, pingPong, itself, none, invented]) {
-      // A round of three members, then a wait of up to 400 ms that is never shorter than half of it.
+      // The client tries three members per round, and backs off for up to 200 to 400 ms between rounds.
       expect(attempts).toBeLessThan(200)
       expect(attempts).toBeGreaterThan(20)
     }
@@ -355,7 +355,7 @@ describe('outcomes', () => {
     await cluster.settle(client.close())
   })
 
-  it('reports a refusal if no attempt can have been applied', async () => {
+  it('reports a write as refused if none of its attempts can have been applied', async () => {
     const unreachable = new ScriptedCluster([])
     expect(await cluster_(unreachable)).toBe('DEADLINE refused')
     for (const code of ['NOT_LEADER', 'NO_LEADER', 'OVERLOADED', 'UNAVAILABLE', 'STOPPED'] as const) {
@@ -375,7 +375,7 @@ describe('outcomes', () => {
     return cluster.outcome(cluster.client({ endpoints: ['nobody:1'] }).put('k', 'v', { deadlineMs: 700 }))
   }
 
-  it('names the last error at the deadline', async () => {
+  it("includes the last attempt's error in a DEADLINE error", async () => {
     const cluster = new ScriptedCluster([])
     const client = cluster.client({ endpoints: ['nobody:1'] })
     await expect(cluster.settle(client.put('k', 'v', { deadlineMs: 500 }))).rejects.toMatchObject({
@@ -405,7 +405,7 @@ describe('outcomes', () => {
     }
   })
 
-  it('reports OUTCOME_UNKNOWN if a refused attempt follows one with an unknown outcome', async () => {
+  it('reports OUTCOME_UNKNOWN if a refused attempt follows an attempt with an unknown outcome', async () => {
     for (const last of ['NOT_LEADER', 'INVALID', 'TOO_LARGE'] as const) {
       const cluster = new ScriptedCluster()
       let writes = 0
@@ -494,7 +494,7 @@ describe('abort, deadline and close', () => {
     expect(await cluster.outcome(reading)).toBe('ABORTED refused')
   })
 
-  it('waits a limited time on close, then rejects unsent writes with STOPPED and sent ones with OUTCOME_UNKNOWN', async () => {
+  it('waits a limited time on close, then rejects unsent writes with STOPPED and sent writes with OUTCOME_UNKNOWN', async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client({ maxInFlight: 1 })
     await cluster.settle(client.put('k', 'v'))
@@ -530,7 +530,7 @@ describe('abort, deadline and close', () => {
   })
 })
 
-it.each(['a time limit', 'a signal'])('%s that ends many calls at once sends none of the queued ones', async (what) => {
+it.each(['a time limit', 'a signal'])('sends no queued call when %s ends many calls at once', async (what) => {
   const cluster = new ScriptedCluster()
   const client = cluster.client({ maxInFlight: 2 })
   await cluster.settle(client.put('k', 'opens the session'))

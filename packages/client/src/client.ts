@@ -5,7 +5,7 @@ import { ClusterBackend } from './cluster-backend.js'
 import { type Login, LoginMemory, type Prove } from './login.js'
 
 export interface ClientOptions extends SessionStoreOptions {
-  /** Client addresses of one or more members, for example `127.0.0.1:2379`. The others are learned from them. */
+  /** Client addresses of one or more members, for example `127.0.0.1:2379`. The client discovers the other members. */
   readonly endpoints: readonly string[]
   /** Credentials for a cluster with authentication. Default: none. */
   readonly login?: Login | Prove | null
@@ -21,11 +21,11 @@ export interface ClientOptions extends SessionStoreOptions {
 
 /** Options of {@link Client.status}. */
 export interface StatusOptions extends CallOptions {
-  /** The member to ask. Default: the one that the client currently uses. */
+  /** The address of the member to query. Default: the member that the client currently uses. */
   readonly endpoint?: string
 }
 
-/** A little longer than the members need to replace a dead leader. */
+/** The default attempt timeout is a little longer than the cluster needs to replace a dead leader. */
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 500
 const DEFAULT_CONNECT_TIMEOUT_MS = 2000
 

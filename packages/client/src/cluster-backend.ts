@@ -50,9 +50,9 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
 ])
 /** Errors that are retried later on the same member. */
 const LATER: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'MEMBERSHIP_PENDING'])
-/** The member cannot serve, but another one behind the same name may. */
+/** Errors which mean that this member cannot serve, although another address of the same host name may. */
 const UNHEALTHY: ReadonlySet<ErrorCode> = new Set(['UNAVAILABLE', 'NO_LEADER', 'STOPPED', 'DEADLINE', 'TOO_STALE'])
-/** Errors that are final for a membership change or a leadership transfer. */
+/** Errors after which a membership change or a leadership transfer is not retried. */
 const FINAL_FOR_CHANGES: ReadonlySet<ErrorCode> = new Set([
   'MEMBER_EXISTS',
   'MEMBER_UNKNOWN',
@@ -60,13 +60,13 @@ const FINAL_FOR_CHANGES: ReadonlySet<ErrorCode> = new Set([
   'QUORUM_AT_RISK',
   'TRANSFER_FAILED',
 ])
-/** Bytes that may wait to be sent on one connection. */
+/** The maximum bytes that may wait to be sent on one connection. */
 const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
-/** Longer than any deadline. A membership change or transfer is sent only once, because a retry would count as a second change. */
+/** A retry delay beyond any deadline. A membership change or transfer is never resent, because it could be applied twice. */
 const NO_RETRY_MS = 24 * 3_600_000
 /** A connection with pending requests is closed after this many attempt timeouts without progress. */
 const DEAD_AFTER_TIMEOUTS = 3
-/** A member responds to every request within five seconds, if only with a timeout error. By default, this limit is a little longer. */
+/** A request counts as lost after this many attempt timeouts: by default just over the five seconds within which a member must respond. */
 const LOST_AFTER_TIMEOUTS = 12
 const MIN_WRITE_WAIT_MS = 6000
 /** How often an active client refreshes its member list. */
@@ -125,7 +125,7 @@ export class ClusterBackend implements StoreBackend {
     return hasRule(this.#clusterVersion ?? 1, 'orderedWrites')
   }
 
-  /** Configured members and those that hints have named. */
+  /** The configured endpoints, followed by those learned from leader hints and member lists. */
   get endpoints(): readonly string[] {
     return this.#finder.known
   }
@@ -169,7 +169,7 @@ export class ClusterBackend implements StoreBackend {
     return { cancel, silent }
   }
 
-  /** Attempts that end before their timeout count together as one that timed out. */
+  /** Records an attempt that was cancelled before its timeout. Once such waits add up to a timeout, treats the member as silent. */
   #abandon(member: GuardedConnection, beganMs: number, leaving: { readonly own: number; readonly all: number }): void {
     const { connection } = member
     if (connection.lastProgressMs > beganMs) return
@@ -209,7 +209,7 @@ export class ClusterBackend implements StoreBackend {
     })
     pinger.watchOpened()
     const silent = (): number => {
-      // A watch times out slowly, so only recent progress on the connection shows that the member is alive.
+      // A watch's timeout is long, so count only recent progress on the connection as proof that the member is alive.
       const sinceMs = Math.max(heardMs, clock.now() - this.#options.attemptTimeoutMs)
       return this.#silent(member, sinceMs, { own: 0, all: 0 }) ?? 0
     }
@@ -276,8 +276,8 @@ export class ClusterBackend implements StoreBackend {
   }
 
   #foreign(endpoint: string, memberId: number, error: BalsaError): void {
-    // An advertised address alone proves nothing: 127.0.0.1:2379 may be another cluster on the client's machine.
-    // Nor does the id of a sole member, which is the same in all clusters with default flags.
+    // Decide whether this server was a member. A learned address proves nothing: 127.0.0.1:2379 may be another cluster on the client's
+    // machine. The id of a single member proves nothing either, because it is the same in all clusters with default flags.
     const isConfigured = this.#options.endpoints.includes(endpoint)
     const wasMember = this.#members.some(({ id, clientAddress }) => id === memberId || (isConfigured && clientAddress === endpoint))
     this.#detector.foreign(endpoint, error, wasMember && this.#members.length > 1)
@@ -285,20 +285,20 @@ export class ClusterBackend implements StoreBackend {
 
   #retryAfterMs({ connection, pinger }: GuardedConnection, error: BalsaError, pinned: boolean, isChange: boolean): number | null {
     if (this.#closed || FINAL.has(error.code) || (pinned && error.code === 'CLUSTER_MISMATCH')) return null
-    // A change whose outcome is unknown is not repeated: the second attempt could not be told from another change.
+    // Never retry a change whose outcome is unknown: the leader could not distinguish the retry from a new change.
     if (isChange && (error.family !== 'refused' || FINAL_FOR_CHANGES.has(error.code))) return null
     const nowMs = this.#options.clock.now()
     if (error.code === 'TRANSFER_IN_PROGRESS' && !pinned) return this.#finder.transferring(nowMs)
     if (pinned || LATER.has(error.code)) return this.#finder.later()
-    // The write has timed out in the leader's log. Only the leader can match a retry with that entry.
+    // The write timed out but is in the leader's log. Retry on the leader, because only it can match the retry with that entry.
     if (error.code === 'OUTCOME_UNKNOWN' && pinger.isLeading && connection.endpoint === this.#finder.target) return this.#finder.later()
     if (UNHEALTHY.has(error.code)) connection.tryNextAddress()
     return this.#finder.failed(connection.endpoint, error.leaderAddress, nowMs)
   }
 
   /**
-   * Handles an attempt's timeout. Returns the delay before another attempt, or null to keep waiting.
-   * `leaving` holds the size of this command, and of all commands that were pending when it was sent.
+   * Handles an attempt's timeout. Returns the delay before another attempt, or null to keep waiting. `leaving.own` is the size of this
+   * command in bytes, and `leaving.all` the size of all commands that were pending when it was sent.
    */
   #silent(
     { connection, pinger }: GuardedConnection,
@@ -308,15 +308,15 @@ export class ClusterBackend implements StoreBackend {
     const { clock, attemptTimeoutMs } = this.#options
     const nowMs = clock.now()
     if (connection.isPasswordChecked) return null
-    // An open connection loses nothing: a working member has the write, and will respond to it.
+    // Keep waiting for a write while the member responds to pings: the connection is open, so the member has the write.
     if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < Math.max(MIN_WRITE_WAIT_MS, LOST_AFTER_TIMEOUTS * attemptTimeoutMs))
       return null
     const silentMs = nowMs - connection.lastProgressMs
-    // On a slow link, a retry would compete with the original for bandwidth.
+    // Keep waiting while data may still be in transit: on a slow link, a retry would compete with the original for bandwidth.
     const isAnswering = silentMs < attemptTimeoutMs
     const leavesForMs = (isAnswering ? leaving.all : leaving.own) / MIN_BYTES_PER_MS
     if (!connection.closed && ((isAnswering && connection.isReceiving) || nowMs - beganMs < leavesForMs)) return null
-    // The member responds to other requests, so this one is queued. Retries would lengthen the queue and cause more retries.
+    // The member responds to other requests, so this request is only queued. Keep waiting, because retries would lengthen the queue.
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / MIN_BYTES_PER_MS

@@ -32,7 +32,7 @@ import { ANSWERS, commandBytes, numbered, ownValue, requestError, type Unnumbere
 export type { Unnumbered }
 
 export interface RequestFilter {
-  /** True sends the request, false holds it until {@link ServerConnection.release}, and a response settles it without sending it. */
+  /** Returns true to send the request, false to hold it until {@link ServerConnection.release}, or a response to settle it unsent. */
   admit(request: Unnumbered | 'watch'): boolean | StoreAnswer
 }
 
@@ -43,7 +43,7 @@ export interface RequestHandlers {
 }
 
 export interface SentRequest {
-  /** Returns true if the request was not sent and never will be. */
+  /** Cancels the request. Returns true if it was not sent and never will be. */
   cancel(): boolean
   /** When the member last reported that it is working on the request, or -Infinity. */
   workingMs(): number
@@ -56,7 +56,7 @@ export interface ServerConnectionOptions {
   readonly crc32: Crc32
   /** The time limit for connecting, including the handshake. */
   readonly connectTimeoutMs: number
-  /** Bytes that may wait to be sent; then requests are refused with OVERLOADED. */
+  /** The maximum bytes that may wait to be sent. Beyond this, requests are refused with OVERLOADED. */
   readonly maxBufferedBytes: number
   /** Returns the credentials for this connection, or null (the default) for no login. Requests wait until the login completes. */
   readonly credentials?: (challenge: string) => Credentials | null
@@ -75,7 +75,7 @@ export interface ServerConnectionOptions {
 interface Watch {
   readonly request: WatchRequest
   readonly handlers: ConnectionWatchHandlers
-  /** 0 until the watch request is sent. */
+  /** The watch's request id. 0 until the request is sent. */
   id: number
   credit: number
   cancelled: boolean
@@ -98,13 +98,13 @@ interface Pending {
 /** The connection is replaced at this id, before request ids overflow. */
 const LAST_ID = 0xffff_fff0
 
-/** A larger output buffer is given to the connection instead of being reused. */
+/** An output buffer larger than this is handed to the socket instead of being copied and reused. */
 const KEPT_BUFFER_BYTES = 64 * 1024
 
-/** A partly received response may take this long, plus the time for its bytes so far at 64 kbit/s. */
+/** The time allowed for a partly received response: this long, plus the time that its bytes so far would take at 64 kbit/s. */
 const PARTIAL_RESPONSE_GRACE_MS = 5000
 const MIN_RECEIVED_BYTES_PER_MS = 8
-/** The server checks passwords slowly and one at a time. A client that times out and retries goes to the back of the queue. */
+/** The timeout of a password login. It is long because the server checks passwords slowly, one at a time, and a retry queues again. */
 const PASSWORD_TIMEOUT_MS = 10_000
 
 /**
@@ -171,7 +171,7 @@ export class ServerConnection {
     return this.#options.endpoint
   }
 
-  /** What the member last announced. Null before the handshake, and for a 0.1.0 member. */
+  /** The cluster version and epoch that the member last announced. Null before the handshake, and for a 0.1.0 member. */
   get cluster(): ClusterInfo | null {
     return this.#cluster
   }
@@ -180,7 +180,7 @@ export class ServerConnection {
     return this.#closed
   }
 
-  /** False once no more requests can be numbered, or after `tryNextAddress`: it should be replaced when it is idle. */
+  /** Whether the connection accepts new requests. False once it is closed, has run out of ids, or was retired by `tryNextAddress`. */
   get usable(): boolean {
     return !this.#closed && !this.#isLeaving && this.#nextId < LAST_ID
   }
@@ -195,8 +195,8 @@ export class ServerConnection {
   }
 
   /**
-   * Whether a response is partly received and still arriving at a plausible rate. After a corrupt length field, all later responses look
-   * like part of one frame, which then arrives too slowly to count.
+   * Whether a response is partly received and still arriving at a plausible rate. The rate check catches a corrupt length field, which
+   * makes all later responses look like parts of one frame that arrives very slowly.
    */
   get isReceiving(): boolean {
     const { bufferedBytes } = this.#decoder
@@ -223,7 +223,7 @@ export class ServerConnection {
     return this.#watches.size + this.#waitingWatches.size > 0
   }
 
-  /** Asks for the member's status (null if it refuses), which does not count as progress. Returns false until the login is done. */
+  /** Requests the member's status (null on refusal), without counting as progress. Returns false if not yet logged in. */
   ping(onResponse: (status: MemberStatus | null) => void): boolean {
     if (this.#welcome === null || this.#loginId !== 0 || this.#nextId >= LAST_ID) return false
     if (this.#ping !== null) return true
@@ -232,7 +232,7 @@ export class ServerConnection {
     return true
   }
 
-  /** If the endpoint's name has other addresses, leaves new requests to a connection to the next one. */
+  /** If the host name has other addresses, retires this connection, so that new requests connect to the next address. */
   tryNextAddress(): void {
     if (this.usable) this.#isLeaving = this.#connection?.skipAddress?.() ?? false
     this.#closeIfReplaced()
@@ -307,7 +307,7 @@ export class ServerConnection {
     this.#end(error)
   }
 
-  /** Offers the held requests to the filter again. With an error, first refuses those that `isAffected` selects. */
+  /** Offers the held requests to the filter again. If `error` is set, first fails the requests that `isAffected` selects. */
   release(error: BalsaError | null, isAffected: (request: Unnumbered | 'watch') => boolean): void {
     if (error !== null) {
       for (const pending of [...this.#waiting]) if (isAffected(pending.request) && this.#waiting.delete(pending)) this.#fail(pending, error)
@@ -329,7 +329,7 @@ export class ServerConnection {
     this.#flush()
   }
 
-  /** A Set that every request passes through makes the garbage collector promote them (see NumberMap). */
+  /** Whether the request can skip `#waiting`. Passing every request through that Set makes V8 promote them (see NumberMap). */
   #mayBypassQueue(request: Unnumbered): boolean {
     if (this.#welcome === null || this.#loginId !== 0 || this.#waiting.size > 0) return false
     return this.#pending.size < this.#welcome.maxInFlight && (this.#options.filter?.admit(request) ?? true) === true
@@ -342,7 +342,7 @@ export class ServerConnection {
     for (const pending of this.#waiting) {
       if (this.#pending.size >= welcome.maxInFlight || this.#nextId >= LAST_ID) break
       const verdict = filter?.admit(pending.request) ?? true
-      // The filter may have sent a request of its own, and this one along with it.
+      // Skip the request if it has already been sent: the filter may have sent its own request, which re-enters this method.
       if (verdict === false || !this.#waiting.delete(pending)) continue
       if (verdict === true) this.#send(pending)
       else clock.defer(() => this.#answer(pending, verdict))

@@ -93,7 +93,7 @@ describe('exactly once under random faults', () => {
       const counts = await run(seed)
       for (const outcome of Object.keys(sum) as Outcome[]) sum[outcome] += counts[outcome]
     }
-    // The faults must reach every kind of outcome, or the test shows nothing.
+    // Each kind of outcome must occur often, or the test would prove nothing.
     if (SEEDS > 1) for (const outcome of Object.keys(sum) as Outcome[]) expect(sum[outcome]).toBeGreaterThan(50)
   }, 120_000)
 })

@@ -41,7 +41,7 @@ const HOSTILE: Record<string, Uint8Array> = {
 
 describe('a hostile member', () => {
   for (const [name, sent] of Object.entries(HOSTILE)) {
-    it(`is disconnected when it responds with ${name}, and the client fails over`, async () => {
+    it(`disconnects and fails over when a member responds with ${name}`, async () => {
       const cluster = new ScriptedCluster()
       const client = cluster.client()
       await cluster.settle(client.append('k', '0'))
@@ -55,7 +55,7 @@ describe('a hostile member', () => {
       expect(cluster.clock.pending).toBe(0)
     })
 
-    it(`receives no request when its handshake response is ${name}`, async () => {
+    it(`sends no request to a member whose handshake response is ${name}`, async () => {
       if (sent === welcome) return
       const cluster = new ScriptedCluster(['a:1'])
       cluster.member('a:1').greeting = sent
@@ -67,7 +67,7 @@ describe('a hostile member', () => {
     })
   }
 
-  it('is abandoned when its response has the wrong type for the request', async () => {
+  it("fails over when a member's response has the wrong type for the request", async () => {
     const cluster = new ScriptedCluster()
     const client = cluster.client()
     await cluster.settle(client.append('k', '0'))
@@ -81,7 +81,7 @@ describe('a hostile member', () => {
     expect(cluster.value('k')).toBe('01')
   })
 
-  it('causes OUTCOME_UNKNOWN when it returns the result of another kind of write', async () => {
+  it('reports OUTCOME_UNKNOWN when a member returns the result of another kind of write', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', '0'))
@@ -89,7 +89,7 @@ describe('a hostile member', () => {
     expect(await cluster.outcome(client.put('k', '1'))).toBe('OUTCOME_UNKNOWN unknown')
   })
 
-  it('is disconnected when it responds twice to one request', async () => {
+  it('disconnects when a member responds twice to one request', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', '0'))
@@ -105,7 +105,7 @@ describe('a hostile member', () => {
     expect(leader.connectionsSeen).toBe(2)
   })
 
-  it('may split its responses at any byte', async () => {
+  it('accepts responses that are split at any byte', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     cluster.streams.conditions = { delayMs: 1, maxPieceBytes: 3 }
     const client = cluster.client()

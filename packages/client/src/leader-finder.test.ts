@@ -71,7 +71,7 @@ describe('LeaderFinder', () => {
     expect(search.known.length).toBe(17)
   })
 
-  it('needs an endpoint', () => {
+  it('throws INVALID without an endpoint', () => {
     expect(() => finder()).toThrow(expect.objectContaining({ code: 'INVALID' }))
   })
 })

@@ -7,9 +7,9 @@ interface BackOff {
 }
 
 const DEFAULT_BACK_OFF: BackOff = { initialMs: 20, maxMs: 400 }
-/** The most endpoints learned from hints and member lists, in addition to the configured ones. */
+/** The maximum number of endpoints learned from hints and member lists, in addition to the configured endpoints. */
 const MAX_LEARNED = 16
-/** The most hints that are followed in one round. */
+/** The maximum number of leader hints followed in one round. */
 const MAX_HOPS = 3
 const MAX_ADDRESS_LENGTH = 255
 
@@ -47,12 +47,12 @@ export class LeaderFinder {
     return this.#target
   }
 
-  /** Configured members first, then those that were learned. */
+  /** The configured endpoints, followed by the learned endpoints. */
   get known(): readonly string[] {
     return [...this.#configured, ...this.#learned]
   }
 
-  /** Records a response that needed the leader, which resets the backoff. */
+  /** Records a successful request that required the leader, which resets the backoff. */
   succeeded(endpoint: string): void {
     if (endpoint !== this.#target) return
     this.#tried.clear()
@@ -123,7 +123,7 @@ export class LeaderFinder {
   /** Replaces the learned endpoints with a member list. Empty addresses are skipped. */
   learn(addresses: readonly string[]): void {
     const usable = addresses.filter((address) => address !== '' && address.length <= MAX_ADDRESS_LENGTH)
-    // A member that is waiting to join reports no members.
+    // Ignore an empty list, which a member reports while it is waiting to join.
     if (usable.length === 0) return
     // Keep the current target until it fails, even if it is being removed from the cluster.
     if (!this.#configured.includes(this.#target) && this.#learned.includes(this.#target)) usable.push(this.#target)
@@ -131,7 +131,7 @@ export class LeaderFinder {
     for (const address of usable.slice(-MAX_LEARNED)) this.#learn(address)
   }
 
-  /** Learns the leader's address from a handshake. This helps if the member gives no hints later, like a witness that refuses reads. */
+  /** Learns the leader's address from a handshake, in case the member gives no hint later (a witness refuses reads without one). */
   heard(endpoint: string, leader: string): void {
     const usable = this.#usable(endpoint, leader)
     if (usable !== null) this.#learn(usable)

@@ -11,7 +11,7 @@ export interface Login {
 /** Returns the credentials for the member at `endpoint`, given the challenge from that connection's handshake. */
 export type Prove = (endpoint: string, challenge: string) => Credentials | null
 
-/** The credentials shared by a client's connections. Password checks are slow by design, so later logins use the first one's token. */
+/** The credentials shared by a client's connections. Password checks are slow, so later logins use the token from the first login. */
 export class LoginMemory {
   readonly #login: Login | Prove | null
   #token = ''
@@ -21,7 +21,7 @@ export class LoginMemory {
     this.#login = login
   }
 
-  /** Returns null if the client does not log in. */
+  /** Returns the token if there is one, otherwise the password. Returns null if the client does not log in. */
   credentials(endpoint = '', challenge = ''): Credentials | null {
     if (this.#login === null || typeof this.#login === 'function') return this.#login?.(endpoint, challenge) ?? null
     const { user, password } = this.#login

@@ -4,7 +4,7 @@ import { ScriptedCluster } from './scripted-cluster.test-support.js'
 
 const ENDPOINTS = ['a:1', 'b:1', 'c:1']
 
-it('moves a watch off a frozen member within five seconds, but not off a quiet one', async () => {
+it('moves a watch off a frozen member within five seconds, but not off a healthy idle member', async () => {
   const cluster = new ScriptedCluster(ENDPOINTS)
   const event = cluster.client().watch('k')[Symbol.asyncIterator]().next()
   await cluster.clock.advanceAsync(20_000)
@@ -17,7 +17,7 @@ it('moves a watch off a frozen member within five seconds, but not off a quiet o
   expect((await cluster.clock.settled(event, 4500)).value).toMatchObject({ type: 'put' })
 })
 
-it.each(['is frozen', 'hangs up', 'refuses'])('tries the next address of a name when the first member %s', async (fault) => {
+it.each(['is frozen', 'hangs up', 'refuses'])('tries the next address of a host name when the first member %s', async (fault) => {
   const cluster = new ScriptedCluster(ENDPOINTS)
   cluster.leader = 'b:1'
   const first = cluster.member('a:1')

@@ -1,17 +1,17 @@
 /**
- * Tells a slow member from a dead one, by asking for its status when a connection is quiet. A slow member still has the client's writes,
- * and repeating them would only slow it further. A frozen member keeps its connections open, and its watches would stay silent.
+ * Distinguishes a slow member from a dead one by requesting its status when a connection is quiet. A slow member still has the client's
+ * writes, and resending them would slow it further. A frozen member keeps its connections open, so its watches would stay silent.
  */
 import type { MemberStatus } from '@balsa/kv'
 import type { Clock, Timer } from '@balsa/raft'
 import type { ServerConnection } from './connection.js'
 
-/** The slowest link on which a command is not given up while it is being sent: 4 Mbit/s. */
+/** The assumed minimum link speed, 4 Mbit/s. A command does not time out while it could still be in transit at this speed. */
 export const MIN_BYTES_PER_MS = 512
-/** The response must arrive before the attempt times out, so that leaving a dead member takes no longer. */
+/** Pings per attempt timeout. The reply must arrive before the attempt times out, so that pinging does not delay a failover. */
 const PINGS_PER_TIMEOUT = 3
 const MIN_WATCH_CHECK_MS = 1000
-/** Counting checks instead of elapsed time keeps a blocked application from blaming the member. */
+/** The unanswered watch checks after which the connection closes. A count, unlike a time, tolerates a blocked event loop. */
 const MAX_UNANSWERED_CHECKS = 2
 
 export class MemberPinger {
@@ -29,7 +29,7 @@ export class MemberPinger {
     this.#attemptTimeoutMs = attemptTimeoutMs
   }
 
-  /** The member has just responded, and has not said that it lacks a leader. */
+  /** Whether the member has responded to a ping within the attempt timeout, without reporting that it has no leader. */
   get isWorking(): boolean {
     return !this.#connection.closed && this.#clock.now() - this.#respondedMs < this.#attemptTimeoutMs && this.#status?.leaderId !== null
   }
@@ -67,7 +67,7 @@ export class MemberPinger {
       this.#watchTimer = null
       if (!connection.hasWatches) return
       if (connection.lastHeardMs > heardMs || !this.#ping()) return this.#scheduleWatchCheck(0)
-      // The ping may be queued behind large commands.
+      // Allow extra checks, because the ping may be queued behind large commands.
       const sendingChecks = Math.floor(connection.commandBytes / MIN_BYTES_PER_MS / intervalMs)
       if (unanswered < MAX_UNANSWERED_CHECKS + sendingChecks) this.#scheduleWatchCheck(unanswered + 1)
       else connection.close('the member does not respond')

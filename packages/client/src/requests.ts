@@ -1,4 +1,4 @@
-/** How a connection numbers a request, and converts its response. */
+/** Helpers that assign ids to a connection's requests and convert its responses. */
 import type { AdminRequest, ClientQuery, ClientRequest, HistoryCheckpoint, ReadMode, ServerResponse, StoreAnswer } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 
@@ -11,7 +11,7 @@ export type Unnumbered =
   | { readonly type: 'admin'; readonly admin: AdminRequest }
   | { readonly type: 'history'; readonly checkpoint: HistoryCheckpoint }
 
-/** An older member refuses a command format that it does not know with VERSION_MISMATCH, and keeps the connection open. */
+/** Converts VERSION_MISMATCH, with which an older member refuses an unknown command format, to FEATURE_UNAVAILABLE. */
 export function requestError(endpoint: string, error: BalsaError): BalsaError {
   if (error.code !== 'VERSION_MISMATCH') return error
   return new BalsaError('FEATURE_UNAVAILABLE', `${endpoint} runs a release that does not support this request`, {
@@ -43,7 +43,7 @@ export function numbered(request: Unnumbered, id: number): ClientRequest {
   switch (request.type) {
     case 'write':
       return { type: 'write', id, command: request.command }
-    // A spread comes last: V8 gives `{ ...request, id }` a new hidden class each time.
+    // Put the spread last: V8 gives `{ ...request, id }` a new hidden class each time.
     case 'get':
     case 'query':
     case 'history':

@@ -39,9 +39,9 @@ export const testCrc32 = (data: Uint8Array, previous = 0): number => data.reduce
 
 /** What a member does with a request. */
 export type Reaction =
-  /** As a correct member: the leader executes, others refuse with a hint. */
+  /** Behaves like a correct member: the leader executes the request, and followers refuse it with a leader hint. */
   | 'serve'
-  /** Neither executes nor answers. */
+  /** Neither executes the request nor responds. */
   | 'ignore'
   /** Executes the request but sends no response. */
   | 'executeMutely'
@@ -51,9 +51,9 @@ export type Reaction =
   | 'break'
   | { readonly refuse: BalsaError }
   | { readonly answerAfterMs: number }
-  /** Executes later, as an entry that an old leader had in its log, and answers then. */
+  /** Executes and responds after a delay, as happens to an entry that an old leader had in its log. */
   | { readonly executeAfterMs: number }
-  /** Raw bytes on the connection. */
+  /** Sends these raw bytes instead of a response. */
   | { readonly send: Uint8Array }
 
 export class ScriptedMember {
@@ -70,11 +70,11 @@ export class ScriptedMember {
   readonly voidTokens = new Set<string>()
   /** How long a password check takes. */
   passwordMs = 0
-  /** Sent instead of the welcome. */
+  /** If set, these raw bytes replace the handshake response. */
   greeting: Uint8Array | null = null
   /** The member accepts connections but never responds. */
   isSilent = false
-  /** Identifies the member's history. Null: a 0.1.0 member, which has no epochs. */
+  /** The epoch id that identifies the member's history. Null simulates a 0.1.0 member, which has no epochs. */
   epochId: number | null = 1
 
   constructor(cluster: ScriptedCluster, endpoint: string) {
@@ -269,18 +269,18 @@ export class ScriptedCluster {
     return member
   }
 
-  /** Makes every member react in this way. */
+  /** Sets the script of every member. */
   script(script: (request: DecodedRequest) => Reaction): void {
     for (const member of this.members.values()) member.script = script
   }
 
-  /** Call this before a client connects. */
+  /** Raises the cluster version. Call this before a client connects. */
   raiseVersion(version: number): void {
     this.execute(encodeCommand({ type: 'epoch', clusterVersion: version, id: 1, maxHistoryBytes: 2 ** 30, restarted: false }))
     for (const member of this.members.values()) member.welcome = { cluster: { version, maxVersion: version, epoch: { number: 1, id: 1 } } }
   }
 
-  /** All members restart with empty state and the same cluster id. */
+  /** Simulates a re-created cluster: all members restart with empty state and the same cluster id. */
   recreate(epochId: number | null): void {
     this.machine = new KvStateMachine()
     this.#index = 0

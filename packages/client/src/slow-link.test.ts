@@ -59,7 +59,7 @@ describe('on a slow link, the client', () => {
     expect(member.connectionsSeen).toBe(1)
   })
 
-  it('sends each of many large commands once', async () => {
+  it('sends each of many large commands only once on a slow link', async () => {
     const { cluster, client, member, before } = await inUse()
     member.script = () => ({ answerAfterMs: (member.requests.length - before) * 190 })
     await cluster.settle(Promise.all(Array.from({ length: 10 }, (_, at) => client.put(`${at}`, value))))

@@ -25,13 +25,13 @@ function slow(worksForMs: number, type: 'query' | 'get' = 'query') {
 }
 
 describe('a slow query', () => {
-  it('is not retried while the member reports progress', async () => {
+  it('does not retry a query while the member reports progress', async () => {
     const { cluster, leader, client, asked: queryCounts } = slow(TAKES_MS)
     expect(await cluster.settle(client.range(ALL, LONG_DEADLINE))).toMatchObject({ count: 0 })
     expect([queryCounts(), leader.connectionsSeen]).toEqual([[1, 0, 0], 1])
   })
 
-  it('is retried soon after the progress reports stop', async () => {
+  it('retries a query soon after the progress reports stop', async () => {
     const { cluster, client, asked: queryCounts } = slow(8000)
     await cluster.settle(client.range(ALL, LONG_DEADLINE))
     expect(queryCounts()[0]).toBe(2)
@@ -39,7 +39,7 @@ describe('a slow query', () => {
     expect(cluster.clock.now()).toBeLessThan(9500)
   })
 
-  it('is cancelled on the member once its caller gives up', async () => {
+  it('cancels a query on the member once its caller gives up', async () => {
     const { cluster, leader, client } = slow(1500)
     const ids = (type: 'query' | 'cancel') => leader.requests.flatMap((request) => (request.type === type ? [request.id] : []))
     await expect(cluster.settle(client.range(ALL, { deadlineMs: 1050 }))).rejects.toMatchObject({ code: 'DEADLINE' })
@@ -50,7 +50,7 @@ describe('a slow query', () => {
     expect(leader.connectionsSeen).toBe(1)
   })
 
-  it('is the only request type for which progress reports are accepted', async () => {
+  it('reconnects if a member reports progress for a request that is not a query', async () => {
     const { cluster, leader, client } = slow(200, 'get')
     await cluster.settle(client.get('k'))
     expect([leader.connectionsSeen, cluster.clock.now() < 500]).toEqual([2, true])
@@ -66,14 +66,14 @@ describe('a slow query to etcd', () => {
     return etcd
   }
 
-  it('is sent once to each server', async () => {
+  it('sends a slow query only once to each etcd server', async () => {
     const etcd = slowEtcd()
     await etcd.settle(etcd.store().range(ALL, LONG_DEADLINE))
     expect(etcd.log).toEqual(['a:1 Range', 'b:1 Range'])
     expect(etcd.clock.now()).toBeLessThan(TAKES_MS + 100)
   })
 
-  it('is retried when a server stops responding to pings', async () => {
+  it('retries a slow query when an etcd server stops responding to pings', async () => {
     const etcd = slowEtcd()
     etcd.react = () => undefined
     const page = etcd.store().range(ALL, LONG_DEADLINE)

@@ -46,7 +46,7 @@ describe('a watch over reconnects', () => {
     }
   })
 
-  it('resumes on another member when its member goes silent', async () => {
+  it('resumes a watch on another member when its member goes silent', async () => {
     const cluster = new ScriptedCluster(['a:1', 'b:1'])
     const client = cluster.client()
     await cluster.settle(client.put('k', '0'))
@@ -61,7 +61,7 @@ describe('a watch over reconnects', () => {
     await cluster.settle(client.close())
   })
 
-  it.each(['nothing else', 'nothing else any more'])('leaves a frozen member even if the client requests %s', async (asked) => {
+  it.each(['nothing else', 'nothing else any more'])('moves a watch off a frozen member even if the client requests %s', async (asked) => {
     const cluster = new ScriptedCluster(['a:1', 'b:1'])
     const [client, other] = [cluster.client(), cluster.client({ endpoints: ['b:1'] })]
     const events = client.watch('k')[Symbol.asyncIterator]()
@@ -81,7 +81,7 @@ describe('a watch over reconnects', () => {
     await cluster.settle(other.close())
   })
 
-  it('reports progress if requested', async () => {
+  it('delivers progress events if the watch asks for them', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     const events = client.watch('k', { progress: true })[Symbol.asyncIterator]()

@@ -47,7 +47,7 @@ export const rangeResult = ({ kvs, more, count }: RangeResponse): Extract<Operat
   count,
 })
 
-/** Needs the original `txn`, because a response does not repeat the operations. */
+/** Converts a transaction response. It needs the original `txn`, because the response does not repeat the operations. */
 export function txnOutcome(response: TxnResponse, txn: Txn, revision: number): TxnOutcome {
   const done = response.succeeded ? txn.success : txn.failure
   if (done.length !== response.responses.length) throw unexpectedResponse(`${response.responses.length} results`)

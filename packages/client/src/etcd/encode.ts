@@ -63,7 +63,7 @@ function encodeCompare(compare: ModelCompare): CompareInit {
   }
 }
 
-/** A put always requests the previous key-value pair, which is needed to derive the create revision and version. */
+/** Encodes one operation. A put always requests the previous pair, from which its create revision and version are derived. */
 function encodeOperation(operation: TxnOperation): RequestOpInit {
   switch (operation.type) {
     case 'range':

@@ -6,7 +6,7 @@ const of = (code: number, message: string, changes: boolean, unprocessed = false
   errorOfStatus({ code, message, unprocessed }, 'a:1', changes).code
 
 describe('etcd errors', () => {
-  it('are recognized by their message, for reads and writes alike', () => {
+  it('maps etcd errors to codes by message or status, for reads and writes alike', () => {
     for (const changes of [false, true]) {
       expect(of(GrpcCode.OUT_OF_RANGE, 'etcdserver: mvcc: required revision has been compacted', changes)).toBe('COMPACTED')
       expect(of(GrpcCode.NOT_FOUND, 'etcdserver: requested lease not found', changes)).toBe('LEASE_NOT_FOUND')
@@ -17,7 +17,7 @@ describe('etcd errors', () => {
     }
   })
 
-  it("get the same hints as Balsa's own errors", () => {
+  it("gives etcd errors the same hints as Balsa's own errors", () => {
     const status = { code: GrpcCode.OUT_OF_RANGE, message: 'etcdserver: mvcc: required revision is a future revision', unprocessed: false }
     expect(errorOfStatus(status, 'a:1', false)).toMatchObject({
       message: `a:1: ${status.message}`,
@@ -25,7 +25,7 @@ describe('etcd errors', () => {
     })
   })
 
-  it('become OUTCOME_UNKNOWN for a write, unless they prove that it had no effect', () => {
+  it('reports OUTCOME_UNKNOWN for a write unless the etcd error proves that it had no effect', () => {
     for (const [code, message] of [
       [GrpcCode.UNAVAILABLE, 'etcdserver: request timed out'],
       [GrpcCode.UNAVAILABLE, 'etcdserver: leader changed'],
@@ -47,7 +47,7 @@ describe('etcd errors', () => {
     expect([full.code, (full.cause as { code?: string }).code]).toEqual(['OUTCOME_UNKNOWN', 'NO_SPACE'])
   })
 
-  it('are retryable only if a retry is safe', () => {
+  it('treats an etcd error as retryable only if a retry is safe', () => {
     const retried = (message: string, changes: boolean): boolean =>
       isRetryable(errorOfStatus({ code: GrpcCode.UNAVAILABLE, message, unprocessed: false }, 'a:1', changes))
     expect([
@@ -57,7 +57,7 @@ describe('etcd errors', () => {
     ]).toEqual([true, false, true])
   })
 
-  it('include undecodable responses: OUTCOME_UNKNOWN for a write, MALFORMED for a read', () => {
+  it('maps an undecodable response to OUTCOME_UNKNOWN for a write, and MALFORMED for a read', () => {
     expect([errorOfAnswer(null, 'a:1', true).code, errorOfAnswer(null, 'a:1', false).code]).toEqual(['OUTCOME_UNKNOWN', 'MALFORMED'])
   })
 })

@@ -70,10 +70,10 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
   const { code, message, unprocessed } = status
   const text = `${endpoint}: ${message}`
   if (unprocessed) return new BalsaError('UNAVAILABLE', text)
-  // Balsa appends the limit in parentheses where it is not one of etcd's.
+  // Strip a trailing "(...)" before the lookup: a Balsa server appends its limit there if the limit differs from etcd's.
   const named = TEXTS.get(message.replace(/ \(.*\)$/, ''))
   if (named !== undefined) return refusalError(named, text)
-  // A member that exceeds its quota while applying a write reports this error, although it has applied the write.
+  // A write's outcome is unknown: a member that exceeds its quota while applying a write reports NO_SPACE but still applies it.
   if (message === NO_SPACE) return changes ? unknown(text, new BalsaError('NO_SPACE', text)) : new BalsaError('NO_SPACE', text)
   const refusal = REFUSALS.get(code)
   if (refusal !== undefined) return new BalsaError(refusal, text)

@@ -27,7 +27,7 @@ const MAX_ATTEMPTS = 3
 /** The backend for a cluster that serves the etcd API. */
 export class EtcdBackend implements StoreBackend {
   readonly hasAdjustableLimits = true
-  /** The etcd API has no equivalent of the commands added in later cluster versions. */
+  /** Always 1, because the etcd API has no equivalent of the commands added in later cluster versions. */
   readonly clusterVersion = 1
   readonly #client: EtcdClient
   readonly #channel: GrpcChannel
@@ -113,7 +113,7 @@ async function answer(send: Send, request: StoreRequest, command: Command | null
     case 'query':
       return readQuery(send, request.query, request)
     case 'status':
-      // Only shows that a member responds. The member list needs neither a leader nor permission on any key.
+      // Check only that a member responds. MemberList is used because it needs neither a leader nor permission on any key.
       await send(ClusterService.methods.MemberList, {})
       return { type: 'value', revision: 0, ageMs: null, record: null }
     default:

@@ -127,7 +127,7 @@ export class EtcdClient implements AsyncDisposable {
     const waiter = { stop: (): void => giveUp(new BalsaError('STOPPED', 'the client was closed')) }
     const sent = this.channel.call(method.path, metadata === undefined ? {} : { metadata }, {
       onMessage: (message) => {
-        // Delivering a message after earlier ones were discarded would make a watch skip revisions silently.
+        // Drop messages once the stream has ended. Earlier messages may have been discarded, so a watch would silently skip revisions.
         if (ended !== null) return
         waiting.push(message)
         if (waiting.length >= MAX_WAITING_MESSAGES) call.pause()
@@ -167,7 +167,7 @@ export class EtcdClient implements AsyncDisposable {
     }
   }
 
-  /** Ends waiting calls and streams (STOPPED or OUTCOME_UNKNOWN). May be called again. */
+  /** Closes the client. Pending calls and streams reject with STOPPED or OUTCOME_UNKNOWN. Safe to call again. */
   async close(): Promise<void> {
     for (const waiter of [...this.#waiting]) waiter.stop()
     this.channel.close()

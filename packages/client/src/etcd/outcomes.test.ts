@@ -1,5 +1,5 @@
 /**
- * Tests the outcome that a caller sees under faults. Above all, a write that may have been applied is never reported as refused, and is
+ * Tests the outcome that a caller sees under faults. The key rule: a write that may have been applied is never reported as refused, and is
  * never sent twice.
  */
 import { getEventListeners } from 'node:events'
@@ -34,7 +34,7 @@ function firstOnly(etcd: ScriptedEtcd, treat: (stream: ScriptedStream) => void, 
 }
 
 describe('a write', () => {
-  it('goes to the next endpoint when the first cannot be reached', async () => {
+  it('sends a write to the next endpoint when the first cannot be reached', async () => {
     const etcd = new ScriptedEtcd()
     etcd.down.add('a:1')
     etcd.react = (stream) => stream.answer(PUT_DONE)
@@ -42,7 +42,7 @@ describe('a write', () => {
     expect([done.version, done.revision, etcd.log]).toEqual([1, 2, ['b:1 Put']])
   })
 
-  it('is retried if it certainly had no effect', async () => {
+  it('retries a write that certainly had no effect', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('refused stream', true),
       (stream: ScriptedStream) => stream.status(GrpcCode.UNAVAILABLE, 'etcdserver: no leader'),
@@ -55,7 +55,7 @@ describe('a write', () => {
     }
   })
 
-  it('rejects with OUTCOME_UNKNOWN, without a retry, if it may have been applied', async () => {
+  it('rejects a write with OUTCOME_UNKNOWN, without a retry, if it may have been applied', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('connection reset', false),
       (stream: ScriptedStream) => stream.session.break('connection reset'),
@@ -75,7 +75,7 @@ describe('a write', () => {
     }
   })
 
-  it('fails over if the login times out, and is refused if the password is wrong', async () => {
+  it('fails over if the login times out, and refuses the write if the password is wrong', async () => {
     const login = { user: 'ann', password: 'secret' }
     for (const treat of [
       (stream: ScriptedStream) => stream.status(GrpcCode.UNAVAILABLE, 'etcdserver: request timed out'),
@@ -93,13 +93,13 @@ describe('a write', () => {
     expect(etcd.log).toEqual(['a:1 Authenticate'])
   })
 
-  it("rejects with the code that matches etcd's error message", async () => {
+  it("rejects a write with the code that matches etcd's error message", async () => {
     const etcd = new ScriptedEtcd()
     firstOnly(etcd, (stream) => stream.status(GrpcCode.NOT_FOUND, 'etcdserver: requested lease not found'))
     expect(await etcd.settle(codeOf(etcd.store().put('a', '1')))).toBe('LEASE_NOT_FOUND')
   })
 
-  it('ends at its deadline with OUTCOME_UNKNOWN if it was sent, and DEADLINE otherwise', async () => {
+  it('ends a write at its deadline with OUTCOME_UNKNOWN if it was sent, and DEADLINE otherwise', async () => {
     const etcd = new ScriptedEtcd()
     const store = etcd.store({ deadlineMs: 3000 })
     expect(await etcd.settle(codeOf(store.put('a', '1')))).toBe('OUTCOME_UNKNOWN')
@@ -113,7 +113,7 @@ describe('a write', () => {
     expect(new Set(unresponsive.sessions.map(({ endpoint }) => endpoint))).toEqual(new Set(['a:1', 'b:1']))
   })
 
-  it('ends when its signal is aborted', async () => {
+  it('ends a sent write with OUTCOME_UNKNOWN when its signal aborts', async () => {
     const etcd = new ScriptedEtcd()
     const controller = new AbortController()
     const sent = codeOf(etcd.store().put('a', '1', { signal: controller.signal }))
@@ -122,7 +122,7 @@ describe('a write', () => {
     expect([await etcd.settle(sent), etcd.log]).toEqual(['OUTCOME_UNKNOWN', ['a:1 Put']])
   })
 
-  it('does not wait forever on a dead connection', async () => {
+  it('ends a write that has no deadline when its connection is dead', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = () => etcd.mute.add('a:1')
     const put = codeOf(etcd.store({ deadlineMs: Number.POSITIVE_INFINITY }).put('a', '1'))
@@ -132,7 +132,7 @@ describe('a write', () => {
 })
 
 describe('a read-only transaction', () => {
-  it('is retried on another server when its response is lost', async () => {
+  it('retries a read-only transaction on another server when its response is lost', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('connection reset', false),
       (stream: ScriptedStream) => stream.status(GrpcCode.UNAVAILABLE, 'etcdserver: leader changed'),
@@ -158,7 +158,7 @@ describe('an append', () => {
     ({ response: { case: 'responseRange', value: { kvs: [pair(value, modRevision)], count: 1 } } }) as const
   const putIn = { response: { case: 'responsePut', value: { prevKv: pair('xy', 3) } } } as const
 
-  it('is retried while other writers change the key', async () => {
+  it('retries an append while other writers change the key', async () => {
     const etcd = new ScriptedEtcd()
     const requests: TxnRequest[] = []
     etcd.react = (stream, message) => {
@@ -183,7 +183,7 @@ describe('an append', () => {
     expect(put?.case === 'requestPut' && [new TextDecoder().decode(put.value.value), put.value.ignoreLease]).toEqual(['xyz', true])
   })
 
-  it('is applied once, even if its initial read is slow', async () => {
+  it('applies an append once, even if its initial read is slow', async () => {
     const etcd = new ScriptedEtcd()
     let made = 0
     etcd.react = (stream, message) => {
@@ -200,7 +200,7 @@ describe('an append', () => {
     expect([made, etcd.log]).toEqual([1, ['a:1 Txn', 'b:1 Txn']])
   })
 
-  it('is refused if it fails while reading, and has an unknown outcome if it fails while writing', async () => {
+  it('refuses an append that fails while reading, and reports OUTCOME_UNKNOWN if it fails while writing', async () => {
     for (const [broken, code] of [
       [1, 'DEADLINE'],
       [2, 'OUTCOME_UNKNOWN'],
@@ -226,7 +226,7 @@ it('leaves no stream or timer behind when a request cannot be encoded', async ()
   expect([etcd.sessions.length, etcd.clock.pending]).toEqual([0, 0])
 })
 
-it("delivers no more messages after an abort has discarded a stream's buffered ones", async () => {
+it('delivers no more stream messages after an abort has discarded the buffered messages', async () => {
   const etcd = new ScriptedEtcd()
   const client = EtcdClient.open({ endpoints: ['a:1'], dialer: etcd, clock: etcd.clock, random: new SeededRandom(1) })
   const controller = new AbortController()
@@ -252,7 +252,7 @@ describe('a read', () => {
     count: 1,
   })
 
-  it('is retried on another server after a failure or a timeout', async () => {
+  it('retries a read on another server after a failure or a timeout', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('connection reset', false),
       (stream: ScriptedStream) => stream.session.break('connection reset'),
@@ -266,7 +266,7 @@ describe('a read', () => {
     }
   })
 
-  it('of users or roles is retried too', async () => {
+  it('retries reads of users and roles on another server', async () => {
     for (const name of ['UserList', 'UserGet', 'RoleList', 'RoleGet'] as const) {
       const etcd = new ScriptedEtcd()
       firstOnly(etcd, (stream) => stream.reset('connection reset', false), new Uint8Array(0))
@@ -276,13 +276,13 @@ describe('a read', () => {
     }
   })
 
-  it('rejects with MALFORMED if the response is invalid', async () => {
+  it('rejects a read with MALFORMED if the response is invalid', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) => stream.answer(encodeRangeResponse({ count: 1 }))
     expect(await etcd.settle(codeOf(etcd.store().get('a')))).toBe('MALFORMED')
   })
 
-  it('of a range fetches all pages at one revision', async () => {
+  it('fetches all pages of a range at one revision', async () => {
     const etcd = new ScriptedEtcd()
     const requests: (readonly [string, number, number])[] = []
     const value = new Uint8Array(20_000)
@@ -302,7 +302,7 @@ describe('a read', () => {
       stream.answer(encodeRangeResponse({ header: HEADER(from === 'k' ? 7 : 9), kvs, count: 100 - start, more: start + kvs.length < 100 }))
     }
     const page = await etcd.settle(etcd.store().range({ prefix: 'k' }))
-    // 1 MiB of entries of 20 kB.
+    // 53 entries of 20 kB fill the 1 MiB page.
     expect([page.entries.length, page.more, page.count, page.revision]).toEqual([53, true, 100, 7])
     // The second page's limit is an estimate of how many entries still fit.
     expect(requests).toEqual([
@@ -320,7 +320,7 @@ describe('a read', () => {
     expect(requests.slice(1).every(([, revision]) => revision === 7)).toBe(true)
   })
 
-  it('of a range requests fewer entries when a page exceeds the message limit', async () => {
+  it('requests fewer entries when a range page exceeds the message limit', async () => {
     const etcd = new ScriptedEtcd()
     const limits: number[] = []
     const kvs = [{ key: bytes('k1'), value: new Uint8Array(30_000), createRevision: 2, modRevision: 2, version: 1 }]
@@ -339,7 +339,7 @@ describe('a read', () => {
 })
 
 describe('a connection', () => {
-  it('finishes its calls after GOAWAY, and gets no new ones', async () => {
+  it("finishes a connection's calls after GOAWAY, and sends new calls on a new connection", async () => {
     const etcd = new ScriptedEtcd()
     const late: ScriptedStream[] = []
     etcd.react = (stream) => {
@@ -359,7 +359,7 @@ describe('a connection', () => {
     ])
   })
 
-  it('that returns an unknown status code causes OUTCOME_UNKNOWN for a write, and retries for a read', async () => {
+  it('reports OUTCOME_UNKNOWN for a write, and retries a read, after an unknown status code', async () => {
     const etcd = new ScriptedEtcd()
     etcd.react = (stream) => stream.status(99, 'no such code')
     expect(await etcd.settle(codeOf(etcd.store({ deadlineMs: 1500 }).put('a', '1')))).toBe('OUTCOME_UNKNOWN')
@@ -368,7 +368,7 @@ describe('a connection', () => {
 })
 
 describe('a raw RPC', () => {
-  it('ends when its store closes, even while it waits to retry', async () => {
+  it('ends a raw RPC when its store closes, even while it waits to retry', async () => {
     const etcd = new ScriptedEtcd()
     etcd.down.add('a:1').add('b:1')
     const store = etcd.store()
@@ -379,7 +379,7 @@ describe('a raw RPC', () => {
     expect(etcd.clock.pending).toBe(0)
   })
 
-  it('shares one abort listener with other calls on the same signal', async () => {
+  it('shares one abort listener among raw RPCs with the same signal', async () => {
     const etcd = new ScriptedEtcd()
     const store = etcd.store()
     const controller = new AbortController()

@@ -126,7 +126,7 @@ async function readInPages(send: Send, request: RangeRequest, maxBytes: number, 
   return { type: 'range', revision: first?.revision ?? revision, refusal: null, result: { entries, more, count: first?.count ?? 0 } }
 }
 
-/** Returns null if the page exceeds the message limit, so that the caller can request fewer entries. Throws if it has only one entry. */
+/** Returns null if the page exceeds the message limit, so that the caller can request fewer entries. Rethrows if `entries` is 1. */
 async function orTooLarge(response: Promise<RangeResponse>, entries: number): Promise<RangeResponse | null> {
   try {
     return await response

@@ -169,7 +169,7 @@ export class ScriptedEtcd implements Http2Dialer {
   /** Handles each request. */
   react: (stream: ScriptedStream, message: Uint8Array) => void = () => undefined
 
-  /** Answers the client's history check. By default the history contains whatever the client has seen. */
+  /** Responds to the client's history check. By default it confirms whatever the client has seen. */
   probed = (stream: ScriptedStream, message: Uint8Array): void => {
     const header = HEADER(Number.MAX_SAFE_INTEGER)
     const range = requestOf('Range', stream, message)

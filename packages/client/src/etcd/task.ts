@@ -11,15 +11,15 @@ export type Send = <Request extends object, Response extends object>(
   changes?: boolean,
 ) => Promise<Response>
 
-/** Longer than any deadline. A write is never repeated, because etcd cannot deduplicate it. */
+/** A retry delay beyond any deadline. A write is never resent, because etcd cannot deduplicate it. */
 const NO_RETRY_MS = 24 * 3_600_000
 /** Makes a member without a leader refuse at once, instead of waiting for one. */
 const REQUIRE_LEADER: HeaderFields = { hasleader: 'true' }
 
 export interface TaskKind {
-  /** A member may serve the task from its local state. */
+  /** Whether a member may serve the task from its local state, without a leader. */
   readonly isLocal: boolean
-  /** One of the task's RPCs is a write. */
+  /** Whether one of the task's RPCs is a write. */
   readonly isWrite: boolean
 }
 
@@ -29,9 +29,9 @@ export class EtcdTask implements Attempt {
   readonly #metadata: HeaderFields
   readonly #isWrite: boolean
   #current: UnaryAttempt | null = null
-  /** A write is in flight. */
+  /** Whether the current RPC is a write. */
   #changing = false
-  /** A write was started, and may have been applied. */
+  /** Whether any write RPC was started, and so may have been applied. */
   #touched = false
   #cancelled = false
   #ended = false
@@ -57,7 +57,7 @@ export class EtcdTask implements Attempt {
     return !this.#ended && !this.#cancelled
   }
 
-  /** See ChannelCall. */
+  /** Pings the server of the current RPC. The RPC ends if the server does not respond. */
   probe(): void {
     this.#current?.probe()
   }
@@ -68,7 +68,7 @@ export class EtcdTask implements Attempt {
     return unsent || !this.#changing
   }
 
-  /** Never allows a second attempt of a write while this one runs, because both could be applied. */
+  /** Handles a timeout, and returns the delay before another attempt. A write gets none, because both attempts could be applied. */
   silent(): number | null {
     const delayMs = this.#current === null ? 0 : this.#current.silent()
     return this.#isWrite ? NO_RETRY_MS : delayMs
@@ -108,7 +108,7 @@ export class EtcdTask implements Attempt {
   }
 }
 
-/** An invalid response becomes OUTCOME_UNKNOWN only if the task has started a write. */
+/** Converts a task's error. An invalid response becomes OUTCOME_UNKNOWN if the task has started a write, and MALFORMED otherwise. */
 function asBalsaError(cause: unknown, touched: boolean): BalsaError {
   if (cause instanceof BalsaError && (touched || cause.family === 'refused')) return cause
   const text = cause instanceof Error ? cause.message : 'cannot decode the response'

@@ -28,7 +28,7 @@ export class UnaryCall<Request extends object, Response extends object> {
   readonly #onAbort = (): void => this.#giveUp(new BalsaError('ABORTED', 'the call was aborted', { cause: this.#options.signal?.reason }))
   #attempt: UnaryAttempt | null = null
   #retryTimer: Timer | null = null
-  /** A failed attempt may have taken effect. */
+  /** Whether a failed attempt may have taken effect. */
   #undecided = false
   #lastError: BalsaError | null = null
   #done = false

@@ -23,7 +23,7 @@ export interface UnaryAttempt {
   readonly endpoint: string
   /** Stops the handlers. Returns true if the request was not sent and never will be. */
   cancel(): boolean
-  /** See ChannelCall. */
+  /** Reports a timeout. Returns the delay in ms before another attempt, or null if the response is arriving. */
   silent(): number | null
   probe(): void
 }

@@ -45,7 +45,7 @@ function collect(etcd: ScriptedEtcd): { readonly stream: ScriptedStream; readonl
 const startsOf = (requests: ReturnType<typeof collect>): readonly number[] => requests.map(({ request }) => request.startRevision)
 
 describe('a watch over the etcd API', () => {
-  it('resumes on another server after its last confirmed revision', async () => {
+  it('resumes a watch on another server after its last confirmed revision', async () => {
     const etcd = new ScriptedEtcd()
     const requests = collect(etcd)
     const { seen } = follow(etcd.store(), {})
@@ -111,7 +111,7 @@ describe('a watch over the etcd API', () => {
     ])
   })
 
-  it('ends when the history is compacted or the server refuses it', async () => {
+  it('ends a watch when its history is compacted or the server refuses it', async () => {
     for (const [answer, code] of [
       [{ canceled: true, compactRevision: 9 }, 'COMPACTED'],
       [
@@ -134,7 +134,7 @@ describe('a watch over the etcd API', () => {
     }
   })
 
-  it('resumes on another server when its connection stops responding to pings', async () => {
+  it('resumes a watch on another server when its connection stops responding to pings', async () => {
     const etcd = new ScriptedEtcd()
     const requests = collect(etcd)
     follow(etcd.store(), { fromRevision: 2 })
@@ -166,7 +166,7 @@ describe('a watch over the etcd API', () => {
     expect(stream.over).toBe(true)
   })
 
-  it('stays paused across reconnections while the consumer is not reading', async () => {
+  it('keeps the stream paused across reconnections while the consumer is not reading', async () => {
     const etcd = new ScriptedEtcd()
     const paused: boolean[] = []
     etcd.react = (stream, message) => {

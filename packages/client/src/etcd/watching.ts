@@ -40,7 +40,7 @@ export class EtcdWatch implements WatchAttempt {
   #credit: number
   /** All events up to this revision have arrived. */
   #position: number
-  /** The last event of a fragment. It is held until the next fragment shows whether its revision continues. */
+  /** The last event of a fragment, held back until the next fragment shows whether more events of the same revision follow. */
   #held: StoreEvent | null = null
   #ended = false
 
@@ -63,7 +63,7 @@ export class EtcdWatch implements WatchAttempt {
       },
     )
     this.#sent.call.send(encodeWatchRequest({ requestUnion: { case: 'createRequest', value: createRequest(request) } }), false)
-    // The watch has resumed, but the consumer has not read the earlier events yet.
+    // Start paused if this attempt resumes a watch whose consumer has not read the earlier events yet.
     if (credit <= 0) this.#sent.call.pause()
     this.#requestProgress()
   }
@@ -112,7 +112,7 @@ export class EtcdWatch implements WatchAttempt {
     this.#deliver(revision, [], false)
   }
 
-  /** A watch without a start revision begins after this revision. Report it, so that the watch can resume there before its first event. */
+  /** Handles the create response. A watch without a start revision reports `revision` as its position, so that it can resume there. */
   #created(revision: number): void {
     this.#channel.succeeded(this.#sent.endpoint)
     if (this.#startRevision !== 0) return

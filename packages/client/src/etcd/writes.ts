@@ -28,7 +28,7 @@ type TxnResult = Extract<CommandResult, { readonly type: 'txn' }>
 
 /** Executes a store command over the etcd API. etcd has no sessions, so session commands succeed locally. */
 export function write(send: Send, command: Command): Promise<CommandResult> {
-  // Reject newer commands, or a put would silently lose its TTL.
+  // Reject commands from later cluster versions. Otherwise a put would silently lose its TTL.
   if (requiredVersion(command) > 1) return Promise.reject(new BalsaError('UNSUPPORTED', `etcd has no such ${command.type} command`))
   switch (command.type) {
     case 'openSession':
@@ -188,14 +188,14 @@ async function grant(send: Send, { lease, ttlMs }: Of<'leaseGrant'>): Promise<Co
   return { type: 'leaseGranted', lease: response.ID, ttlMs: response.TTL * MS_PER_S, revision: revisionOf(response) }
 }
 
-/** etcd does not report how many keys a revocation deleted, so count them just before it. */
+/** Revokes a lease. etcd does not report how many keys that deleted, so this counts them just before the revocation. */
 async function revoke(send: Send, lease: bigint): Promise<CommandResult> {
   const { keys } = await send(LeaseTimeToLive, { ID: lease, keys: true })
   const response = await send(LeaseRevoke, { ID: lease }, true)
   return { type: 'leaseRevoked', revision: revisionOf(response), deleted: keys.length }
 }
 
-/** Returns a TTL of 0 if the lease does not exist. */
+/** Renews a lease. The result has a TTL of 0 if the lease does not exist. */
 async function keepAlive(send: Send, lease: bigint): Promise<CommandResult> {
   const response = await send(LeaseKeepAlive, { ID: lease })
   return { type: 'leaseKept', lease, ttlMs: Math.max(0, response.TTL) * MS_PER_S, revision: revisionOf(response) }

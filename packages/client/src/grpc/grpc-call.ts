@@ -5,7 +5,7 @@ import type { HeaderFields, Http2Session, Http2Stream } from './http2.js'
 import { framed, MessageFrames } from './message-frames.js'
 
 export interface GrpcCallHandlers {
-  /** `message` may be a view into a larger buffer. */
+  /** Called for each response message. `message` may be a view into a larger buffer. */
   onMessage(message: Uint8Array): void
   /** Called exactly once, after all messages, unless the call was cancelled. */
   onEnd(status: GrpcStatus): void
@@ -47,7 +47,7 @@ export class GrpcCall {
       ':authority': environment.authority,
       te: 'trailers',
       'content-type': 'application/grpc',
-      // Members recognize release 0.1.0 by a plain 'balsa'.
+      // The user agent must not be plain 'balsa', which members take to mean a 0.1.0 client.
       'user-agent': 'balsa-client',
       ...options.metadata,
     }
@@ -58,7 +58,7 @@ export class GrpcCall {
     return this.#httpStatus !== ''
   }
 
-  /** `last` ends the request stream. */
+  /** Sends a request message. `last` ends the request stream. */
   send(message: Uint8Array, last: boolean): void {
     if (this.#finished) return
     const bytes = framed(message)

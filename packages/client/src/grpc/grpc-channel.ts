@@ -17,11 +17,11 @@ export interface GrpcChannelOptions {
   readonly dialer: Http2Dialer
   readonly clock: Clock
   readonly random: Random
-  /** The client rejects larger messages. Default 64 MiB. */
+  /** The maximum size of a received message in bytes. Default 64 MiB. */
   readonly maxMessageBytes?: number
 }
 
-/** A partly received response is awaited as long as data arrives at least this often. */
+/** The client keeps waiting for a partly received response as long as data arrives at least this often. */
 const MAX_RECEIVE_GAP_MS = 1000
 /** The channel fails over once abandoned calls have waited this long in total for a server. */
 const ABANDONED_MS = 1000
@@ -38,13 +38,13 @@ export interface ChannelCall {
   silent(): number | null
   /** Pings the server. The call ends if the server does not respond. */
   probe(): void
-  /** The caller has given up without a response. Enough of that makes the channel try another server. */
+  /** Reports that the caller gave up without a response. Once such waits add up to ABANDONED_MS, the channel tries another server. */
   abandoned?(): void
 }
 
 /**
- * Sends calls to one of several servers, and stays with it until it fails. The caller retries, because only it knows which calls are
- * idempotent.
+ * Sends calls to one of several servers, and stays with that server until it fails. Retrying is left to the caller, because only the caller
+ * knows which calls are idempotent.
  */
 export class GrpcChannel {
   readonly #options: GrpcChannelOptions
@@ -55,7 +55,7 @@ export class GrpcChannel {
   #filterFor: ((connection: GrpcConnection) => CallFilter) | null = null
   #closed = false
 
-  /** Throws INVALID (refused) without an endpoint. */
+  /** Throws INVALID if `endpoints` is empty. */
   constructor(options: GrpcChannelOptions) {
     this.#options = options
     this.#login = new LoginMemory(options.login ?? null)
@@ -71,7 +71,7 @@ export class GrpcChannel {
     return this.#closed
   }
 
-  /** Gives every connection that is opened from now on a filter. */
+  /** Sets the factory that creates a call filter for each connection opened from now on. */
   filterCalls(filterFor: (connection: GrpcConnection) => CallFilter): void {
     this.#filterFor = filterFor
   }
@@ -130,9 +130,9 @@ export class GrpcChannel {
   }
 
   #silent(connection: GrpcConnection, call: GrpcCall, beganMs: number): number | null {
-    // On a slow link, a retry would compete with the original for bandwidth.
+    // Keep waiting while the response is arriving: on a slow link, a retry would compete with the original for bandwidth.
     if (call.hasBegun && !connection.closed && this.#options.clock.now() - connection.lastProgressMs < MAX_RECEIVE_GAP_MS) return null
-    // The server responds to other calls, so only this call is slow.
+    // The server responds to other calls, so retry at once without failing over.
     if (connection.lastProgressMs > beganMs && !connection.closed) return 0
     connection.probe()
     return this.failed(connection.endpoint)

@@ -8,9 +8,9 @@ import type { HeaderFields, Http2Dialer, Http2Session } from './http2.js'
 
 /** Decides, after the login, when each call of a connection starts. */
 export interface CallFilter {
-  /** False holds the call until {@link GrpcConnection.release}. */
+  /** Returns true to start the call, or false to hold it until {@link GrpcConnection.release}. */
   admit(options: GrpcCallOptions): boolean
-  /** The connection has ended. */
+  /** Called when the connection has ended. */
   close(): void
 }
 
@@ -88,7 +88,7 @@ export class GrpcConnection {
     return call
   }
 
-  /** Offers the held calls to the filter again. With an error, first ends those that `isAffected` selects, as not sent. */
+  /** Offers the held calls to the filter again. If `error` is set, first fails the calls that `isAffected` selects, as unsent. */
   release(error: BalsaError | null, isAffected: (options: GrpcCallOptions) => boolean): void {
     for (const [call, options] of [...this.#held]) {
       if (error !== null && isAffected(options)) call.connectionLost(error.message)
@@ -109,7 +109,7 @@ export class GrpcConnection {
   leaveToLogIn(): boolean {
     const { login } = this.#options
     if (login.credentials() === null || login.refused) return false
-    // A connection that is not open yet is already the replacement.
+    // Retire only an open connection. A connection that is still opening is already the replacement.
     if (this.#open) {
       login.forget(this.#token)
       this.#goAway()
@@ -165,7 +165,7 @@ export class GrpcConnection {
     for (const [call, options] of [...this.#held]) this.#offer(call, options)
   }
 
-  /** All other calls wait until the login completes. */
+  /** Logs in with a password. All other calls wait until the login completes. */
   #logIn(name: string, password: string): void {
     const { Authenticate } = AuthService.methods
     let token = ''

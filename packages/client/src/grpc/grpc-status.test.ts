@@ -3,7 +3,7 @@ import { GrpcCode } from '@balsa/proto/grpc-code'
 import { statusOf, statusOfHttp } from './grpc-status.js'
 
 describe('status of a call', () => {
-  it('is read from the trailers', () => {
+  it('reads the gRPC status from the trailers', () => {
     expect(statusOf({})).toBe(null)
     expect(statusOf({ 'grpc-status': '5', 'grpc-message': 'caf%C3%A9 100%25' })).toEqual({
       code: 5,
@@ -14,7 +14,7 @@ describe('status of a call', () => {
     expect(statusOf({ 'grpc-status': 'x' })?.code).toBe(GrpcCode.UNKNOWN)
   })
 
-  it('is derived from the HTTP status if the server does not speak gRPC', () => {
+  it('derives the gRPC status from the HTTP status if the server does not speak gRPC', () => {
     expect([statusOfHttp('503').code, statusOfHttp('404').code, statusOfHttp('200').code]).toEqual([14, 12, 2])
   })
 })

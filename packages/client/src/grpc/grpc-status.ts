@@ -5,7 +5,7 @@ import type { HeaderFields } from './http2.js'
 export interface GrpcStatus {
   readonly code: number
   readonly message: string
-  /** The server certainly did not process the call. */
+  /** True if the server certainly did not process the call. */
   readonly unprocessed: boolean
 }
 

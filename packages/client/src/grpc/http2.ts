@@ -11,9 +11,9 @@ export interface Http2Dialer {
 }
 
 export interface Http2SessionHandlers {
-  /** Streams may be opened. */
+  /** Called when the session is connected, after which streams may be opened. */
   onOpen(): void
-  /** The server accepts no new streams on this session. Open streams continue. */
+  /** Called when the server accepts no new streams on this session. Open streams continue. */
   onGoAway(): void
   /** Called exactly once, after all streams have closed, even if the session never opened. */
   onClose(reason: string): void

@@ -14,7 +14,7 @@ test.each([
   ['another cluster id', { clusterId: 2n }, 'CLUSTER_MISMATCH'],
   ['a lower revision', { local: 3, fresh: 3 }, 'CLUSTER_MISMATCH'],
   ['a higher revision without the last write', { local: 50, fresh: 50, modRevision: 4 }, 'CLUSTER_MISMATCH'],
-])('a put after reconnecting to %s', async (_name, change, expected) => {
+])("checks the server's history before a put, after reconnecting to %s", async (_name, change, expected) => {
   const { clusterId, local, fresh, modRevision, refusal } = { ...SAME, ...change }
   const etcd = new ScriptedEtcd()
   etcd.react = (stream) => stream.answer(encodePutResponse({ header: HEADER(10) }))

@@ -1,4 +1,4 @@
-/** The history check over the etcd API, which offers a cluster id and revisions but no epochs. */
+/** Checks that a server continues the history that the client has seen. The etcd API offers a cluster id and revisions, but no epochs. */
 import type { BackendListener, StoreAnswer, StoreRequest, WatchedEvents, WatchRequest } from '@balsa/kv'
 import { KVService, type ResponseHeader } from '@balsa/proto/etcdserverpb'
 import { GrpcCode } from '@balsa/proto/grpc-code'
@@ -15,19 +15,19 @@ import { SeenHistory } from './seen-history.js'
 
 const { Range, Txn } = KVService.methods
 
-/** The guard's own calls, which are never held back. They are recognized by identity. */
+/** The options of the guard's own calls. The filter recognizes this object by identity, and never holds those calls back. */
 const PROBE: GrpcCallOptions = { metadata: { 'user-agent': 'balsa-history-check', hasleader: 'true' } }
 
 const needsLeader = ({ metadata = {} }: GrpcCallOptions): boolean => 'hasleader' in metadata
 
-/** Guards all connections of a channel, and records what the client sees through them. */
+/** Runs the history check on each connection of a channel, and records the revisions that the client sees. */
 export class EtcdGuard {
   listener: BackendListener | null = null
   readonly #clock: Clock
   readonly #seen = new SeenHistory()
   readonly #detector: ReplacementDetector
   #clusterId: bigint | null = null
-  /** etcd has no linearizable read without a key, so the guard reuses one that this user was allowed to read. */
+  /** A key that this user may read. The guard reuses it because etcd has no linearizable read without a key. */
   #readableKey: Uint8Array | null = null
 
   constructor(channel: GrpcChannel, clock: Clock) {
@@ -42,12 +42,12 @@ export class EtcdGuard {
   }
 
   recordResponse({ header }: { readonly header?: ResponseHeader | null }): void {
-    // Some proxies leave the cluster id out.
+    // Ignore a cluster id of 0, because some proxies leave the id out.
     if (header?.clusterId !== 0n) this.#clusterId ??= header?.clusterId ?? null
   }
 
   recordAnswer(request: StoreRequest, answer: StoreAnswer): void {
-    // A stale read may have come from a connection that is not verified.
+    // Do not record stale reads, which may come from an unverified connection.
     if ('consistency' in request && request.consistency === 'stale') return
     this.#seen.recordAnswer(request, answer)
     if (request.type === 'get') this.#readableKey = request.key
@@ -88,7 +88,7 @@ export class EtcdGuard {
   async #check(connection: GrpcConnection): Promise<boolean> {
     try {
       return await this.#seen.isContainedIn({
-        // An empty transaction needs no permission on any key, but etcd answers it from the member's own state.
+        // Use an empty transaction, which needs no key permission. etcd serves it from local state, so a fresh read needs a range.
         revision: async (fresh) => revisionOf(await (fresh ? this.#count(connection, PROBE) : this.#call(connection, Txn, {}, PROBE))),
         modRevisionAt: async (key, revision, fresh) => {
           const request = { key, revision, keysOnly: true, serializable: !fresh }
@@ -96,7 +96,7 @@ export class EtcdGuard {
         },
       })
     } catch (error) {
-      // Without credentials the held calls will be refused too, and their callers should get that error.
+      // Let the check pass: the server will refuse the held calls too, and their callers should see that UNAUTHENTICATED error.
       if (error instanceof BalsaError && error.code === 'UNAUTHENTICATED' && connection.usable) return true
       throw error
     }
@@ -104,10 +104,10 @@ export class EtcdGuard {
 
   async #reachQuorum(connection: GrpcConnection): Promise<void> {
     try {
-      // A copy of the options, so that this call waits for the history check.
+      // Copy the options, so that the filter does not recognize this call and holds it until the history check passes.
       await this.#count(connection, { ...PROBE })
     } catch (error) {
-      // A member without a leader would have refused the call before it checked permissions.
+      // PERMISSION_DENIED counts as success: a member without a leader would have refused the call before checking permissions.
       if (!(error instanceof BalsaError && error.code === 'PERMISSION_DENIED')) throw error
     }
   }

@@ -2,7 +2,7 @@ import { BalsaError, ManualClock } from '@balsa/raft'
 import { expect, test, vi } from 'vitest'
 import { HistoryGate } from './history-gate.js'
 
-test('a member that cannot catch up serves stale reads, is not foreign, and is verified later', async () => {
+test('admits only stale reads while the history check is slow or fails, and all requests once it passes', async () => {
   const clock = new ManualClock()
   const noLeader = new BalsaError('NO_LEADER', 'no leader')
   const check = vi.fn<() => Promise<boolean>>().mockResolvedValue(true)

@@ -3,12 +3,12 @@ import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
 export interface HistoryGateOptions {
   readonly endpoint: string
   readonly clock: Clock
-  /** Whether the server's history contains what the client has seen. Rejects if the server cannot tell yet. Null: nothing to check. */
+  /** Checks that the server has the history that the client has seen. Rejects if unknown yet. Returns null if nothing needs checking. */
   readonly check: () => Promise<boolean> | null
   readonly onVerified: () => void
-  /** The server has another history: close the connection. */
+  /** Called when the server has a different history. The callee must close the connection. */
   readonly onForeign: (error: BalsaError) => void
-  /** Offer the held requests to `admits` again. With an error, first refuse all that are not stale reads. */
+  /** Must offer the held requests to `admits` again. If `error` is set, it must first fail all of them except stale reads. */
   readonly release: (error: BalsaError | null) => void
 }
 
@@ -80,6 +80,6 @@ export class HistoryGate {
 export const foreignEndpoint = (message: string): BalsaError =>
   new BalsaError('CLUSTER_MISMATCH', message, { hint: 'Check that all endpoints belong to the same cluster.' })
 
-/** The error for requests that waited for a failed check. They were never sent, whatever became of the check. */
+/** Converts a failed check's error into a refusal for the requests that waited for it, because they were never sent. */
 export const asRefusal = (error: unknown): BalsaError =>
   error instanceof BalsaError && error.family === 'refused' ? error : new BalsaError('UNAVAILABLE', messageOf(error), { cause: error })

@@ -31,7 +31,7 @@ describe.each([
     },
   }
 
-  test.each(Object.entries(waits))('ends %s within seconds', async (_wait, wait) => {
+  test.each(Object.entries(waits))('fails a pending %s with CLUSTER_MISMATCH within seconds', async (_wait, wait) => {
     const { cluster, client } = await started(before)
     const waiting = wait(client)
     await cluster.settle(new Promise<void>((resolve) => void cluster.clock.setTimer(500, resolve)))
@@ -42,7 +42,7 @@ describe.each([
     await cluster.settle(client.close())
   })
 
-  test('receives no write from a client of the old cluster, even at a higher revision', async () => {
+  test('sends no write to a re-created cluster, even if its revision is higher', async () => {
     const { cluster, client } = await started(before)
     cluster.recreate(after)
     const other = cluster.client()
@@ -51,7 +51,7 @@ describe.each([
     expect(cluster.value('owner')).toBeNull()
   })
 
-  test('leaves the outcome of a write that the old cluster received unknown', async () => {
+  test('reports OUTCOME_UNKNOWN for a write that the cluster received before its re-creation', async () => {
     const { cluster, client } = await started(before)
     cluster.script((request) => (request.type === 'write' ? 'executeMutely' : 'serve'))
     const put = client.put('k', 'v')
@@ -61,7 +61,7 @@ describe.each([
   })
 })
 
-test('on 0.1.0 members with a look-alike history, a client does not use the session that has its old id', async () => {
+test('does not reuse its session id on a re-created 0.1.0 cluster with an identical history', async () => {
   const { cluster, client } = await started(null)
   cluster.recreate(null)
   const other = cluster.client()
@@ -73,7 +73,7 @@ test('on 0.1.0 members with a look-alike history, a client does not use the sess
   expect(cluster.value('after')).toBe('b')
 })
 
-test('on 0.1.0 members, a write is still applied once across a leader change', async () => {
+test('applies a write once across a leader change on 0.1.0 members', async () => {
   const { cluster, client } = await started(null)
   cluster.member('a:1').script = () => {
     cluster.clock.defer(() => (cluster.leader = 'c:1'))

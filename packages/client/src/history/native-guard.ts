@@ -1,4 +1,4 @@
-/** The history check over the native protocol. */
+/** Checks, over the native protocol, that a server continues the history that the client has seen. */
 import {
   type ClientQuery,
   type ClientQueryAnswer,
@@ -17,19 +17,19 @@ import { asRefusal, HistoryGate } from './history-gate.js'
 import type { SeenHistory } from './seen-history.js'
 
 /**
- * A session opened at cluster version 1. Its id is a log index, so a re-created cluster may give the same id to another client.
- * Before the client uses it on a new connection, it repeats `open`: only the real session matches the nonce in that command.
+ * A session opened at cluster version 1. Its id is a log index, so a re-created cluster may give the same id to another client. Before
+ * using it on a new connection, the client resends the `open` command: only its own session matches that command's nonce.
  */
 interface LegacySession {
   readonly id: number
   readonly open: Uint8Array
 }
 
-/** Shared by all connections of a client. */
+/** What a client has seen of its cluster. All of its connections share this state. */
 export interface ClientHistory {
   readonly seen: SeenHistory
   legacySession: LegacySession | null
-  /** Ids of version 1 sessions that the cluster no longer has under the client's nonce. */
+  /** The ids of this client's version 1 sessions that the cluster no longer has, or has given to another client. */
   readonly lostSessions: Set<number>
 }
 
@@ -40,11 +40,11 @@ export interface NativeGuardOptions {
   readonly onForeign: (error: BalsaError) => void
 }
 
-/** Returns the store's revision, and needs no permission on any key. */
+/** A query for the store's revision that needs no permission on any key. */
 const REVISION_QUERY: ClientQuery = { type: 'lease', lease: 0n, withKeys: false, keysFrom: '' }
 const EXPIRED: StoreAnswer = { type: 'result', result: { type: 'refused', code: 'SESSION_EXPIRED' } }
 
-/** Guards one connection, and records what the client sees through it. */
+/** Holds back one connection's requests until its history check passes, and records the revisions that the client sees. */
 export class NativeGuard implements RequestFilter {
   readonly #connection: ServerConnection
   readonly #history: ClientHistory
@@ -123,7 +123,7 @@ export class NativeGuard implements RequestFilter {
         modRevisionAt: (key, revision, fresh) => this.#modRevisionAt(key, revision, fresh),
       })
     if (this.#connection.cluster === null) {
-      // A 0.1.0 member that reaches a quorum cannot belong to a cluster that has had an epoch.
+      // A 0.1.0 member that reaches a quorum is foreign, because the client's own cluster has had an epoch, which 0.1.0 lacks.
       await this.#query(REVISION_QUERY, true)
       return false
     }
@@ -181,7 +181,7 @@ const unexpected = (type: string): BalsaError => new BalsaError('MALFORMED', `th
 const isStale = (request: Unnumbered | 'watch'): boolean =>
   request !== 'watch' && (request.type === 'status' || ('consistency' in request && request.consistency === 'stale'))
 
-/** The session that a command uses, or 0. */
+/** Returns the id of the session that a command uses, or 0. */
 function sessionOf(bytes: Uint8Array): number {
   const command = decodeCommand(bytes)
   if ('session' in command) return command.session

@@ -9,18 +9,18 @@ export interface ReplacementDetectorOptions {
   readonly onReplaced: (error: BalsaError) => void
 }
 
-// Rounds are counted instead of time, so that a paused process does not decide before it has read its sockets.
+// The interval between probe rounds. The detector counts rounds, not time, so that a paused process first reads its sockets.
 const ROUND_MS = 250
-/** When every endpoint is foreign. More than one round, because an endpoint may be a load balancer with one stray backend. */
+/** The rounds to wait if every endpoint is foreign. One is not enough: an endpoint may be a load balancer with one stray backend. */
 const ROUNDS_IF_UNANIMOUS = 4
-/** When some endpoints are down or have no leader. Long enough for an election in the client's own cluster. */
+/** The rounds to wait if some endpoints are down or have no leader. It allows for an election in the client's own cluster. */
 const ROUNDS_OTHERWISE = 20
 
 /**
- * Tells a replaced cluster from a stray endpoint. An endpoint is "foreign" when it serves another cluster or history.
+ * Distinguishes a replaced cluster from a stray endpoint. An endpoint is "foreign" when it serves another cluster or history.
  *
- * The detector starts probing all endpoints when a former member of the client's cluster is foreign, or a majority of the endpoints is.
- * If the client's cluster responds anywhere, the foreign endpoints are strays. If it responds nowhere, it was replaced.
+ * The detector probes all endpoints once a former member, or a majority of the endpoints, is foreign. If the client's cluster responds on
+ * any endpoint, the foreign endpoints are strays. If it responds on none, it was replaced.
  */
 export class ReplacementDetector {
   readonly #options: ReplacementDetectorOptions
@@ -35,14 +35,14 @@ export class ReplacementDetector {
     this.#options = options
   }
 
-  /** The endpoint serves the client's history. */
+  /** Records that the endpoint serves the client's history. */
   verified(endpoint: string): void {
     this.#members.add(endpoint)
     this.#foreign.delete(endpoint)
     this.#strays.delete(endpoint)
   }
 
-  /** `wasMember`: the client's cluster listed this server as a member, even if the client never connected to it. */
+  /** Records a foreign endpoint. `wasMember` means that the client's cluster listed it as a member, even if it was never used. */
   foreign(endpoint: string, error: BalsaError, wasMember = false): void {
     if (wasMember) this.#members.add(endpoint)
     this.#foreign.set(endpoint, error)

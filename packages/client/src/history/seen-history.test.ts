@@ -12,7 +12,7 @@ const watchFrom = (startRevision: number) => ({
 })
 const progress = (revision: number) => ({ revision, position: revision, more: false, events: [] })
 
-test('revisions count towards the newest epoch only', () => {
+test('keeps only the newest epoch, and resets the seen revision when the epoch changes', () => {
   const seen = new SeenHistory()
   seen.recordEpoch({ number: 1, id: 11 })
   seen.recordEvents(watchFrom(0), progress(7))
@@ -21,7 +21,7 @@ test('revisions count towards the newest epoch only', () => {
   expect(seen.checkpoint).toEqual({ epoch: { number: 2, id: 22 }, revision: 0 })
 })
 
-test('a watch that starts in the future has seen nothing', () => {
+test('records no revision from a watch that starts in the future', () => {
   const seen = new SeenHistory()
   seen.recordEvents(watchFrom(1000), progress(999))
   expect(seen.isEmpty).toBe(true)

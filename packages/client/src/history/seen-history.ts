@@ -10,20 +10,20 @@ import {
 } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 
-/** Reads on one connection, for servers that have no epochs. A `fresh` read is linearizable. */
+/** The reads that check a server's history if it has no epochs. A `fresh` read is linearizable. */
 export interface HistoryProbes {
   revision(fresh: boolean): Promise<number>
   /** The mod revision that the key had at `revision`, or 0 if the key did not exist then. */
   modRevisionAt(key: Uint8Array, revision: number, fresh: boolean): Promise<number>
 }
 
-/** A write that the history must contain. The key is computed on demand, because most anchors are replaced unused. */
+/** A write that the server's history must contain. Its key is computed lazily, because most anchors are replaced before use. */
 interface Anchor {
   readonly revision: number
   readonly key: () => Uint8Array | null
 }
 
-/** Errors that retrying cannot resolve, and that say nothing about the history. */
+/** Permanent errors that say nothing about the server's history. The check passes after them. */
 const INCONCLUSIVE: ReadonlySet<string> = new Set(['COMPACTED', 'PERMISSION_DENIED', 'UNSUPPORTED', 'INVALID'])
 
 /**
@@ -47,10 +47,10 @@ export class SeenHistory {
     return this.#anchor?.key() ?? null
   }
 
-  /** Records a verified member's epoch. Returns false if that member lags behind the newest epoch seen: ignore its revisions then. */
+  /** Records a verified member's epoch. Returns false if the member lags behind the newest epoch, so its revisions must be ignored. */
   recordEpoch(epoch: EpochId | null): boolean {
     if (epoch !== null && (this.#epoch === null || epoch.number > this.#epoch.number)) {
-      // A history that contains an epoch contains everything before it.
+      // Forget the earlier revision and anchor: a history that contains the new epoch also contains everything before it.
       this.#epoch = epoch
       this.#revision = 0
       this.#anchor = null
@@ -77,13 +77,13 @@ export class SeenHistory {
   }
 
   recordEvents({ startRevision }: WatchRequest, { revision, events }: WatchedEvents): void {
-    // A watch that starts in the future may report the revision before its start, which does not exist yet.
+    // Ignore a revision below the watch's start: a watch that starts in the future may report a revision that does not exist yet.
     if (revision >= startRevision) this.#recordRevision(revision)
     const last = events.at(-1)
     if (last?.type === 'put') this.#recordKey(last.revision, last.key)
   }
 
-  /** The check without epochs. A negative result is always confirmed by linearizable reads, so a lagging member never causes one. */
+  /** Whether a server without epochs has the seen history. Linearizable reads confirm a mismatch, so a lagging member passes. */
   async isContainedIn(probes: HistoryProbes): Promise<boolean> {
     const [revision, anchor, key] = [this.#revision, this.#anchor, this.anchorKey]
     const matches = async (fresh: boolean): Promise<boolean> => {
@@ -108,7 +108,7 @@ export class SeenHistory {
 
   #recordKey(revision: number, key: Uint8Array): void {
     if (!this.#wantsAnchor(revision)) return
-    // The application may change the bytes that it is given.
+    // Copy the key, because the application may modify the original bytes.
     const copy = new Uint8Array(key)
     this.#anchor = { revision, key: () => copy }
   }

@@ -9,7 +9,7 @@ export interface Changed {
   readonly revision: number
   /** The events in order. Empty if nothing has changed up to the revision. */
   readonly events: readonly Event[]
-  /** This is the last revision received so far. */
+  /** Whether this is the last revision received so far. */
   readonly last: boolean
 }
 

@@ -9,7 +9,7 @@ const { Range } = KVService.methods
 
 const FIRST_PAGE_KEYS = 32
 const MAX_PAGE_KEYS = 10_000
-/** The target size of a page. The key limit adapts to it. */
+/** The target size of a page in bytes. The number of keys per page is adjusted to approach it. */
 const PAGE_BYTES = 1024 * 1024
 
 /** A cluster's id and current revision, and the number of keys in the key space. */
@@ -26,7 +26,7 @@ export async function summarize(client: EtcdClient, space: KeyRange): Promise<Ke
   return { clusterId: header.clusterId, revision: header.revision, count }
 }
 
-/** Yields the pairs in key order. Throws COMPACTED if the revision is compacted. */
+/** Yields the key-value pairs at `revision` in key order. Throws COMPACTED if the revision is compacted. */
 export async function* pairsAt(
   client: EtcdClient,
   space: KeyRange,
@@ -36,7 +36,7 @@ export async function* pairsAt(
   let limit = FIRST_PAGE_KEYS
   for (let range: KeyRange | null = space; range !== null; ) {
     const page: RangeResponse | null = await client.call(Range, { ...range, revision, limit, keysOnly }).catch((error: unknown) => {
-      // These pairs are larger than the previous page's. Retry with a lower limit.
+      // The page was too large. Retry with a lower key limit.
       if (error instanceof BalsaError && error.code === 'TOO_LARGE' && limit > 1) return null
       throw error
     })
@@ -54,7 +54,7 @@ export async function* pairsAt(
   }
 }
 
-/** Joins two sorted sequences by key. A side that lacks the key yields null. */
+/** Merge-joins two sequences that are sorted by key. The element is null for a sequence that lacks the key. */
 export async function* joinByKey(
   left: AsyncIterator<KeyValue>,
   right: AsyncIterator<KeyValue>,

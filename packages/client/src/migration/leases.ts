@@ -1,6 +1,6 @@
 /**
- * Maps the source's leases to leases in the target, with the same ids where those are free. Each is kept alive as long as its source lease.
- * When the migration ends, each has its full TTL, within which its holder must reconnect to the target.
+ * Maps the source cluster's leases to leases in the target, with the same ids where those are free. A target lease is renewed as long as
+ * its source lease lives. When the migration ends it has its full TTL, within which its holder must reconnect to the target.
  */
 import { keyToString } from '@balsa/kv'
 import { LeaseService } from '@balsa/proto/etcdserverpb'
@@ -12,7 +12,7 @@ const { LeaseGrant, LeaseKeepAlive, LeaseTimeToLive } = LeaseService.methods
 const POLL_MS = 500
 /** A lease is renewed after this fraction of its TTL. */
 const RENEWED_AFTER = 1 / 3
-/** etcd raises short TTLs to a minimum of a few seconds. */
+/** The TTL in seconds below which TTLs compare as equal, because etcd raises short TTLs to a minimum of a few seconds. */
 const MIN_TTL = 5
 
 export interface MappedLeasesOptions {
@@ -55,8 +55,8 @@ export class MappedLeases {
   }
 
   /**
-   * Returns the target lease for a source lease. Returns 0 for no lease, and for an expired one, whose keys will soon be deleted. `earlier`
-   * is the target lease that a previous run chose.
+   * Returns the target lease for a source lease. Returns 0 if `source` is 0 or has expired, in which case its keys will soon be deleted.
+   * `earlier` is the target lease that a previous run of the migration chose.
    */
   async of(source: bigint, earlier = 0n): Promise<bigint> {
     if (source === 0n) return 0n
@@ -91,7 +91,7 @@ export class MappedLeases {
     return { source, target, ttlMs: grantedTTL * 1000, renewAtMs: this.#clock.now() }
   }
 
-  /** Returns false if an unrelated lease has this id. Balsa assigns small ids, so ids collide between two Balsa clusters. */
+  /** Grants a lease in the target. Returns false if an unrelated lease has the id, which is likely between two Balsa clusters. */
   async #grant(ID: bigint, TTL: number): Promise<boolean> {
     try {
       await this.#to.call(LeaseGrant, { ID, TTL }, { repeatable: true })
@@ -99,12 +99,12 @@ export class MappedLeases {
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'LEASE_EXISTS') throw error
     }
-    // The existing lease may come from an earlier run, or from a grant whose response was lost.
+    // Reuse the existing lease if it looks like ours: it may come from an earlier run, or from a grant whose response was lost.
     const { grantedTTL, keys } = await this.#to.call(LeaseTimeToLive, { ID, keys: true })
     if (Math.max(MIN_TTL, grantedTTL) !== Math.max(MIN_TTL, TTL)) return false
     const outside = keys.filter((key) => !this.#moves(key))
     if (outside.length === 0) return true
-    // It may also come from a run for another prefix. Then it shares a key with the source lease.
+    // A lease with other keys may come from migrating another prefix. In that case it shares a key with the source lease.
     const ofSource = new Set((await this.#from.call(LeaseTimeToLive, { ID, keys: true })).keys.map(keyToString))
     return outside.some((key) => ofSource.has(keyToString(key)))
   }

@@ -1,6 +1,6 @@
 /**
- * Migrates a key space between clusters over the etcd API. Either side may be etcd or Balsa. The migration copies the keys in order of
- * their mod revisions, then follows the source's changes for as long as required, and finally compares both sides pair by pair at fixed
+ * Migrates a key space between clusters over the etcd API. Each cluster may be etcd or Balsa. The migration copies the keys in order of
+ * their mod revisions, then follows the source's changes for as long as required, and finally compares both clusters key by key at fixed
  * revisions.
  */
 import { bytesEqual, compareBytes, type KeyRange, prefixRange } from '@balsa/kv'
@@ -34,9 +34,9 @@ export interface MigrationOptions {
 
 export interface MigrationProgress {
   readonly phase: 'looking' | 'copying' | 'following' | 'comparing'
-  /** The number of keys, or of revisions in the `following` phase. */
+  /** The number of keys processed so far or, in the `following` phase, the number of revisions. */
   readonly done: number
-  /** Null if the total is unknown. */
+  /** The total number of keys to process, or null if it is unknown. */
   readonly total: number | null
   /** The target is up to date with this source revision. */
   readonly revision: number
@@ -56,7 +56,7 @@ export interface Comparison {
 }
 
 const { Txn } = KVService.methods
-/** The values per read, and the number of reads in flight. */
+/** The number of values per read request. READS_AHEAD such requests may be in flight. */
 const VALUES_PER_READ = 16
 const READS_AHEAD = 4
 const PAUSE_MS = 300
@@ -79,7 +79,7 @@ export class Migration {
   readonly #target: Target
   readonly #leases: MappedLeases
   readonly #floor: RevisionFloor | null
-  /** The target may hold keys that the source lacks. */
+  /** Whether the target may hold keys that the source lacks. */
   #mayHaveMore: boolean
   copied = 0
   deleted = 0
@@ -164,7 +164,7 @@ export class Migration {
     const { revision } = await summarize(from, this.#space)
     await this.#floor?.reach(revision, signal)
     const { changed, surplus } = await this.#differences(revision, signal)
-    // Set this before the first write, in case the copy is interrupted.
+    // Set the flag before the first write, in case the copy is interrupted.
     this.#mayHaveMore = true
     const target = this.#target
     let done = 0
@@ -246,12 +246,12 @@ export class Migration {
 
   /** Applies the source's changes until the signal fires, and retries transient errors on either side. */
   async follow(signal: AbortSignal): Promise<void> {
-    // If the source has compacted the changes, only a full key scan can find them.
+    // Set when the source has compacted changes that were not yet followed. Only a new copy can then find them.
     let isGone = false
     for (let again = false; !signal.aborted; again = true) {
       try {
         if (isGone) await this.copy(signal)
-        // A refused watch just ends. A read logs in again if the token has expired, and reports a revoked permission.
+        // Read before watching again. Unlike a watch, a read renews an expired token and reports a revoked permission.
         else if (again) await summarize(this.#options.from, this.#space)
         isGone = false
         await this.#target.write(this.#changes(signal))
@@ -300,7 +300,7 @@ export class Migration {
     }
   }
 
-  /** Compares both sides pair by pair, each at a fixed revision. */
+  /** Compares source and target key by key, each at a fixed revision. */
   async compare(signal?: AbortSignal): Promise<Comparison> {
     const { from, to, crc32 } = this.#options
     const sides = await Promise.all([summarize(from, this.#space), summarize(to, this.#space)])
@@ -332,7 +332,7 @@ export class Migration {
   }
 
   /**
-   * Confirms a comparison for the cutover: the result is unequal if the source was written after the compared revision. Deleted keys that
+   * Confirms a comparison before the cutover. Reports a difference if the source was written after the compared revision. Deleted keys that
    * had a lease are ignored, because their holders have been stopped.
    */
   async confirm(comparison: Comparison): Promise<Comparison> {
@@ -360,8 +360,8 @@ export class Migration {
   }
 
   /**
-   * The target's history shows the copy, not what happened at the source. Compacting it makes clients with a revision from the source list
-   * again. A target that also holds other keys keeps its history.
+   * Compacts the target, whose history shows the copy instead of the source's real changes. Clients that resume from a source revision then
+   * get COMPACTED and read their keys again. A target that also holds other keys is not compacted.
    */
   async #compactTarget(): Promise<void> {
     const { to, prefix = new Uint8Array(0) } = this.#options
@@ -391,7 +391,7 @@ const NOTHING: AsyncIterable<KeyValue> = { [Symbol.asyncIterator]: () => ({ next
 
 const isProgressKey = (key: Uint8Array): boolean => bytesEqual(key, PROGRESS_KEY)
 
-/** Lease ids may differ between the clusters, so compare only whether the key has a lease. */
+/** Whether two pairs match. Lease ids may differ between the clusters, so only the presence of a lease is compared. */
 const isSame = (a: KeyValue | null, b: KeyValue | null): boolean =>
   a !== null && b !== null && bytesEqual(a.value, b.value) && (a.lease === 0n) === (b.lease === 0n)
 

@@ -15,7 +15,7 @@ export interface ProgressRecord {
   readonly prefix: string
   /** The target is up to date with this source revision. */
   readonly revision: number
-  /** A random id for each run. Together with `step`, the transaction number, it makes every record unique. */
+  /** A random id for each run of the migration. Together with `step`, the transaction number, it makes every record unique. */
   readonly run: number
   readonly step: number
 }

@@ -9,11 +9,11 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 import { summarize } from './key-space.js'
 import { PROGRESS_KEY } from './progress-record.js'
 
-/** Revisions added beyond the need, so that following does not cost a round trip per change. */
+/** Extra revisions added with each bump, so that following the source does not cost a round trip per change. */
 const HEADROOM = 128
-/** The widest gap that is closed with one write per revision. */
+/** The largest revision gap that is closed by padding (one write per revision) if the target cannot bump its revision. */
 const MAX_PADDING = 1_000_000
-/** The target is etcd or at cluster version 1, or the user is not root. */
+/** Errors which mean that BumpRevision is unavailable: the target is etcd or at cluster version 1, or the user is not root. */
 const CANNOT_BUMP: ReadonlySet<string> = new Set(['UNSUPPORTED', 'INVALID', 'FEATURE_UNAVAILABLE', 'PERMISSION_DENIED'])
 
 export class RevisionFloor {
@@ -27,7 +27,7 @@ export class RevisionFloor {
     this.#ensureRecord = ensureRecord
   }
 
-  /** @throws UNSUPPORTED (refused) if the target is too far behind and cannot be bumped; ABORTED. */
+  /** Raises the target's revision above `revision`. Throws ABORTED, or UNSUPPORTED if it is too far behind and cannot be bumped. */
   async reach(revision: number, signal?: AbortSignal): Promise<void> {
     if (this.#known > revision) return
     await this.#refresh()
@@ -48,7 +48,7 @@ export class RevisionFloor {
     }
   }
 
-  /** Rewrites the progress key with its own value, which does not disturb the transactions that compare it. */
+  /** Raises the revision by rewriting the progress key with its own value, which does not disturb transactions that compare it. */
   async #pad(revision: number, signal?: AbortSignal): Promise<void> {
     await this.#ensureRecord()
     const touch = () => this.#to.call(KVService.methods.Put, { key: PROGRESS_KEY, ignoreValue: true }, { repeatable: true })

@@ -1,6 +1,6 @@
 /**
- * Writes changes to the target, each batch in one transaction with the progress record. A transaction succeeds only if the record is the
- * one that its predecessor wrote. So pipelined transactions take effect in order and exactly once, even if responses are lost.
+ * Writes changes to the target, each batch in one transaction with the progress record. A transaction succeeds only if the stored record
+ * was written by the previous transaction. So pipelined transactions take effect in order and exactly once, even if responses are lost.
  */
 import { bytesEqual } from '@balsa/kv'
 import { type Compare_CompareResult, KVService, type CompareInit, type PutRequestInit, type RequestOpInit } from '@balsa/proto/etcdserverpb'
@@ -14,10 +14,10 @@ const { DeleteRange, Put, Range, Txn } = KVService.methods
 const MAX_CHANGES = 127
 /** The size limit of a transaction's changes, unless a single pair is larger. It leaves ample headroom below the servers' limit. */
 const MAX_BYTES = 1024 * 1024
-/** The most transactions in flight. */
+/** The maximum number of transactions in flight. */
 const WINDOW = 32
 const EQUAL: Compare_CompareResult = 0
-/** The most bytes of a key that an error message shows. */
+/** The maximum number of bytes of a key that an error message shows. */
 const SHOWN_KEY_BYTES = 100
 
 /** A put, or a deletion if `put` is null. */
@@ -30,7 +30,7 @@ export interface Change {
 export interface Step {
   readonly revision: number
   readonly changes: readonly Change[]
-  /** No later step is available yet, so write this one without waiting for a full batch. */
+  /** Set if no later step is available yet, so that this step is written without waiting for a full batch. */
   readonly urgent?: boolean
 }
 
@@ -105,7 +105,7 @@ export class Target {
     for await (const { revision, changes, urgent = false } of steps) {
       for (const change of changes) {
         const size = change.key.length + (change.put?.value?.length ?? 0)
-        // A revision that does not fit is split, and the progress record stays at the previous revision until its last part.
+        // Split a revision that does not fit into one transaction. The progress record advances only with its last part.
         if (waiting.length >= MAX_CHANGES || bytes + size > MAX_BYTES || waiting.some(({ key }) => bytesEqual(key, change.key)))
           await flush()
         waiting.push(change)
@@ -167,14 +167,14 @@ export class Target {
     }
   }
 
-  /** Retries after a failed transaction. Its successors have failed too, so send them one at a time. */
+  /** Resends a failed transaction and its successors, which have failed too, one at a time. */
   async #retryInOrder(written: Written): Promise<void> {
     await this.#confirm(written)
     for (let batch = this.#sent[0]; batch !== undefined; batch = this.#sent[0]) {
       let outcome = await this.#try(batch)
       const [only] = batch.changes
       if (outcome instanceof BalsaError && outcome.code === 'TOO_LARGE' && batch.changes.length === 1 && only !== undefined) {
-        // A pair at the server's size limit leaves no space for the progress record.
+        // Write the pair and the progress record separately: a pair at the server's size limit leaves no space for the record.
         if (only.put !== null) await this.#putAlone(only.key, only.put)
         outcome = await this.#try({ ...batch, changes: [] })
       }
@@ -189,7 +189,6 @@ export class Target {
       await this.#client.call(Put, { ...put, key }, { repeatable: true })
     } catch (error) {
       if (!(error instanceof BalsaError) || error.code !== 'TOO_LARGE') throw error
-      // Name the key, so that the user can find it.
       const name = JSON.stringify(new TextDecoder().decode(key.subarray(0, SHOWN_KEY_BYTES)))
       const pair = `key ${name}${key.length > SHOWN_KEY_BYTES ? '...' : ''} of ${key.length} bytes, with a value of ${put.value?.length ?? 0}`
       throw new BalsaError('TOO_LARGE', `the target rejected the ${pair}: ${error.message}`, {

@@ -10,10 +10,7 @@ import { Waiting } from './waiting.js'
 /** The maximum depth to which `cause` is followed, because an application's errors may form a cycle. */
 const MAX_CAUSES = 10
 const WATCH_AGAIN_MS = 200
-/**
- * The delay before a holder watches its own key. Most locks are released sooner. The watch starts at the key's revision, so it misses
- * nothing.
- */
+/** The delay before a holder watches its key; most locks are released sooner. The watch replays from the key's revision. */
 const WATCH_AFTER_MS = 100
 
 export class Coordinator implements Coordination {
