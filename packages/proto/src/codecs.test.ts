@@ -10,20 +10,20 @@ const unhex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.repl
 const foreign: ForeignRoot = foreignRoot()
 
 describe('test vectors', () => {
-  it('encode and decode a PutRequest', () => {
+  it('encodes and decodes a PutRequest as known bytes', () => {
     const put = { key: bytes('foo'), value: bytes('bar'), lease: 1n, prevKv: true, ignoreValue: false, ignoreLease: true }
     const wire = '0a 03 666f6f 12 03 626172 18 01 20 01 30 01'
     expect(hex(etcdserverpb.encodePutRequest(put))).toBe(wire.replaceAll(' ', ''))
     expect(etcdserverpb.decodePutRequest(unhex(wire))).toEqual(put)
   })
 
-  it('omit default values, and decode absent fields as defaults', () => {
+  it('omits default values, and decodes absent fields as defaults', () => {
     expect(etcdserverpb.encodeRangeRequest({}).length).toBe(0)
     expect(etcdserverpb.encodeRangeRequest(etcdserverpb.newRangeRequest()).length).toBe(0)
     expect(etcdserverpb.decodeRangeRequest(new Uint8Array(0))).toEqual(etcdserverpb.newRangeRequest())
   })
 
-  it('use all 64 bits of signed and unsigned IDs', () => {
+  it('preserves all 64 bits of signed and unsigned IDs', () => {
     const header = { clusterId: 0xffff_ffff_ffff_ffffn, memberId: 1n << 63n, revision: 0, raftTerm: 2 }
     const wire = '08 ffffffffffffffffff01 10 80808080808080808001 20 02'
     expect(hex(etcdserverpb.encodeResponseHeader(header))).toBe(wire.replaceAll(' ', ''))
@@ -32,7 +32,7 @@ describe('test vectors', () => {
     expect(lease.ID).toBe(-1n)
   })
 
-  it('encode a Compare with field number 64 and a oneof that holds zero', () => {
+  it('encodes a Compare with field number 64 and a oneof that holds zero', () => {
     const compare = {
       result: etcdserverpb.Compare_CompareResult.GREATER,
       target: etcdserverpb.Compare_CompareTarget.CREATE,
@@ -45,7 +45,7 @@ describe('test vectors', () => {
     expect(etcdserverpb.decodeCompare(unhex(wire))).toEqual(compare)
   })
 
-  it('encode nested transactions', () => {
+  it('encodes and decodes nested transactions', () => {
     const inner = { compare: [], success: [{ request: { case: 'requestPut', value: { key: bytes('k') } } as const }], failure: [] }
     const wire = '12 09 22 07 12 05 12 03 0a 01 6b'
     const outer = { success: [{ request: { case: 'requestTxn', value: inner } as const }] }
@@ -58,7 +58,7 @@ describe('test vectors', () => {
     })
   })
 
-  it('write repeated numbers packed, and read them packed or unpacked', () => {
+  it('writes repeated numbers packed, and reads them packed or unpacked', () => {
     const wire = '2a 02 00 01'
     expect(hex(etcdserverpb.encodeWatchCreateRequest({ filters: [0, 1] }))).toBe(wire.replaceAll(' ', ''))
     for (const form of [wire, '28 00 28 01', '2a 01 00 28 01', '28 00 2a 01 01']) {
@@ -67,19 +67,19 @@ describe('test vectors', () => {
     expect(reflectionv1.decodeExtensionNumberResponse(unhex('12 0a ffffffffffffffffff01')).extensionNumber).toEqual([-1])
   })
 
-  it('distinguish an absent optional field from zero', () => {
+  it('distinguishes an absent optional field from zero', () => {
     expect(balsav1.decodeStatusResponse(new Uint8Array(0)).leaderId).toBeNull()
     expect(hex(balsav1.encodeStatusResponse({ leaderId: 0n }))).toBe('2800')
     expect(balsav1.decodeStatusResponse(unhex('2800')).leaderId).toBe(0n)
   })
 
-  it('preserve unknown enum values', () => {
+  it('preserves unknown enum values', () => {
     expect(mvccpb.decodeEvent(unhex('08 63')).type).toBe(99)
     expect(hex(mvccpb.encodeEvent({ type: 99 }))).toBe('0863')
     expect(mvccpb.decodeEvent(unhex('08 ffffffffffffffffff01')).type).toBe(-1)
   })
 
-  it("clamp a request's limit above 53 bits, and refuse such a number elsewhere", () => {
+  it("clamps a request's limit above 53 bits, and refuses such a number in other fields", () => {
     expect(etcdserverpb.decodeRangeRequest(unhex('18 ffffffffffffffff7f')).limit).toBe(Number.MAX_SAFE_INTEGER)
     expect(() => mvccpb.decodeKeyValue(unhex('10 ffffffffffffffff7f'))).toThrow(
       expect.objectContaining({ code: 'MALFORMED', message: 'mvccpb.KeyValue: field 2 at byte 10: a number of more than 53 bits' }),
@@ -88,18 +88,18 @@ describe('test vectors', () => {
 })
 
 describe('a field that occurs twice', () => {
-  it('keeps its last value', () => {
+  it('keeps the last value of a scalar field that occurs twice', () => {
     expect(etcdserverpb.decodePutRequest(unhex('0a 01 61 0a 01 62')).key).toEqual(bytes('b'))
     expect(etcdserverpb.decodePutRequest(unhex('20 01 20 00')).prevKv).toBe(false)
   })
 
-  it('is merged if it is a message', () => {
+  it('merges the values of a message field that occurs twice', () => {
     expect(mvccpb.decodeEvent(unhex('12 03 0a 01 61 12 02 20 05')).kv).toMatchObject({ key: bytes('a'), version: 5 })
     const twice = etcdserverpb.decodeRequestOp(unhex('12 03 0a 01 61 12 03 12 01 62')).request
     expect(twice).toMatchObject({ case: 'requestPut', value: { key: bytes('a'), value: bytes('b') } })
   })
 
-  it('keeps the last case of a oneof', () => {
+  it('keeps the last case if a oneof occurs twice', () => {
     expect(etcdserverpb.decodeRequestOp(unhex('12 03 0a 01 61 0a 03 0a 01 62')).request).toMatchObject({
       case: 'requestRange',
       value: { key: bytes('b') },
@@ -112,7 +112,7 @@ describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ n
   const other = foreign.lookupType(name)
   const message = anyMessage(type)
 
-  it('round-trips, and matches protobufjs', () => {
+  it('round-trips random messages, and encodes them as protobufjs does', () => {
     fc.assert(
       fc.property(message, (value) => {
         const wire = type.encode(value)
@@ -123,7 +123,7 @@ describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ n
     )
   })
 
-  it('either decodes or throws MALFORMED when its bytes are corrupted', () => {
+  it('either decodes a corrupted message or throws MALFORMED', () => {
     const edits = fc.array(fc.tuple(fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 4 })
     fc.assert(
       fc.property(message, edits, fc.nat(), (value, changes, cut) => {
@@ -156,7 +156,7 @@ describe('the decoder', () => {
     )
   })
 
-  it('limits the nesting depth', () => {
+  it('limits the nesting depth of decoded messages', () => {
     let wire: Uint8Array = new Uint8Array(0)
     const wrap = (tag: number, content: Uint8Array): Uint8Array => {
       const length = content.length < 128 ? [content.length] : [(content.length & 127) | 128, content.length >> 7]
@@ -180,7 +180,7 @@ describe('the decoder', () => {
 describe('descriptors', () => {
   const files = FILE_DESCRIPTORS.map((file) => Buffer.from(file.base64, 'base64'))
 
-  it('let protobufjs round-trip every message', () => {
+  it('provides descriptors with which protobufjs round-trips every message', () => {
     const descriptors = protobufjsDescriptors()
     const set = descriptors.FileDescriptorSet.decode(Buffer.concat(files.flatMap((file) => [lengthDelimited(file.length), file])))
     const root = protobufjs().Root.fromDescriptor(set)
@@ -196,7 +196,7 @@ describe('descriptors', () => {
     }
   })
 
-  it('list their files, imports and symbols', () => {
+  it("lists each file descriptor's imports and symbols", () => {
     const kv = FILE_DESCRIPTORS.find(({ name }) => name === 'etcdserverpb/kv.proto')
     expect(kv?.imports).toEqual(['etcdserverpb/header.proto', 'mvccpb/kv.proto'])
     expect(kv?.symbols).toEqual(expect.arrayContaining(['etcdserverpb.KV', 'etcdserverpb.KV.Range', 'etcdserverpb.RangeRequest.SortOrder']))

@@ -31,7 +31,7 @@ const throughGrpc = createRequire(createRequire(import.meta.url).resolve('@grpc/
 const protobuf = ['protobuf', 'js'].join('')
 
 export const protobufjs = (): Foreign => throughGrpc(protobuf) as Foreign
-/** Adds `Root.fromDescriptor`. */
+/** Loads protobufjs's descriptor extension, which adds `Root.fromDescriptor`. */
 export const protobufjsDescriptors = (): { readonly FileDescriptorSet: ForeignType } =>
   throughGrpc(`${protobuf}/ext/descriptor`) as { readonly FileDescriptorSet: ForeignType }
 
@@ -49,7 +49,7 @@ export function foreignRoot(): ForeignRoot {
 const isType = (value: unknown): value is MessageType =>
   typeof value === 'object' && value !== null && 'fields' in value && 'decode' in value && 'name' in value
 
-/** Every generated message. */
+/** Every generated message type. */
 export const allTypes: readonly MessageType[] = Object.values(proto).flatMap((exported) =>
   typeof exported === 'object' && exported !== null && !Array.isArray(exported) ? Object.values(exported).filter(isType) : [],
 )

@@ -6,13 +6,13 @@ export const GrpcCode = {
   CANCELLED: 1,
   /** An error that has no other code. */
   UNKNOWN: 2,
-  /** The request is invalid in any state of the server. */
+  /** The request is invalid regardless of the server's state. */
   INVALID_ARGUMENT: 3,
   /** The deadline passed. A write may still have been applied. */
   DEADLINE_EXCEEDED: 4,
   /** Something that the request names does not exist. */
   NOT_FOUND: 5,
-  /** Something that the request would create exists. */
+  /** Something that the request would create already exists. */
   ALREADY_EXISTS: 6,
   /** The user may not make this call. */
   PERMISSION_DENIED: 7,

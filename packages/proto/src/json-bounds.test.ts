@@ -6,18 +6,18 @@ import { checkJsonBounds, MAX_JSON_VALUES } from './json-bounds.js'
 const malformed = (message: RegExp): object => expect.objectContaining({ code: 'MALFORMED', message: expect.stringMatching(message) })
 
 describe('a JSON text', () => {
-  it.each(['[', '{"a":'])('that starts with 100,000 times %s is refused before it is parsed', (open) => {
+  it.each(['[', '{"a":'])('refuses JSON that starts with %s repeated 100,000 times, before parsing it', (open) => {
     expect(() => fromJsonText(etcdserverpb.TxnRequestType, open.repeat(100_000))).toThrow(malformed(/200 deep/))
     expect(() => checkJsonBounds(open.repeat(200))).not.toThrow()
   })
 
-  it.each(['0', '""', '[]', '{}', '{"request_put":{"key":"YQ=="}}'])('with too many values like %s is refused', (value) => {
+  it.each(['0', '""', '[]', '{}', '{"request_put":{"key":"YQ=="}}'])('refuses JSON with too many values such as %s', (value) => {
     const list = (length: number): string => `{"success":[${Array(length).fill(value).join()}]}`
     expect(() => fromJsonText(etcdserverpb.TxnRequestType, list(MAX_JSON_VALUES))).toThrow(malformed(/20000 values/))
     expect(() => checkJsonBounds(list(4000))).not.toThrow()
   })
 
-  it('may contain brackets and quotes inside strings', () => {
+  it('does not count brackets and quotes inside JSON strings toward the limits', () => {
     fc.assert(
       fc.property(fc.array(fc.string({ unit: fc.constantFrom('"', '\\', '[', '{', ',', 'a') })), (strings) => {
         const text = strings.map((string) => JSON.stringify(`${string}${'['.repeat(201)}`)).join()

@@ -5,9 +5,9 @@
 import { BalsaError } from '@balsa/raft'
 import { MAX_DEPTH } from './runtime/reader.js'
 
-/** Each message level is one object, possibly inside an array. */
+/** The maximum JSON nesting depth. Each message level takes up to two JSON levels: an object inside an array. */
 const MAX_JSON_DEPTH = 2 * MAX_DEPTH
-/** Twice as many as the largest transaction needs. */
+/** The maximum number of values in a JSON text: twice as many as the largest transaction needs. */
 export const MAX_JSON_VALUES = 20_000
 
 const QUOTE = 0x22

@@ -42,7 +42,7 @@ describe('a large message', () => {
   const kvs = Array.from({ length: 1000 }, (_, at) => ({ ...mvccpb.newKeyValue(), key: bytes(`k${at}`), value: bytes('v'.repeat(100)) }))
   const whole = { ...etcdserverpb.newRangeResponse(), header: etcdserverpb.newResponseHeader(), kvs, count: 1000 }
 
-  it('is written in chunks, whether it is given whole or in parts', () => {
+  it("writes a large message's JSON in chunks, whether it is given whole or in parts", () => {
     const { header, count } = whole
     const parts = [{ header }, { kvs: kvs.slice(0, 600) }, { kvs: [] }, { kvs: kvs.slice(600) }, { count }]
     for (const given of [[whole], parts as unknown as (typeof whole)[]]) {
@@ -53,7 +53,7 @@ describe('a large message', () => {
     }
   })
 
-  it('is written in chunks if its large list is deeply nested', () => {
+  it('writes JSON in chunks even if the large list is deeply nested', () => {
     const responses = [{ response: { case: 'responseRange', value: whole } as const }]
     const txn = { ...etcdserverpb.newTxnResponse(), responses }
     const pieces = [...toJsonPieces(etcdserverpb.TxnResponseType, [txn])]
@@ -163,7 +163,7 @@ const root = foreignRoot()
 describe.each(allTypes.map((type) => ({ name: type.name, type })))('$name', ({ name, type }) => {
   const foreign = root.lookupType(name)
 
-  it('has the same JSON as in protobufjs, and round-trips', () => {
+  it('converts random messages to the same JSON as protobufjs, and back', () => {
     fc.assert(
       fc.property(anyMessage(type), (message) => {
         const json = toJson(type, message)

@@ -19,7 +19,7 @@ type OneofValue = { readonly case: string; readonly value: unknown } | null
 export const toJsonText = <Message extends object>(type: MessageType<Message>, message: Message): string =>
   JSON.stringify(toJson(type, message))
 
-/** Missing fields are treated as defaults. */
+/** Converts a message to a JSON object. Missing fields are treated as defaults. */
 export function toJson<Message extends object>(type: MessageType<Message>, message: Message): { readonly [name: string]: JsonValue } {
   const json: Record<string, JsonValue> = {}
   for (const field of type.fields) {
@@ -33,7 +33,7 @@ export function toJson<Message extends object>(type: MessageType<Message>, messa
 /** A chunk is emitted once it has this many characters. */
 const CHUNK_CHARACTERS = 32 * 1024
 
-/** A nested message that is given in parts, like the top-level message of {@link toJsonPieces}. */
+/** Wraps a nested message that is given in parts, as the top-level message of {@link toJsonPieces} is. */
 export class MessageParts {
   readonly parts: Iterable<object>
 
@@ -92,7 +92,7 @@ function itemsOf(field: FieldType, values: Values): readonly unknown[] {
   return isDefault(field, value) ? [] : [value]
 }
 
-/** Recurses only into messages that contain messages or lists, because no others can be large. */
+/** Yields the JSON of one value. It recurses only into messages that contain messages or lists, because no others can be large. */
 function* textsOfValue(field: FieldType, value: unknown): Generator<string, void, void> {
   const inner = field.kind === 'message' ? messageType(field) : null
   if (inner !== null && value instanceof MessageParts) yield* textsOf(inner, value.parts)
@@ -133,7 +133,7 @@ function messageType(field: FieldType): MessageType {
   return type
 }
 
-/** Throws MALFORMED, naming the field, if the text is not JSON or not a message of this type. An empty text is an empty message. */
+/** Parses JSON text into a message. An empty text is an empty message. Throws MALFORMED, naming the field, for invalid input. */
 export function fromJsonText<Message extends object>(type: MessageType<Message>, text: string, maxValues?: number): Message {
   return fromJson(type, text.trim() === '' ? {} : parseJson(text, maxValues))
 }
@@ -142,7 +142,7 @@ const MANY_DIGITS = /\d{16}/
 /** Matches a string, or an integer that may be too long for a double. It takes linear time only on valid JSON. */
 const STRING_OR_LONG_NUMBER = /"(?:[^"\\]+|\\.)*"|(?<![\d.eE+-])-?\d{16,40}(?![\d.eE])/g
 
-/** Like JSON.parse, but returns integers that could be rounded as strings. */
+/** Like JSON.parse, but returns integers of 16 or more digits as strings, so that they are not rounded. */
 function parseJson(text: string, maxValues?: number): unknown {
   checkJsonBounds(text, maxValues)
   try {
@@ -228,7 +228,7 @@ const LIMITS = {
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
   uint64: [0n, 2n ** 64n - 1n],
 } as const
-/** A 64-bit integer has at most 20 digits. The rest allows for leading zeros. */
+/** Matches a decimal integer. A 64-bit integer has at most 20 digits; the limit of 40 allows for leading zeros. */
 const INTEGER = /^-?\d{1,40}$/
 
 function readInteger(field: FieldType, json: unknown, path: string): number | bigint {
@@ -247,7 +247,7 @@ function readInteger(field: FieldType, json: unknown, path: string): number | bi
 
 function readBase64(json: unknown, path: string): Uint8Array {
   if (typeof json !== 'string') malformed(path, 'not base64')
-  // Many encoders insert line breaks, as in MIME.
+  // Strip line breaks, which many encoders insert, as in MIME.
   const text = json.replace(/[\r\n]+/g, '')
   if (!/^[A-Za-z0-9+/_-]*={0,2}$/.test(text)) malformed(path, 'not base64')
   const digits = text.replace(/=+$/, '').length

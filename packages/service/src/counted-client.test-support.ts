@@ -2,7 +2,7 @@ import { Client } from '@balsa/client'
 import { crc32, type Dialer } from '@balsa/raft'
 import type { ServiceCluster, TestMember } from './service-cluster.test-support.js'
 
-/** A client of all members that starts at `first`, with a count of the bytes that it sends. */
+/** Creates a client that knows all members and contacts `first` first. `sent.bytes` counts the bytes that it sends. */
 export function countedClient({ clock, random, streams, members }: ServiceCluster, first: TestMember) {
   const sent = { bytes: 0 }
   const dialer: Dialer = {

@@ -77,7 +77,7 @@ it('refuses internal commands and oversized writes before the log', async () => 
   await expect(store.execute({ ...PUT, value: new Uint8Array(2 ** 21) }, cluster.deadline)).rejects.toMatchObject({ code: 'TOO_LARGE' })
 })
 
-it('gives an anonymous client no rights at a witness, which does not know that authentication is enabled', async () => {
+it('gives an anonymous client no permissions at a witness, although a witness does not know that authentication is enabled', async () => {
   const cluster = await ServiceCluster.start()
   const leader = cluster.withRole('leader').service
   const { service } = await cluster.open(4, [])

@@ -33,11 +33,11 @@ import { leaderDuty } from './background/version-gate.js'
 import { servePeers } from './peers/peer-protocol.js'
 
 export interface AcceptOptions extends ClientInfo {
-  /** Default 'fallback'. */
+  /** How a follower handles this client's writes and admin calls. Default 'fallback'. */
   readonly forwarding?: Forwarding
 }
 
-/** How many election timeouts `catchUp` waits at most. */
+/** The maximum time that `catchUp` waits, in election timeouts. */
 const CATCH_UP_TIMEOUTS = 4
 
 /**
@@ -46,7 +46,7 @@ const CATCH_UP_TIMEOUTS = 4
  * the native protocol and runs the background duties.
  */
 export class MemberService {
-  /** The store with the member's own, unrestricted rights. */
+  /** The store with the member's own, unrestricted permissions. */
   readonly store: MemberStore
   readonly native: NativeServer
   readonly peers: PeerClient
@@ -96,23 +96,23 @@ export class MemberService {
     this.#leaderDuty = leaderDuty(settings)
     this.#duties = background ? startDuties(settings, this.store, peers, this.#leaderDuty) : null
     this.#tracker = background ? new ReadinessTracker(replica) : null
-    // A member that was away may come back with another history, and must not serve it until the next periodic comparison.
+    // Compare state hashes as soon as the member is ready: it may have returned with a different history, which it must not serve.
     void this.#tracker?.first.then(() => this.#duties?.compare())
     void replica.closed.then(() => this.#duties?.stop())
   }
 
-  /** For `ReplicaOptions.firstCommand`. If the replica leads before the service exists, the service proposes the command itself. */
+  /** Implements `ReplicaOptions.firstCommand`. If the replica leads before the service exists, the service proposes the command later. */
   firstCommand(context: { readonly index: number }): Uint8Array | null {
     return this.#leaderDuty.firstCommand(context)
   }
 
-  /** The store for a client: with the request limits, and with the rights that `principal` has. Null is an anonymous client. */
+  /** Returns the store for a client, with request limits and the permissions of `principal`. Null is an anonymous client. */
   storeFor(principal: Principal): MemberStore {
     const { store, guard, requestLimits } = this.#requests
     return new GuardedStore({ store, guard, principal, limits: requestLimits })
   }
 
-  /** Runs an admin call on the leader. By default it has the member's own rights. */
+  /** Runs an admin call on the leader, by default with the member's own unrestricted permissions. */
   admin(request: AdminRequest, options: RoutedCallOptions, principal: Principal = ''): Promise<AdminAnswer> {
     return this.#requests.admin.call(request, options, principal)
   }
@@ -127,7 +127,7 @@ export class MemberService {
     return new MemberRequests(this.#requests, options)
   }
 
-  /** Serves a store on this thread by direct calls, with the member's own rights. The store has its own deadlines and retries. */
+  /** Returns a channel for a store on this thread: direct calls with unrestricted permissions. The store handles deadlines and retries. */
   connect(): LocalChannel {
     const { store } = this
     const { replica, clock } = this.#settings
@@ -144,7 +144,7 @@ export class MemberService {
     )
   }
 
-  /** The applied state, for a backup. Fails with CORRUPT, also midway, once a majority contradicts this member. */
+  /** Streams the applied state for a backup. Throws CORRUPT, even mid-stream, once a majority contradicts this member's state. */
   async *snapshot(): AsyncIterable<Uint8Array> {
     refuseBackupIfDiverged(this.divergence)
     for await (const chunk of this.#settings.machine.snapshotAtRest()) {
@@ -174,7 +174,7 @@ export class MemberService {
     return hasAlarm ? { ready: false, reason: 'a CORRUPT alarm is raised' } : current
   }
 
-  /** Readiness apart from corruption, which etcd's health pages report as a check of its own. */
+  /** Whether the member is ready, ignoring corruption. etcd's health pages report corruption as a separate check. */
   get isCaughtUp(): boolean {
     return this.#readinessTracker.current.ready
   }
@@ -184,7 +184,7 @@ export class MemberService {
     return this.#readinessTracker.first
   }
 
-  /** Null unless the state of some member is known to differ from this one at the same log index. */
+  /** Describes the members whose state differs from this member's at the same log index. Null if none is known to differ. */
   get divergence(): Divergence | null {
     return this.#duties?.divergence() ?? null
   }
@@ -211,7 +211,7 @@ export class MemberService {
     this.#legacy?.close()
   }
 
-  /** Tracking costs a ReadIndex round per term, so a service without background duties starts it on first use. */
+  /** Creates the tracker on first use if there are no background duties, because tracking costs a ReadIndex round per term. */
   get #readinessTracker(): ReadinessTracker {
     this.#tracker ??= new ReadinessTracker(this.#settings.replica)
     return this.#tracker

@@ -18,7 +18,7 @@ export interface TestMember {
 export class ServiceCluster extends VirtualCluster {
   readonly streams = new MemoryStreams(this.clock, this.random.fork(), { delayMs: 1 })
   readonly members: TestMember[] = []
-  /** By how much each member's wall clock is wrong. A member without an entry has no wall clock. */
+  /** The error of each member's wall clock, in ms. A member without an entry has no wall clock. */
   wallErrorsMs: number[] = []
 
   /** Starts three members. `versions` holds the highest cluster version that each supports. */

@@ -14,30 +14,30 @@ export interface ServiceOptions extends Partial<RequestLimits> {
   /** The replica's state machine. */
   readonly machine: KvStateMachine
   readonly clock: Clock
-  /** Login challenges are drawn from it, so a real member needs a cryptographic source. */
+  /** The source of login challenges, so a real member needs a cryptographic generator. */
   readonly random: Random
   readonly crc32: Crc32
   readonly clusterId: number
-  /** The member's name and release, as reported by `status`. */
+  /** The member's name. `status` reports it together with `version`, the release. */
   readonly name?: string
   readonly version?: string
   readonly authenticator?: Authenticator
   readonly logger?: Logger
   readonly metrics?: ServiceMetrics
-  /** This member's advertised client address. If empty, the one in the configuration counts. */
+  /** Returns this member's advertised client address. If that is empty, the address in the configuration is used. */
   readonly clientAddress?: () => string
-  /** The client address that another member has announced. If empty, the one in the configuration counts. */
+  /** Returns the client address that another member has announced. If that is empty, the address in the configuration is used. */
   readonly peerClientAddress?: (id: MemberId) => string
   /** Reaches the client ports of 0.1.0 members. Without it, nothing can be forwarded to such a member. */
   readonly dialer?: Dialer | null
-  /** Default 5000. */
+  /** The time limit of a request on this member. Default 5000. */
   readonly requestTimeoutMs?: number
   /** The replica's election timeout. */
   readonly electionTimeoutMs?: number
   readonly clientLimits?: Partial<ClientLimits>
   /** Above this size on disk, writes that add data are refused with NO_SPACE. Default: no limit. */
   readonly quotaBackendBytes?: number
-  /** While it is full the member forwards no writes, because it could not apply them to answer. */
+  /** The state of the member's disk. While it is full the member forwards no writes, because it must apply a write to respond. */
   readonly disk?: { readonly isFull: boolean }
   readonly autoCompaction?: AutoCompactionSetting | null
   /** The size at which history is compacted regardless of its age. Default (null): see `LeaderDutyOptions`. */

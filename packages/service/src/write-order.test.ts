@@ -6,8 +6,8 @@ const WRITES = 200
 describe.each([
   ['cluster version 4', [4, 4, 4]],
   ['a mixed deploy', [4, 3, 3]],
-])("one store's writes apply in the order of its calls when the leader fails: %s", (_, versions) => {
-  it.each(['embedded', 'connected'] as const)('%s', async (kind) => {
+])('write order across a leader failure with %s', (_, versions) => {
+  it.each(['embedded', 'connected'] as const)('applies the writes of one %s store in call order', async (kind) => {
     const cluster = await ServiceCluster.start(versions)
     const [first, second] = cluster.members
     if (first === undefined || second === undefined) throw new Error('the cluster has three members')

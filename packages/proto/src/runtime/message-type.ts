@@ -5,7 +5,7 @@ import type { Writer } from './writer.js'
 /** A writable version of a generated interface, used while decoding. */
 export type Mutable<M> = { -readonly [K in keyof M]: M[K] extends readonly (infer E)[] ? E[] : M[K] }
 
-/** The values of an enum that this version knows, and any other number that another version may send. */
+/** An enum type that accepts its known values, and also any other number that another version may send. */
 export type OpenEnum<Values extends Readonly<Record<string, number>>> = Values[keyof Values] | (number & Record<never, never>)
 
 export type FieldKind = 'int32' | 'int64' | 'uint32' | 'uint64' | 'bool' | 'string' | 'bytes' | 'enum' | 'message'
@@ -14,11 +14,11 @@ export interface FieldType {
   readonly number: number
   /** The name in the .proto file. */
   readonly name: string
-  /** Its name in lowerCamelCase: the property of the message, or the `case` of the oneof. */
+  /** The name in lowerCamelCase, used as the message's property or as the `case` of the oneof. */
   readonly property: string
   readonly kind: FieldKind
   readonly repeated?: true
-  /** The field distinguishes absent (null) from zero. */
+  /** Set if the field distinguishes absent (null) from zero. */
   readonly optional?: true
   /** The property name of the oneof that contains this field. */
   readonly oneof?: string
@@ -30,16 +30,16 @@ export interface FieldType {
   readonly values?: Readonly<Record<string, number>>
 }
 
-/** `Message` is the result of decoding, and `Init` the input for encoding. */
+/** Describes and converts one message type. `Message` is the result of decoding, and `Init` the input for encoding. */
 export interface MessageType<Message extends object = object, Init extends object = object> {
   /** Full name, such as `etcdserverpb.PutRequest`. */
   readonly name: string
   readonly fields: readonly FieldType[]
   /** Returns a message with every field at its default. */
   create(): Message
-  /** Throws INVALID if a number does not fit its type. */
+  /** Encodes a message. Throws INVALID if a number does not fit its type. */
   encode(message: Init): Uint8Array
-  /** Throws MALFORMED if the bytes are not a message of this type. The result's `bytes` fields are views of the input. */
+  /** Decodes a message, or throws MALFORMED. The result's `bytes` fields are views of the input. */
   decode(bytes: Uint8Array): Message
   /** Reads the remaining fields of `reader` into `message`. */
   read(reader: Reader, message: Message): Message
@@ -65,7 +65,7 @@ export interface ServiceType {
   readonly methods: Readonly<Record<string, MethodType>>
 }
 
-/** A .proto file as reflection shows it. */
+/** A .proto file, as gRPC reflection serves it. */
 export interface FileDescriptor {
   /** The path by which other files import it. */
   readonly name: string

@@ -18,7 +18,7 @@ describe('numbers', () => {
     // The format allows non-minimal encodings.
     [[0x81, 0x80, 0x00], 1],
     [[0x81, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x00], 1],
-  ])('decode %j as %d', (bytes, value) => {
+  ])('decodes the varint %j as %d', (bytes, value) => {
     expect(read(bytes, (reader) => reader.int64())).toBe(value)
     expect(read(bytes, (reader) => reader.uint64())).toBe(value)
     expect(read(bytes, (reader) => reader.int64Clamped())).toBe(value)
@@ -29,7 +29,7 @@ describe('numbers', () => {
     expect(read(bytes, (reader) => reader.int32())).toBe(value | 0)
   })
 
-  it('decode from ten bytes if they are negative', () => {
+  it('decodes negative numbers from ten bytes', () => {
     const minusOne = [255, 255, 255, 255, 255, 255, 255, 255, 255, 1]
     expect(read(minusOne, (reader) => reader.int64())).toBe(-1)
     expect(read(minusOne, (reader) => reader.int64Big())).toBe(-1n)
@@ -38,7 +38,7 @@ describe('numbers', () => {
     expect(read([254, 255, 255, 255, 239, 255, 255, 255, 255, 1], (reader) => reader.int64())).toBe(-(2 ** 32) - 2)
   })
 
-  it('above 53 bits are refused, clamped or read as bigints', () => {
+  it('refuses or clamps a number above 53 bits, or reads it as a bigint', () => {
     const tooLarge = [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10]
     const tooSmall = [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0xf0, 0xff, 0x01]
     for (const bytes of [tooLarge, tooSmall]) expect(() => read(bytes, (reader) => reader.int64())).toThrow(malformed(/53 bits/))
@@ -50,7 +50,7 @@ describe('numbers', () => {
     expect(read(tooSmall, (reader) => reader.int64Big())).toBe(-(2n ** 53n))
   })
 
-  it('are refused if they exceed 64 bits or are truncated', () => {
+  it('refuses a varint that exceeds 64 bits or is truncated', () => {
     expect(() => read(Array(10).fill(0xff), (reader) => reader.int64Big())).toThrow(malformed(/64 bits/))
     expect(() => read([...Array(9).fill(0x80), 0x02], (reader) => reader.int64Big())).toThrow(malformed(/64 bits/))
     expect(() => read(Array(11).fill(0x80), (reader) => reader.bool())).toThrow(malformed(/64 bits/))
@@ -59,14 +59,14 @@ describe('numbers', () => {
     }
   })
 
-  it('are true as booleans if any bit is set', () => {
+  it('reads a varint as true if any bit is set', () => {
     expect(read([0], (reader) => reader.bool())).toBe(false)
     expect(read([0x80, 0x80, 0x80, 0x80, 0x80, 0x01], (reader) => reader.bool())).toBe(true)
   })
 })
 
 describe('text and bytes', () => {
-  it('are views of the input', () => {
+  it('returns bytes as a view of the input', () => {
     const memory = Uint8Array.from([9, 9, 2, 7, 8, 9])
     const bytes = new Reader(memory.subarray(2), 'test.Message').bytes()
     expect(bytes).toEqual(Uint8Array.from([7, 8]))
@@ -75,7 +75,7 @@ describe('text and bytes', () => {
   })
 
   it.each(['', 'a', 'abcdefghijklmnopqrstuvwx', 'abcdefghijklmnopqrstuvwxy', 'grün', '\u{feff}€😀', 'ä'.repeat(100)])(
-    'decode the string %j',
+    'decodes the string %j',
     (text) => {
       const bytes = new TextEncoder().encode(text)
       const length = bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7]
@@ -90,18 +90,18 @@ describe('text and bytes', () => {
     ['a truncated character', [2, 0xe2, 0x82]],
     ['beyond Unicode', [4, 0xf4, 0x90, 0x80, 0x80]],
     ['at the end of a long text', [30, ...Array(29).fill(97), 0xff]],
-  ])('that are not UTF-8 are refused: %s', (_name, bytes) => {
+  ])('refuses a string that is not UTF-8: %s', (_name, bytes) => {
     expect(() => read(bytes, (reader) => reader.string())).toThrow(malformed(/UTF-8/))
   })
 
-  it('are refused if their length exceeds the input', () => {
+  it('refuses a string or bytes field whose length exceeds the input', () => {
     for (const bytes of [[], [1], [5, 1, 2, 3, 4], [0xff, 0xff, 0xff, 0xff, 0x0f, 1], [0x80, 0x80, 0x80, 0x80, 0x80, 0x01, 1]]) {
       expect(() => read(bytes, (reader) => reader.bytes())).toThrow(malformed(/truncated/))
       expect(() => read(bytes, (reader) => reader.string())).toThrow(malformed(/truncated/))
     }
   })
 
-  it('cannot extend beyond the enclosing message', () => {
+  it('refuses a field that extends beyond its enclosing message', () => {
     expect(() => read([2, 5, 1, 2, 3, 4, 5], (reader) => [reader.open(), reader.bytes()])).toThrow(malformed(/truncated/))
     expect(() => read([1, 0x80, 1], (reader) => [reader.openPacked(), reader.uint32()])).toThrow(malformed(/truncated/))
   })
@@ -120,7 +120,7 @@ describe('unknown fields', () => {
     ['a length', [0x7a, 2, 1, 2]],
     ['four bytes', [0x7d, 1, 2, 3, 4]],
     ['with the largest number', [0xf8, 0xff, 0xff, 0xff, 0x0f, 1]],
-  ])('are skipped: %s', (_name, bytes) => expect(skip(bytes)).toBe(false))
+  ])('skips an unknown field: %s', (_name, bytes) => expect(skip(bytes)).toBe(false))
 
   it.each([
     ['a group', [0x7b, 0x7c], /groups are not supported/],
@@ -132,9 +132,9 @@ describe('unknown fields', () => {
     ['a truncated fixed32', [0x7d, 1, 2, 3], /truncated/],
     ['a truncated length-delimited field', [0x7a, 3, 1, 2], /truncated/],
     ['a field number of 30 bits', [0x80, 0x80, 0x80, 0x80, 0x10], /29 bits/],
-  ])('are refused: %s', (_name, bytes, what) => expect(() => skip(bytes)).toThrow(malformed(what)))
+  ])('refuses an invalid unknown field: %s', (_name, bytes, what) => expect(() => skip(bytes)).toThrow(malformed(what)))
 
-  it('do not include a known field with the wrong wire type, which is refused', () => {
+  it('refuses a known field with the wrong wire type instead of skipping it', () => {
     expect(() => skip([0x78, 1], [15])).toThrow(malformed(/test\.Message: field 15 at byte 1: wire type 0/))
   })
 })

@@ -7,29 +7,29 @@
  */
 import { BalsaError } from '@balsa/raft'
 
-/** Deepest nesting of messages, as in the reference implementations. */
+/** The maximum nesting depth of messages, as in the reference implementations. */
 export const MAX_DEPTH = 100
 
 /** The value of an absent `bytes` field. */
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
 /**
- * The limit on a request's fields, including those of nested messages. An empty message takes two bytes on the wire and a hundred times as
- * much in memory. The largest transaction needs a third of this limit.
+ * The maximum number of fields in a request, including nested ones. It bounds memory, because an empty message takes two bytes on the wire
+ * and a hundred times as much when decoded. The largest transaction needs a third of this limit.
  */
 export const MAX_REQUEST_FIELDS = 50_000
-/** Effectively no limit. */
+/** The default field limit, which is effectively no limit. */
 const ALL_FIELDS = 2 ** 30
 
 const TWO_32 = 0x1_0000_0000
 const MAX_VARINT_BYTES = 10
-/** Up to this size, a loop is faster than TextDecoder. */
+/** Strings up to this size are decoded with a loop, which is faster than TextDecoder. */
 const SHORT_TEXT_BYTES = 24
 
-/** Fatal and without removal of a byte order mark: two different byte strings must never decode to one text. */
+/** Rejects invalid UTF-8 and keeps a byte order mark, so that two different byte strings never decode to the same text. */
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Joins the two halves of a 64-bit integer without bigint arithmetic. */
+/** A scratch buffer that joins the two halves of a 64-bit integer without bigint arithmetic. */
 const whole = new BigInt64Array(1)
 const wholeUnsigned = new BigUint64Array(whole.buffer)
 const halves = new Uint32Array(whole.buffer)
@@ -38,7 +38,7 @@ const HIGH = 1 - LOW
 
 export class Reader {
   readonly #bytes: Uint8Array
-  /** Creating a view from the buffer and offset is much faster than `subarray`. */
+  /** The input's buffer and offset. Creating views from them is much faster than `subarray`. */
   readonly #memory: ArrayBufferLike
   readonly #offset: number
   readonly #message: string
@@ -112,7 +112,7 @@ export class Reader {
     return low !== 0 || this.#high !== 0
   }
 
-  /** Also reads enums, whose unknown values are preserved. */
+  /** Reads an int32 or an enum. Unknown enum values are preserved. */
   int32(): number {
     return this.#varint() | 0
   }
@@ -121,7 +121,7 @@ export class Reader {
     return this.#varint()
   }
 
-  /** Throws MALFORMED unless the value is a safe integer. */
+  /** Reads an int64 as a number. Throws MALFORMED unless it is a safe integer. */
   int64(): number {
     const low = this.#varint()
     const high = this.#high | 0
@@ -130,7 +130,7 @@ export class Reader {
     return value
   }
 
-  /** Clamps the value to the safe integer range. */
+  /** Reads an int64, clamped to the safe integer range. */
   int64Clamped(): number {
     const low = this.#varint()
     const value = (this.#high | 0) * TWO_32 + low
@@ -145,14 +145,14 @@ export class Reader {
     return whole[0] as bigint
   }
 
-  /** Throws MALFORMED unless the value is a safe integer. */
+  /** Reads a uint64 as a number. Throws MALFORMED unless it is a safe integer. */
   uint64(): number {
     const low = this.#varint()
     if (this.#high >= 0x20_0000) this.fail('a number of more than 53 bits')
     return this.#high * TWO_32 + low
   }
 
-  /** Clamps the value to the safe integer range. */
+  /** Reads a uint64, clamped to the safe integer range. */
   uint64Clamped(): number {
     const low = this.#varint()
     return Math.min(Number.MAX_SAFE_INTEGER, this.#high * TWO_32 + low)
@@ -166,7 +166,7 @@ export class Reader {
     return wholeUnsigned[0] as bigint
   }
 
-  /** Returns a view of the input. */
+  /** Reads a bytes field, and returns a view of the input. */
   bytes(): Uint8Array {
     const length = this.#length()
     if (length === 0) return EMPTY
@@ -200,8 +200,8 @@ export class Reader {
   }
 
   /**
-   * Skips an unknown field. `known` holds the message's field numbers: a known field gets here only with the wrong wire type, and is
-   * refused.
+   * Skips an unknown field. Throws MALFORMED if the field number is in `known`, because a known field reaches this method only if it has
+   * the wrong wire type.
    */
   skip(tag: number, known: ReadonlySet<number>): void {
     const field = tag >>> 3
@@ -215,7 +215,6 @@ export class Reader {
     else this.fail(wireType === 3 || wireType === 4 ? 'groups are not supported' : `wire type ${wireType}`)
   }
 
-  /** Throws MALFORMED. */
   fail(what: string): never {
     throw new BalsaError('MALFORMED', `${this.#message}: field ${this.#tag >>> 3} at byte ${this.#at}: ${what}`)
   }

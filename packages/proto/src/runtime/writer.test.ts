@@ -24,9 +24,9 @@ describe('test vectors', () => {
     ['a text', (writer: Writer) => writer.string(10, 'aä'), [10, 3, 97, 0xc3, 0xa4]],
     ['a lone surrogate', (writer: Writer) => writer.string(10, '\ud800'), [10, 3, 0xef, 0xbf, 0xbd]],
     ['nothing', (_writer: Writer) => {}, []],
-  ])('encode %s', (_name, call, bytes) => expect(written(call)).toEqual(bytes))
+  ])('encodes %s as the expected bytes', (_name, call, bytes) => expect(written(call)).toEqual(bytes))
 
-  it('encode a nested message, written back to front', () => {
+  it('encodes a nested message that is written back to front', () => {
     const call = (writer: Writer): void => {
       const open = writer.open()
       writer.bool(16, true)
@@ -69,7 +69,7 @@ it.each([
 })
 
 describe('the shared buffer', () => {
-  it('never changes a finished message', () => {
+  it('never overwrites a finished message in the shared buffer', () => {
     const writer = new Writer()
     const sizes = [1, 5000, 0, 40_000, 3, 32_000, 100_000, 20, ...Array.from({ length: 50 }, (_, at) => at * 37)]
     const messages = sizes.map((size, at) => {
@@ -84,7 +84,7 @@ describe('the shared buffer', () => {
     }
   })
 
-  it('keeps values intact when it runs out in the middle of a message', () => {
+  it('keeps values intact when the buffer fills up in the middle of a message', () => {
     const calls: readonly ((writer: Writer) => void)[] = [
       (writer) => writer.bool(8, true),
       (writer) => writer.int32(8, 1),
@@ -106,7 +106,7 @@ describe('the shared buffer', () => {
     }
   })
 
-  it('gives the same messages for any size hint', () => {
+  it('writes the same bytes for any size hint', () => {
     const lengths = fc.integer({ min: 0, max: 100_000 })
     fc.assert(
       fc.property(fc.array(fc.tuple(lengths, lengths), { maxLength: 6 }), (cases) => {
@@ -122,7 +122,7 @@ describe('the shared buffer', () => {
     )
   })
 
-  it('discards an unfinished message', () => {
+  it('discards an unfinished message when a new message begins', () => {
     const writer = new Writer()
     writer.begin()
     writer.string(10, 'given up')

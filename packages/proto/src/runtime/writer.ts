@@ -1,6 +1,6 @@
 /**
- * Writes the protobuf wire format back to front. A length precedes its content, so this way it is known when needed, without a sizing pass.
- * Callers therefore write the last field first, and a field's content before its tag.
+ * Writes the protobuf wire format back to front, so that each length prefix is known when it is written, without a sizing pass. Callers
+ * therefore write the last field first, and a field's content before its tag.
  *
  * Finished messages share 32 KiB buffers, as with Buffer.allocUnsafe, so retaining a message retains its whole buffer. A number that does
  * not fit its type is the caller's bug, and throws INVALID.
@@ -10,7 +10,7 @@ import { BalsaError } from '@balsa/raft'
 const CHUNK_BYTES = 32 * 1024
 const TWO_32 = 0x1_0000_0000
 const SHORT_TEXT = 32
-/** Up to this size, a loop is faster than a call to `set`. */
+/** Values up to this size are copied with a loop, which is faster than a call to `set`. */
 const SHORT_BYTES = 24
 
 const utf8 = new TextEncoder()
@@ -23,7 +23,7 @@ const HIGH = 1 - LOW
 export class Writer {
   #buffer: Uint8Array = new Uint8Array(CHUNK_BYTES)
   #memory: ArrayBufferLike = this.#buffer.buffer
-  /** The offset of the current message's first written byte. */
+  /** The offset at which the current message's bytes start. It decreases as they are written. */
   #at: number = CHUNK_BYTES
   #end: number = CHUNK_BYTES
 
@@ -68,7 +68,7 @@ export class Writer {
     this.#varint(tag)
   }
 
-  /** Also writes enums. */
+  /** Writes an int32 or an enum. */
   int32(tag: number, value: number): void {
     this.int32Value(value)
     this.#varint(tag)
@@ -109,7 +109,7 @@ export class Writer {
     this.#varint(tag)
   }
 
-  /** Lone surrogates, which UTF-8 cannot encode, become U+FFFD. */
+  /** Writes a string as UTF-8. Lone surrogates, which UTF-8 cannot encode, become U+FFFD. */
   string(tag: number, value: string): void {
     const length = value.length
     if (length <= SHORT_TEXT && this.#ascii(value)) {
@@ -118,7 +118,7 @@ export class Writer {
     } else this.bytes(tag, utf8.encode(value))
   }
 
-  /** Writes an ASCII string. Returns false and writes nothing for any other. */
+  /** Writes the string if it is ASCII. Otherwise returns false and writes nothing. */
   #ascii(value: string): boolean {
     const length = value.length
     const at = this.#reserve(length)

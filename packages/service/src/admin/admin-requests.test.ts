@@ -95,7 +95,7 @@ const codeOf = (promise: Promise<unknown>) =>
   )
 
 describe('AdminRequests', () => {
-  it('list alarms, and clear those that an operator raised', async () => {
+  it('lists alarms, and clears only those that an operator raised', async () => {
     const byHand = { kind: 'corrupt', member: 2n ** 64n - 1n, byHand: true } as const
     const full = { kind: 'full', member: 2n, byHand: false } as const
     for (const { kind, member: about } of [byHand, full])
@@ -105,7 +105,7 @@ describe('AdminRequests', () => {
     expect(await requests.handle({ type: 'alarms', disarm: true })).toEqual({ type: 'alarms', alarms: [full], cleared: [] })
   })
 
-  it('are refused by a follower, which names the leader', async () => {
+  it('refuses admin requests on a follower, and names the leader', async () => {
     role = 'follower'
     leaderId = two
     await expect(requests.handle({ type: 'members' })).rejects.toMatchObject({ code: 'NOT_LEADER', leaderId: 2 })
@@ -113,7 +113,7 @@ describe('AdminRequests', () => {
     expect(await codeOf(requests.handle({ type: 'transfer', target: null }))).toBe('NO_LEADER')
   })
 
-  it('show each member as the leader sees it', async () => {
+  it("lists each member's role, health and lag as the leader sees them", async () => {
     configuration = {
       ...configuration,
       members: [...configuration.members, member(4)],
@@ -136,14 +136,14 @@ describe('AdminRequests', () => {
     ])
   })
 
-  it('report an outgoing voter of a joint configuration as leaving, and a witness as a witness', async () => {
+  it('reports an outgoing voter of a joint configuration as leaving, and a witness as a witness', async () => {
     configuration = { ...configuration, voters: [one, two], votersOutgoing: [one, two, three], witnesses: [two] }
     const answer = await requests.handle({ type: 'members' })
     const rows = answer.type === 'members' ? answer.view.members : []
     expect(rows.map(({ role: kind, stage }) => `${kind} ${stage}`)).toEqual(['voter settled', 'witness settled', 'voter leaving'])
   })
 
-  it('assign unused ids to new members, and keep explicit ids', async () => {
+  it('assigns unused ids to new members, and keeps explicit ids', async () => {
     configuration = { ...configuration, removed: [asMemberId(9)] }
     const add = (id: number): MembershipChange => ({ type: 'add', member: member(id), promote: true, witness: false })
     const answer = await requests.handle({
@@ -161,7 +161,7 @@ describe('AdminRequests', () => {
     ])
   })
 
-  it('transfer leadership before removing or demoting the leader, and leave the change to its successor', async () => {
+  it('transfers leadership before removing or demoting the leader, and leaves the change to its successor', async () => {
     for (const type of ['remove', 'demote'] as const) {
       await expect(requests.handle({ type: 'change', changes: [{ type, id: one }], force: false })).rejects.toMatchObject({
         code: 'NOT_LEADER',
@@ -183,7 +183,7 @@ describe('AdminRequests', () => {
     ['a limited number of times', { type: 'transfer', target: null }, 9, 5000, 'TRANSFER_FAILED', 3],
     ['not past the deadline', { type: 'transfer', target: null }, 9, 250, 'TRANSFER_FAILED', 2],
     ['not with an explicit target', { type: 'transfer', target: 3 }, 1, 500, 'TRANSFER_FAILED', 1],
-  ])('retry a failed leadership transfer: %s', async (_, request, failures, requestTimeoutMs, code, attempts) => {
+  ])('retries a failed leadership transfer: %s', async (_, request, failures, requestTimeoutMs, code, attempts) => {
     failingTransfers = failures
     const time = new ManualClock()
     const ended = codeOf(new AdminRequests({ ...options, clock: time, requestTimeoutMs }).handle(request))
@@ -192,7 +192,7 @@ describe('AdminRequests', () => {
     expect([await ended, transfers.length]).toEqual([code, attempts])
   })
 
-  it('transfer leadership, unless the target already leads', async () => {
+  it('transfers leadership, unless the target already leads', async () => {
     expect(await requests.handle({ type: 'transfer', target: 3 })).toEqual({ type: 'transferred', leaderId: 3 })
     expect(await requests.handle({ type: 'transfer', target: null })).toEqual({ type: 'transferred', leaderId: 2 })
     expect(await requests.handle({ type: 'transfer', target: 1 })).toEqual({ type: 'transferred', leaderId: 1 })

@@ -24,14 +24,14 @@ export interface AdminRequestsOptions {
   readonly electionTimeoutMs: number
   /** Supplies the members' client addresses. */
   readonly status: () => MemberStatus
-  /** Default 1. */
+  /** Returns the applied cluster version. Default: version 1. */
   readonly clusterVersion?: () => number
   readonly hashMarks: () => readonly HashMark[]
   readonly store: Pick<MemberStore, 'readWithAge' | 'execute'>
   readonly divergence: () => Divergence | null
 }
 
-/** Each attempt can block writes for an election timeout. */
+/** The maximum attempts of a leadership transfer. It is small because each attempt can block writes for an election timeout. */
 const TRANSFER_ATTEMPTS = 3
 
 /** Runs admin calls on this member. Except for `stateHashes`, a follower refuses them with NOT_LEADER. */
@@ -81,7 +81,7 @@ export class AdminRequests {
   async #raised(untilMs: number): Promise<readonly AlarmDetail[]> {
     const { store, replica, divergence } = this.#options
     const { answer: stats } = await store.readWithAge({ type: 'stats' }, { consistency: 'linearizable', untilMs })
-    // Only the leader gets here.
+    // Only the leader runs this, so its own id is also the leader's id.
     const memberId = BigInt(replica.status().id)
     return allAlarms({ stats, divergence: divergence(), memberId, leaderId: memberId })
   }
@@ -94,7 +94,7 @@ export class AdminRequests {
       : replica.transferLeadership(asMemberId(target), { untilMs: clock.now() + requestTimeoutMs })
   }
 
-  /** A transfer is abandoned after one election timeout, which a single slow fsync can use up, so it is retried. */
+  /** Transfers leadership to any voter, with retries: an attempt times out after one election timeout, which one slow fsync can use up. */
   async #transferToAny(): Promise<MemberId> {
     const { replica, clock, requestTimeoutMs, electionTimeoutMs } = this.#options
     const untilMs = clock.now() + requestTimeoutMs
@@ -105,7 +105,7 @@ export class AdminRequests {
         const isTimeLeft = clock.now() + 2 * electionTimeoutMs <= untilMs
         if (!(error instanceof BalsaError && error.code === 'TRANSFER_FAILED' && attempt < TRANSFER_ATTEMPTS && isTimeLeft)) throw error
       }
-      // The pause lets blocked writes through and slow followers recover.
+      // Pause between attempts, so that blocked writes can proceed and slow followers can recover.
       await new Promise<void>((resolve) => clock.setTimer(electionTimeoutMs, resolve))
     }
   }
@@ -114,7 +114,7 @@ export class AdminRequests {
     const { replica, clock, requestTimeoutMs } = this.#options
     const { id, configuration } = replica.status()
     if (changes.some((change) => leaves(change, id)) && configuration.voters.length > 1) {
-      // The successor makes the change, which saves the cluster an election.
+      // The leader is leaving. Transfer leadership first and let the successor make the change, which avoids an election.
       const leaderId = await this.#transferToAny()
       throw new BalsaError('NOT_LEADER', `member ${leaderId} is the leader now and must make the change`, { leaderId })
     }
@@ -127,12 +127,12 @@ export class AdminRequests {
     }
   }
 
-  /** Gives each new member without an id one that was never used. */
+  /** Assigns a never-used id to each new member whose id is 0. */
   #withIds(changes: readonly MembershipChange[]): readonly MembershipChange[] {
     const { members, removed } = this.#options.replica.status().configuration
     const taken = new Set<MemberId>([...members.map(({ id }) => id), ...removed])
     const draw = (name: string): MemberId => {
-      // Only etcd's API adds members without a name.
+      // A member without a name was added through the etcd API. It gets a wide id if the cluster version allows that.
       const isWide = name === '' && hasRule(this.#options.clusterVersion?.() ?? 1, 'wideMemberIds')
       for (;;) {
         const drawn = drawId(this.#options.random)
@@ -162,14 +162,14 @@ export class AdminRequests {
   }
 }
 
-/** A random id of 12 digits, without a leading zero for etcdctl to drop. Two draws, since one may have only 32 random bits. */
+/** Returns a random id of 12 hex digits, with no leading zero, which etcdctl would drop. One draw may have only 32 bits, so it uses two. */
 export const drawId = (random: Random): number =>
   Math.floor((1 + 15 * random.next()) * 2 ** 20) * 2 ** 24 + Math.floor(random.next() * 2 ** 24)
 
 const leaves = (change: MembershipChange, id: MemberId): boolean =>
   (change.type === 'remove' || change.type === 'demote') && change.id === id
 
-/** Log fields for a request that changes the cluster; null for one that only reads. */
+/** Returns log fields for a request that changes the cluster, and null for a read-only request. */
 export function describeAdmin(request: AdminRequest): Readonly<Record<string, string>> | null {
   if (request.type === 'members' || request.type === 'stateHashes') return null
   if (request.type === 'alarms') return request.disarm ? { action: 'disarm' } : null

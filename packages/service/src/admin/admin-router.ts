@@ -18,7 +18,7 @@ export interface AdminRouterOptions {
 
 const RETRY_DELAY_MS = 50
 
-/** Authorizes and logs admin calls, and takes them to the leader. */
+/** Authorizes and logs admin calls, and routes them to the leader. */
 export class AdminRouter {
   readonly #options: AdminRouterOptions
 
@@ -26,7 +26,7 @@ export class AdminRouter {
     this.#options = options
   }
 
-  /** Any authenticated user may inspect the cluster; only root may change it. At the deadline, rejects with the last refusal. */
+  /** Runs an admin call. Any user may inspect the cluster, but only root may change it. At the deadline, rejects with the last refusal. */
   async call(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
     const { guard, logger } = this.#options
     const change = describeAdmin(request)
@@ -61,8 +61,8 @@ export class AdminRouter {
   }
 
   /**
-   * A change does not pass through the state machine, so it is authorized again on an up-to-date state: a member that has just
-   * restarted or been elected may not have applied the latest users yet. A 0.1.0 leader trusts the member that forwards to it.
+   * Makes one attempt. A change bypasses the state machine, so it is authorized again after a ReadIndex: a member that has just restarted
+   * or been elected may not have applied the latest users. A 0.1.0 leader does not check, so the forwarding member does.
    */
   async #attempt(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
     const { replica, guard, local, peers } = this.#options
@@ -79,7 +79,7 @@ export class AdminRouter {
     return isLocal ? local.handle(request) : peers.admin(leaderId, request, options, principal)
   }
 
-  /** The leader disconnects a removed member before it can respond. Peers report only a committed removal, so that proves success. */
+  /** Whether a request to remove this member succeeded without a response. The leader disconnects a removed member before responding. */
   async #removedItself(request: AdminRequest, error: unknown, untilMs: number): Promise<boolean> {
     const { replica, clock } = this.#options
     if (!(error instanceof BalsaError) || error.family !== 'unknown' || request.type !== 'change') return false
@@ -95,7 +95,7 @@ export class AdminRouter {
   }
 }
 
-/** Whether the refusal is transient. A lagging learner's promotion also gets UNAVAILABLE, but the lag can last, so it is not retried. */
+/** Whether the refusal is transient. UNAVAILABLE for a promotion is not retried, because the learner may lag for a long time. */
 function isWorthRetrying(error: unknown, request: AdminRequest): boolean {
   if (!(error instanceof BalsaError) || !TRANSIENT.has(error.code)) return false
   return !(error.code === 'UNAVAILABLE' && request.type === 'change' && request.changes.some(({ type }) => type === 'promote'))

@@ -6,11 +6,11 @@ const QUIET: AlarmSources = { stats: { noSpace: false, alarms: [] }, divergence:
 const divergence = (suspect: 'this' | 'other' | 'unknown') => ({ suspect, members: [asMemberId(3)], text: '' })
 
 describe('alarms', () => {
-  it('are empty on a healthy cluster', () => {
+  it('reports no alarms on a healthy cluster', () => {
     expect(allAlarms(QUIET)).toEqual([])
   })
 
-  it('include those raised by operators and by members over their quota', () => {
+  it('lists the alarms raised by operators and by members over their quota', () => {
     const alarms = [
       { kind: 'noSpace', member: -1n },
       { kind: 'full', member: 3n },
@@ -23,7 +23,7 @@ describe('alarms', () => {
     ])
   })
 
-  it('name the members suspected of divergence', () => {
+  it('raises a corrupt alarm for each member suspected of divergence', () => {
     const members = (suspect: 'this' | 'other' | 'unknown') =>
       allAlarms({ ...QUIET, divergence: divergence(suspect) }).map(({ kind, member, byHand }) => [kind, member, byHand])
     expect(members('this')).toEqual([['corrupt', 1n, false]])

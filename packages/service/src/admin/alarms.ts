@@ -2,17 +2,16 @@
 import type { AlarmDetail, KvStats } from '@balsa/kv'
 import type { Divergence } from '../background/divergence-watch.js'
 
-/** This member's view. */
 export interface AlarmSources {
   readonly stats: Pick<KvStats, 'noSpace' | 'alarms'>
   /** The known divergence between members' states, or null. */
   readonly divergence: Divergence | null
   readonly memberId: bigint
-  /** The leader decides whether the quota is exceeded; 0 = unknown. */
+  /** The leader's id, or 0 if unknown. The quota alarm is attributed to the leader, which decides whether the quota is exceeded. */
   readonly leaderId: bigint
 }
 
-/** Manually raised alarms, `corrupt` for members that may have diverged, and `full` for members over their quota. No duplicates. */
+/** Returns the raised alarms, plus `corrupt` for members that may have diverged and `full` for an exceeded quota, without duplicates. */
 export function allAlarms({ stats, divergence, memberId, leaderId }: AlarmSources): readonly AlarmDetail[] {
   const raised = stats.alarms.map(
     ({ kind, member }): AlarmDetail => ({ kind, member: BigInt.asUintN(64, member), byHand: kind !== 'full' }),

@@ -8,7 +8,7 @@ const STALLED = { healthy: false, stalled: true, heardMsAgo: 0 } as const
 
 type Progress = Pick<MemberDetail, 'lag' | 'rounds' | 'healthy' | 'stalled' | 'heardMsAgo' | 'sending'>
 
-/** The member list, from the status of the leader. Client addresses are left empty. */
+/** Builds the member list from the leader's status. Client addresses are left empty. */
 export const memberDetails = (status: ReplicaStatus, nowMs: number, electionTimeoutMs: number): MemberDetail[] =>
   status.configuration.members.map(({ id, name, address }) => ({
     ...progressOf(status, id, nowMs, electionTimeoutMs),

@@ -61,7 +61,7 @@ const parts = {
 }
 
 describe('memberStatus', () => {
-  it('prefers the client address that a member announces to the configured one', () => {
+  it('prefers the client address that a member announces over its configured address', () => {
     const status = memberStatus(parts)
     expect(status.leaderAddress).toBe('said:2')
     expect(status.members.map(({ clientAddress, role }) => [clientAddress, role])).toEqual([

@@ -8,7 +8,7 @@ export interface StatusParts {
   readonly clusterId: number
   readonly name: string
   readonly version: string
-  /** Where clients reach this member, as it advertises it. */
+  /** This member's advertised client address. */
   readonly clientAddress: string
   /** The client address that another member has announced; empty if none. */
   readonly peerClientAddress: (id: MemberId) => string
@@ -16,13 +16,13 @@ export interface StatusParts {
   readonly store: KvStats
 }
 
-/** An announced address is newer than the bootstrap configuration, which often has no client addresses. */
+/** Returns a member's client address. The announced address wins, because the bootstrap configuration is older and often has none. */
 const clientAddressOf = (configuration: Configuration, id: MemberId, parts: StatusParts): string => {
   if (id === parts.replica.id) return parts.clientAddress
   return parts.peerClientAddress(id) || (configuration.members.find((member) => member.id === id)?.clientAddress ?? '')
 }
 
-/** A witness that is still catching up counts as a witness, and a voter that is being removed as a voter. */
+/** Returns a member's role. A witness that is still catching up counts as a witness, and a voter being removed counts as a voter. */
 export const kindOf: (configuration: Configuration, id: MemberId) => MembershipRole = roleOf
 
 export function memberStatus(parts: StatusParts): MemberStatus {
@@ -40,7 +40,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
   return {
     clusterId: parts.clusterId,
     memberId: replica.id,
-    // A member can be renamed while it runs.
+    // Prefer the name in the configuration, because a member can be renamed while it runs.
     name: members.find(({ id }) => id === replica.id)?.name || parts.name,
     version: parts.version,
     role: replica.role,

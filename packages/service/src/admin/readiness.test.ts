@@ -58,7 +58,7 @@ beforeEach(() => {
 })
 
 describe('ReadinessTracker', () => {
-  it('is ready when a leader is known and the member has caught up in its term', async () => {
+  it('reports ready once a leader is known and the member has caught up in the current term', async () => {
     expect(tracker.current).toEqual({ ready: false, reason: expect.stringMatching(/no leader is known in term 1/) })
     replica.lead(2, 3)
     expect(tracker.current).toEqual({ ready: false, reason: 'catching up in term 3: applied 4 of 9 known to be committed' })
@@ -67,7 +67,7 @@ describe('ReadinessTracker', () => {
     expect(tracker.current).toEqual({ ready: true, reason: 'follower in term 3, applied 4' })
   })
 
-  it('is not ready while it has fallen far behind', async () => {
+  it('reports not ready while the member lags far behind', async () => {
     replica.lead(2, 3)
     replica.waiting.shift()?.resolve()
     await tracker.first
@@ -77,7 +77,7 @@ describe('ReadinessTracker', () => {
     expect(tracker.current.ready).toBe(true)
   })
 
-  it('is not ready in a new term, or without a leader, until it has caught up again', async () => {
+  it('reports not ready without a leader, and in a new term until the member has caught up again', async () => {
     replica.lead(2, 3)
     replica.waiting.shift()?.resolve()
     await tracker.first
@@ -114,7 +114,7 @@ describe('ReadinessTracker', () => {
     expect(tracker.current.ready).toBe(true)
   })
 
-  it('is not ready once it stops or has failed', async () => {
+  it('reports not ready once the member is stopping or has failed', async () => {
     replica.lead(2, 3)
     replica.waiting.shift()?.reject(new BalsaError('STOPPED', 'x'))
     await settle()
@@ -132,7 +132,7 @@ describe('ReadinessTracker', () => {
   })
 })
 
-it('becomes ready for the first time after a catch-up that took longer than the allowed lag', async () => {
+it('resolves `first` with a second ReadIndex if the first catch-up took longer than the allowed lag', async () => {
   const replica = new FakeReplica()
   replica.leaderId = asMemberId(2)
   const tracker = new ReadinessTracker(replica)

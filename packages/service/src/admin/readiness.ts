@@ -4,18 +4,18 @@ import { BalsaError, type Replica, type ReplicaStatus, type Term } from '@balsa/
 export interface Readiness {
   /** True if the member can serve requests. */
   readonly ready: boolean
-  /** One line, for people and logs. */
+  /** A one-line explanation, for operators and logs. */
   readonly reason: string
 }
 
 type Watched = Pick<Replica, 'on' | 'status' | 'waitFor' | 'ageMs'> & Partial<Pick<Replica, 'stall' | 'onStall'>>
 
-/** At default settings, reads time out on a member that lags by more. */
+/** A follower that lags by more than this is not ready. At default settings, reads on it would time out. */
 const MAX_LAG_MS = 5000
 
 /**
- * A member is ready when it knows a leader and has applied a ReadIndex of the current term, so a restarted member does not
- * serve old data. A follower that falls behind again, for example while it receives a snapshot, is not ready meanwhile.
+ * Tracks readiness. A member is ready when it knows a leader and has applied a ReadIndex of the current term, so a restarted member does
+ * not serve old data. A follower that falls behind again, for example while it receives a snapshot, is not ready meanwhile.
  */
 export class ReadinessTracker {
   readonly #replica: Watched
@@ -63,17 +63,17 @@ export class ReadinessTracker {
 
   #isBehind(role: ReplicaStatus['role']): boolean {
     const { ageMs } = this.#replica
-    // Infinity means that it has just caught up and does not know its age yet.
+    // An age of Infinity does not count as lag: the member has just caught up and does not know its age yet.
     return role !== 'leader' && ageMs > MAX_LAG_MS && ageMs < Infinity
   }
 
-  /** The leader may have been lost during the ReadIndex round. The next role event then checks again. */
+  /** Resolves `first` if the member is ready. If the leader was lost during the ReadIndex round, the next role event checks again. */
   #resolveIfReady(): void {
     if (this.#wasReady || this.#stopping) return
     const { role, term } = this.#replica.status()
     this.#wasReady = this.current.ready
     if (this.#wasReady) this.#resolveFirst()
-    // After a long catch-up the applied ReadIndex is itself old, and no event tells when the state is fresh.
+    // Run another ReadIndex round: after a long catch-up the first one is outdated, and no event reports when the state is fresh.
     else if (this.#isBehind(role)) void this.#confirm(term)
   }
 

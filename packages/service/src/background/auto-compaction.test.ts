@@ -38,7 +38,7 @@ describe('periodic compaction', () => {
     expect(state.asked).toEqual([11, 21])
   })
 
-  it('runs only on the leader, and a new leader uses the samples that it took as a follower', async () => {
+  it('compacts only on the leader, and a new leader uses the samples that it took as a follower', async () => {
     const { state, pass } = begin({ mode: 'periodic', retentionMs: 10_000 })
     state.leads = false
     for (let at = 0; at < 11; at++) await pass(1000)
@@ -60,7 +60,7 @@ describe('revision-based compaction', () => {
     expect(state.asked).toEqual([150])
   })
 
-  it('retries after a failure, but not if the revision is already compacted', async () => {
+  it('retries a failed compaction, unless the revision is already compacted', async () => {
     const { state, pass, compaction, clock } = begin({ mode: 'revision', retention: 100 })
     state.revision = 250
     state.failure = new BalsaError('NO_LEADER', 'nobody')

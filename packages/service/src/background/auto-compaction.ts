@@ -24,7 +24,7 @@ const SHORTEST_STEP_MS = 100
 export class AutoCompaction {
   readonly #options: AutoCompactionOptions
   readonly #stepMs: number
-  /** The current revision over time, oldest first. */
+  /** Samples of the store's revision over time, oldest first. */
   #samples: { readonly atMs: number; readonly revision: number }[] = []
   #compacted = 0
   #timer: Timer | null = null
@@ -64,7 +64,7 @@ export class AutoCompaction {
     }
   }
 
-  /** The revision to compact to; 0 = none. */
+  /** Returns the revision to compact to, or 0 if none is due. */
   #due(): number {
     const { setting, clock, revision } = this.#options
     if (setting.mode === 'revision') return Math.max(0, revision() - setting.retention)

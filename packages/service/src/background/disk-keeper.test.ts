@@ -61,7 +61,7 @@ it('compacts until the history is smaller than the free space, and not before', 
 it.each([
   ['reports its free space', undefined],
   ['reports no size', () => null],
-])('spends the reserve on a blocked write, and admits only deletions until it is back, on a disk that %s', async (_, freeBytes) => {
+])('releases the reserve for a blocked write, and admits only deletes until it is restored (the disk %s)', async (_, freeBytes) => {
   const { clock, fileSystem, space, start, write, admitted } = await member(freeBytes)
   const keeper = start()
   await clock.advanceAsync(1000)
@@ -78,7 +78,7 @@ it.each([
   expect([space.isFull, fileSystem.freeBytes]).toEqual([false, 2 * MIB])
 })
 
-it('admits nothing once the reserve is used up too', async () => {
+it('admits no commands if writes are still blocked after the reserve was released', async () => {
   const { clock, space, start, write, admitted } = await member()
   start()
   await clock.advanceAsync(1000)
@@ -89,7 +89,7 @@ it('admits nothing once the reserve is used up too', async () => {
   expect(await written).toBe('failed')
 })
 
-it('keeps no reserve for a small store on a large disk, nor after it has stopped', async () => {
+it('keeps no reserve for a small store on a large disk, and removes the reserve on stop', async () => {
   let freeBytes = 10_000 * MIB
   const { clock, fileSystem, start } = await member(() => freeBytes)
   const keeper = start()

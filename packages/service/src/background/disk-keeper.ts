@@ -1,10 +1,10 @@
 /**
- * Keeps a member's disk from filling with data that nobody needs, and keeps a full member able to free space.
+ * Keeps a member's disk from filling with history and garbage, and lets a full member still free space.
  *
- *  - When the free space falls below the size of the history, the member compacts the older half of the revisions.
- *  - When it falls below the garbage in the data files, the member defragments them.
- *  - When a write finds no space, the member releases its reserve. It counts as full until it has the reserve back, and meanwhile accepts
- *    only commands that add no data.
+ * - When the free space falls below the size of the history, the member compacts the older half of the revisions.
+ * - When the free space falls below the size of the garbage in the data files, the member defragments them.
+ * - When a write finds no space, the member deletes its reserve file. Until it has recreated the reserve, it counts as full and accepts
+ *   only commands that add no data.
  *
  * Every member decides for its own disk. A compaction is an ordinary command, so it needs no cluster version and applies everywhere.
  */
@@ -20,30 +20,30 @@ export interface DiskKeeperOptions {
   readonly machine: Pick<KvStateMachine, 'disk' | 'query' | 'advanceAtMs'>
   readonly space: DiskSpace
   readonly reserve: DiskReserve
-  /** Null if the file system does not say. */
+  /** Returns the disk's free bytes, or null if the file system does not report them. */
   readonly freeBytes: () => number | null
   readonly compact: (revision: number) => Promise<unknown>
 }
 
 const MIB = 1024 * 1024
-/** With this much free space, plus a sixteenth of the store, a disk is not short. */
+/** A disk counts as low on space when it has less than this free, plus a sixteenth of the store's size. */
 const AMPLE_FREE_BYTES = 1024 * MIB
-/** Less history or garbage is not worth removing. */
+/** The minimum amount of history or garbage that is worth removing. */
 const MIN_GAIN_BYTES = 4 * MIB
-/** A larger store keeps a reserve on any disk, because a user's quota does not show in the free space. */
+/** A store of at least this size always keeps a reserve, because a per-user disk quota does not show in the free space. */
 const LARGE_STORE_BYTES = 128 * MIB
-/** The polls are timed for a disk that fills at this rate. */
+/** The assumed fastest fill rate. The poll interval is the time that the free space would last at this rate. */
 const FILL_BYTES_PER_MS = 2 * MIB
 const MIN_POLL_MS = 50
 const MAX_POLL_MS = 1000
-/** Blocked writes have noticed a released reserve after this long. */
+/** The time that blocked writes need to notice that the reserve was released. */
 const RELEASE_MS = 1000
 const RETRY_MS = 2000
 const LOG_INTERVAL_MS = 60_000
 
 export const COMPACTED_EARLY = 'the disk is nearly full: compacted the history early'
 
-/** Enough for a log segment, the changes in flight and the live part of a data file. A small store has little to free. */
+/** Returns the reserve size: enough for a log segment, pending changes and the live part of a data file, but less for a small store. */
 const reserveFor = (storeBytes: number): number => Math.max(MIB, Math.min(storeBytes / 2, 24 * MIB + storeBytes / 8, 96 * MIB))
 
 function mayAddData(encoded: Uint8Array): boolean {
@@ -54,7 +54,7 @@ function mayAddData(encoded: Uint8Array): boolean {
   }
 }
 
-/** Background work of one kind: one run at a time, and a pause after a failure. */
+/** Runs one kind of background work, one run at a time, with a pause after a failure. */
 class Task {
   running: Promise<void> | null = null
   readonly #clock: Clock
@@ -79,11 +79,11 @@ export class DiskKeeper {
   readonly #defragmenting: Task
   #timer: Timer | null = null
   #stopping: Promise<void> | null = null
-  /** Set while the reserve is spent. */
+  /** Ends the declared disk-full state. Set while the reserve is missing for lack of space. */
   #endShortage: (() => void) | null = null
   #releasedAtMs = Number.NEGATIVE_INFINITY
   #loggedAtMs = Number.NEGATIVE_INFINITY
-  /** The part of the files that the last defragmentation could not return. */
+  /** The bytes of garbage that the last defragmentation could not reclaim. */
   #overheadBytes = 0
 
   constructor(options: DiskKeeperOptions) {
@@ -102,7 +102,7 @@ export class DiskKeeper {
     return space.isBlocked && !isHeld && clock.now() - this.#releasedAtMs >= RELEASE_MS
   }
 
-  /** Idempotent. It releases the reserve, because the last checkpoint may need the space. */
+  /** Stops the keeper and releases the reserve, because the final checkpoint may need the space. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop()
     return this.#stopping
@@ -145,7 +145,7 @@ export class DiskKeeper {
     }
     const wanted = reserveFor(this.#fileBytes)
     if (reserve.bytes >= 0.75 * wanted || this.#reserving.running !== null) return
-    // Without the margin, the first write would spend the reserve again.
+    // Grow the reserve only if 25% more than its size is free. Otherwise the next write would force its release again.
     if (free === null || free >= 1.25 * wanted - reserve.bytes) this.#reserving.start(() => this.#grow(wanted))
     else if (reserve.bytes === 0) this.#beginShortage()
   }
@@ -173,7 +173,7 @@ export class DiskKeeper {
     const { machine, compact, logger, clock } = this.#options
     const { historyBytes, revision, compactedRevision } = machine.query({ type: 'stats' })
     if (historyBytes <= Math.max(freeBytes, MIN_GAIN_BYTES) || compactedRevision >= revision) return
-    // The history still counts the blocks that an earlier compaction is removing.
+    // Wait while an earlier compaction is still deleting blocks, because `historyBytes` still includes them.
     if (machine.advanceAtMs === 0) return
     const target = compactedRevision + Math.ceil((revision - compactedRevision) / 2)
     await compact(target)
@@ -188,7 +188,7 @@ export class DiskKeeper {
     this.#overheadBytes = Math.min(this.#overheadBytes, garbage())
     if (garbage() - this.#overheadBytes <= Math.max(freeBytes, MIN_GAIN_BYTES)) return
     await disk.defragment?.()
-    // Garbage beyond this share was written meanwhile.
+    // Count at most a quarter of the live data as overhead. Any more garbage was written during the defragmentation.
     this.#overheadBytes = Math.min(garbage(), disk.usedBytes / 4)
   }
 }

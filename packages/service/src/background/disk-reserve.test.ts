@@ -4,7 +4,7 @@ import { DiskReserve } from './disk-reserve.js'
 
 const MIB = 1024 * 1024
 
-it('keeps its former size if it cannot grow, and starts over after another program has removed it', async () => {
+it('keeps the reserve at its former size if it cannot grow, and recreates it after another program removes it', async () => {
   const fileSystem = new MemoryFileSystem({ capacityBytes: 3 * MIB })
   await fileSystem.makeDirectory('data')
   const reserve = new DiskReserve(fileSystem, 'data', new SeededRandom(1))

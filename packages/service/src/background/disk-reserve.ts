@@ -1,15 +1,15 @@
 /**
- * A file that holds back disk space. Deleting keys and compacting are writes too, so a member that is out of space could otherwise never
- * free any. Its name is that of a spare log segment, which every release removes at start.
+ * A file that reserves disk space. Deleting keys and compacting are writes too, so a member that is out of space could otherwise never free
+ * any. The file is named like a spare log segment, which every release removes on startup.
  */
 import type { FileHandle, FileSystem, Random } from '@balsa/raft'
 
 const NAME = 'spare-0.tmp'
 const CHUNK_BYTES = 256 * 1024
-/** Many dirty pages would delay the log's next fsync. */
+/** The reserve file is synced after this many bytes, because many dirty pages would delay the log's next fsync. */
 const SYNCED_BYTES = 4 * CHUNK_BYTES
 
-/** No call rejects: a reserve that cannot be written is no reason to stop a member. */
+/** Manages the reserve file. Its methods never reject, because a failure to write the reserve must not stop the member. */
 export class DiskReserve {
   bytes = 0
   readonly #fileSystem: FileSystem
@@ -23,7 +23,7 @@ export class DiskReserve {
     this.#random = random
   }
 
-  /** Returns the error if the file keeps its former size. It stops early once `isCancelled`. */
+  /** Grows the file to `bytes`, or until `isCancelled`. Returns null on success. On failure, keeps the old size and returns the error. */
   async growTo(bytes: number, isCancelled: () => boolean): Promise<unknown> {
     try {
       if (this.bytes === 0 || !(await this.#fileSystem.exists(this.#path))) await this.release()
@@ -43,7 +43,7 @@ export class DiskReserve {
   }
 
   async #fill(handle: FileHandle, bytes: number, isCancelled: () => boolean): Promise<number> {
-    // A compressing file system would allocate nothing for zeros.
+    // Write random data, because a compressing file system would allocate nothing for zeros.
     const noise = new Uint32Array(CHUNK_BYTES / 4)
     let word = Math.floor(this.#random.next() * 2 ** 32)
     for (let at = 0; at < noise.length; at++) noise[at] = word = Math.imul(word, 1_664_525) + 1_013_904_223
@@ -61,7 +61,7 @@ export class DiskReserve {
     try {
       if (await this.#fileSystem.exists(this.#path)) await this.#fileSystem.remove(this.#path)
     } catch {
-      // The next call, or the next start, removes it.
+      // Ignore the error: the next call, or the next startup, removes the file.
     }
   }
 }

@@ -5,7 +5,7 @@ import { DivergenceWatch } from './divergence-watch.js'
 
 const mark = (index: number, hash: string): HashMark => ({ index, hash })
 
-/** Creates the watch of member 1 in a cluster of `size`. The other members respond with their entry in `answers`. */
+/** Creates a DivergenceWatch for member 1 of `size` members. The other members respond with their entry in `answers`. */
 function watch(size: number, marks: readonly HashMark[]) {
   const clock = new ManualClock()
   const answers = new Map<string, readonly HashMark[] | 'silent' | 'another'>()
@@ -78,7 +78,7 @@ describe('DivergenceWatch', () => {
     expect(verdicts).toEqual(['unknown'])
   })
 
-  it('does not count a silent member whose last agreement predates the divergence', async () => {
+  it('does not count an unreachable member toward the majority if it last agreed before the divergence', async () => {
     const { watched, answers, own } = watch(3, GOOD)
     await watched.check()
     own.marks = [mark(9, 'bad')]
@@ -88,7 +88,7 @@ describe('DivergenceWatch', () => {
     expect(watched.current).toMatchObject({ suspect: 'unknown', members: [2] })
   })
 
-  it('uses the newest common checkpoint, and clears members that were repaired or removed', async () => {
+  it('compares at the newest common checkpoint, and clears the verdict for repaired or removed members', async () => {
     const { watched, answers, lines, members, own } = watch(3, GOOD)
     answers.set('c:2', [mark(1, 'bad'), mark(5, 'b')])
     answers.set('c:3', [mark(5, 'bad')])

@@ -1,9 +1,9 @@
 /**
- * Members with equal logs must have equal states. Each member periodically compares hash checkpoints with the others, so that
- * a bug or corruption is found before a leader change spreads it.
+ * Members with equal logs must have equal states. Each member periodically compares hash checkpoints with the others, so that a bug or
+ * corruption is found before a leader change spreads it.
  *
- * A member is wrong if a majority of the voters with data agree with each other and differ from it. Differing from most members is not
- * enough: if all states differed, every member would discard its own.
+ * A member is wrong if a majority of the voters that hold data agree with each other and differ from it. Merely differing from most members
+ * is not enough: if all states differed, every member would discard its own state.
  */
 import type { AdminAnswer, HashMark } from '@balsa/kv'
 import { BalsaError, type Clock, formatId, type MemberId, type Random, type Timer } from '@balsa/raft'
@@ -22,7 +22,7 @@ export interface DivergenceWatchOptions {
   readonly everyMs: number
   /** The other members that hold data. */
   readonly others: () => readonly OtherMember[]
-  /** Whether these members, with this one if `withSelf`, are a majority of the voters that hold data. */
+  /** Whether the members `ids`, plus this member if `withSelf`, form a majority of the voters that hold data. */
   readonly isMajority: (ids: readonly MemberId[], withSelf: boolean) => boolean
   /** This member's hash checkpoints. */
   readonly marks: () => readonly HashMark[]
@@ -32,12 +32,12 @@ export interface DivergenceWatchOptions {
   readonly onVerdict: (divergence: Divergence) => void
 }
 
-/** Which member is most likely wrong, as judged by the majority, if there is one. */
+/** Which member is most likely wrong according to the majority. `unknown` if there is no majority. */
 export type Suspect = 'this' | 'other' | 'unknown'
 
 export interface Divergence {
   readonly suspect: Suspect
-  /** Members whose state differs from this one's. */
+  /** The members whose state differs from this member's state. */
   readonly members: readonly MemberId[]
   /** A one-line description for operators. */
   readonly text: string
@@ -46,19 +46,19 @@ export interface Divergence {
 /** A lasting divergence is logged again at this interval. */
 const REPEAT_MS = 10 * 60_000
 
-/** While there is no majority to decide, members compare this many times more often. */
+/** While no majority can decide which member is wrong, the comparison interval is divided by this factor. */
 const UNDECIDED_SPEEDUP = 5
 
 type Marks = readonly HashMark[]
 
-/** The checkpoints that both lists have, ascending. Each hash covers all earlier ones. */
+/** Returns the checkpoints that both lists have, by ascending index. Each hash covers all earlier checkpoints. */
 function common(ours: Marks, theirs: Marks): { readonly index: number; readonly ours: string; readonly theirs: string }[] {
   return ours.flatMap(({ index, hash }) =>
     theirs.filter((mark) => mark.index === index).map((mark) => ({ index, ours: hash, theirs: mark.hash })),
   )
 }
 
-/** Agreement from before a difference says nothing about which member is wrong. */
+/** Whether two members agree at `index` or later. Agreement before a difference says nothing about which member is wrong. */
 function agreeSince(a: Marks, b: Marks, index: number): boolean {
   const newest = common(a, b).at(-1)
   return newest !== undefined && newest.index >= index && newest.ours === newest.theirs
@@ -83,7 +83,7 @@ const ADVICE: Readonly<Record<Suspect, string>> = {
 export class DivergenceWatch {
   readonly #options: DivergenceWatchOptions
   readonly #differing = new Map<MemberId, Difference>()
-  /** The index at which each member last agreed. */
+  /** For each member that agrees with this member, the index at which it last agreed. */
   readonly #agreeing = new Map<MemberId, number>()
   #isOutvoted = false
   #reported: Suspect | undefined
@@ -124,7 +124,7 @@ export class DivergenceWatch {
     this.#timer = clock.setTimer(meanMs * (0.5 + random.next()), () => void this.check())
   }
 
-  /** Compares once with every member. One that does not respond keeps its previous verdict. */
+  /** Compares hashes once with every other member. A member that does not respond keeps its previous verdict. */
   async check(): Promise<void> {
     const others = this.#options.others()
     for (const id of [...this.#differing.keys(), ...this.#agreeing.keys()]) if (!others.some((other) => other.id === id)) this.#forget(id)
@@ -135,7 +135,7 @@ export class DivergenceWatch {
       answers.set(other.id, theirs)
       this.#compare(other, theirs)
       this.#isOutvoted = this.#contradict(answers)
-      // Once a majority has answered, a silent member must not delay the verdict.
+      // Report as soon as a majority contradicts this member, without waiting for members that do not respond.
       if (this.#isOutvoted) this.#report()
     }
     await Promise.all(others.map(ask))
@@ -143,7 +143,7 @@ export class DivergenceWatch {
     this.#schedule()
   }
 
-  /** Whether these answers show a majority with one state that differs from this member's. */
+  /** Whether the responses show a majority that shares one state, which differs from this member's state. */
   #contradict(answers: ReadonlyMap<MemberId, Marks>): boolean {
     const own = this.#options.marks()
     return [...answers].some(([peer, marks]) => {
@@ -167,7 +167,7 @@ export class DivergenceWatch {
   async #marksOf(other: OtherMember): Promise<readonly HashMark[] | null> {
     try {
       const answer = await this.#options.ask(other.id)
-      // A 0.1.0 member is called at its client address, which another member may have taken over.
+      // Check the responder's id: a 0.1.0 member is called at its client address, which another member may have taken over.
       return answer.type === 'stateHashes' && answer.memberId === other.id ? answer.marks : null
     } catch (error) {
       if (error instanceof BalsaError) return null
@@ -175,7 +175,7 @@ export class DivergenceWatch {
     }
   }
 
-  /** The newest common checkpoint decides, because each hash covers all earlier ones. */
+  /** Records whether another member agrees with this one at their newest common checkpoint, whose hash covers all earlier ones. */
   #compare({ id, name }: OtherMember, marks: readonly HashMark[]): void {
     const newest = common(this.#options.marks(), marks).at(-1)
     if (newest === undefined) return

@@ -20,7 +20,7 @@ async function start(versions = [3, 3, 3]) {
 }
 
 describe('downtime', () => {
-  it('expires a key before any member serves a request, but does not shorten a lease', async () => {
+  it("counts downtime against a key's TTL before serving any request, but not against a lease", async () => {
     const { cluster, client, remainingMs, outage } = await start()
     await cluster.run(client.put('code', '1', { ttlMs: 10_000 }))
     await cluster.run(client.increment('rate', 5, { ttlMs: 10_000 }))
@@ -35,7 +35,7 @@ describe('downtime', () => {
     expect(await remainingMs('leased')).toBeGreaterThan(5000)
   })
 
-  it.each([YEAR_MS, -YEAR_MS])('is not measured by a leader whose clock is wrong by %d ms', async (errorMs) => {
+  it.each([YEAR_MS, -YEAR_MS])('does not change TTLs under a leader whose wall clock is wrong by %d ms', async (errorMs) => {
     const { cluster, client, remainingMs } = await start()
     await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
     cluster.wallErrorsMs[1] = errorMs
@@ -47,7 +47,7 @@ describe('downtime', () => {
     }
   })
 
-  it('is counted only once the wall clocks agree, and the cluster serves requests meanwhile', async () => {
+  it('counts downtime only once the wall clocks agree, and serves requests meanwhile', async () => {
     const { cluster, client, remainingMs, outage } = await start()
     await cluster.run(client.put('old', 'v', { ttlMs: 15_000 }))
     cluster.wallErrorsMs.splice(0, 2, YEAR_MS, 2 * YEAR_MS)
@@ -60,7 +60,7 @@ describe('downtime', () => {
     expect(await remainingMs('new')).toBeGreaterThan(12_000)
   })
 
-  it('excludes a jump of all wall clocks while a leader is running', async () => {
+  it('does not count a jump of all wall clocks as downtime while a leader is running', async () => {
     const { cluster, client, remainingMs } = await start()
     await cluster.run(client.put('k', 'v', { ttlMs: 60_000 }))
     cluster.wallErrorsMs.fill(YEAR_MS)
@@ -71,7 +71,7 @@ describe('downtime', () => {
 })
 
 describe('expiring keys and locks', () => {
-  it('take one log entry for each call', async () => {
+  it('uses one log entry for each put with a TTL, touch, lock and release', async () => {
     const { cluster, client } = await start()
     const { machine } = cluster.withRole('leader')
     await cluster.run(client.put('k', '0', { ttlMs: 3_600_000 }))
@@ -83,7 +83,7 @@ describe('expiring keys and locks', () => {
     expect(machine.appliedIndex - before).toBe(4)
   })
 
-  it('leave no lock behind when an acquire is aborted in flight', async () => {
+  it('leaves no lock behind when acquiring it is aborted in flight', async () => {
     const { cluster, client } = await start()
     const { revision } = await cluster.run(client.put('k', 'v'))
     const controller = new AbortController()
@@ -92,7 +92,7 @@ describe('expiring keys and locks', () => {
     expect(await cluster.run(client.range({ prefix: 'lock/' }))).toMatchObject({ count: 0, revision: revision + 2 })
   })
 
-  it('notify a lock holder whose key was deleted before its watch began', async () => {
+  it('notifies a lock holder whose key was deleted before its watch began', async () => {
     const { cluster, client } = await start()
     const held = await cluster.run(client.lock('lock'))
     await cluster.run(client.delete(held.key))

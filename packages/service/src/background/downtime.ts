@@ -1,6 +1,6 @@
 /**
- * Counts downtime for expiring keys. Each leader logs the wall time, once a majority of the voters agrees on it, and again if its clock is
- * set. The state machine derives the downtime from that (kv/mvcc/key-clock.ts).
+ * Counts cluster downtime toward the TTLs of expiring keys. Each leader logs the wall time once a majority of the voters agrees on it, and
+ * again if its clock jumps. The state machine derives the downtime from those entries (kv/mvcc/key-clock.ts).
  *
  * The peer call "clock" has an empty request, and the response is a varint of Unix ms.
  */
@@ -13,9 +13,9 @@ import type { ServiceSettings } from '../service-options.js'
 const METHOD = 'clock'
 const POLL_MS = 4
 const CHECK_MS = 1000
-/** For a peer's response, and the longest that requests are held after an election. */
+/** The timeout for a peer's clock response, and the maximum time that requests are held after an election. */
 const TIMEOUT_MS = 1000
-/** A wall clock that moves this far against the monotonic clock is logged again. */
+/** The leader logs the wall time again if its wall clock moves this far relative to its monotonic clock. */
 const MAX_DRIFT_MS = 1000
 
 export class DowntimeCounter {
@@ -27,11 +27,11 @@ export class DowntimeCounter {
   /** Wall time minus monotonic time when this member last logged the time. */
   #loggedOffsetMs = Infinity
   #warnedTerm = 0
-  /** The last term in which requests were held for as long as necessary. */
+  /** The latest term in which requests no longer need to be held. */
   #releasedTerm = 0
   #holding: Promise<void> | null = null
 
-  /** Null if the member has no wall clock or no background duties. */
+  /** Starts the counter. Returns null if the member has no wall clock, runs no background duties or does not support key expiry. */
   static start(settings: ServiceSettings): DowntimeCounter | null {
     const { background, clock, machine } = settings
     return background && clock.wallMs !== undefined && hasRule(machine.maxClusterVersion, 'keyExpiry')
@@ -66,7 +66,7 @@ export class DowntimeCounter {
 
   /**
    * Returns a promise to wait for if the request could see a key that expired while there was no leader, and null otherwise. `command` is
-   * null for a read. The wait only prevents late expiry, so it times out rather than make the cluster depend on wall clocks.
+   * null for a read. The wait only prevents late expiry, so it times out instead of making the cluster depend on wall clocks.
    */
   hold(command: Command | null): Promise<void> | null {
     const { replica } = this.#settings
@@ -82,7 +82,7 @@ export class DowntimeCounter {
     try {
       return this.#settings.machine.hasExpiringKeys
     } catch {
-      // The tables cannot be read. The request continues to the replica, which handles that.
+      // The tables cannot be read. Do not hold the request: the replica handles that error.
       return false
     }
   }
@@ -104,7 +104,7 @@ export class DowntimeCounter {
     this.#holding = null
   }
 
-  /** Checks often after an election, while the epoch is not yet applied or peers are starting, and then once a second. */
+  /** Schedules the next check. Checks are frequent after an election, while the epoch or peers are not ready, then once a second. */
   #checkIn(delayMs: number): void {
     if (this.#isStopped || this.#isBusy) return
     this.#timer?.cancel()
@@ -118,7 +118,7 @@ export class DowntimeCounter {
     const hasDrifted = this.isCounted && Math.abs(this.#ownOffsetMs() - this.#loggedOffsetMs) > MAX_DRIFT_MS
     if (hasDrifted || this.#isPending()) {
       this.#isBusy = true
-      // After a failure, the next check tries again.
+      // Ignore a failure: the next check tries again.
       await this.#logTime(term).catch(() => undefined)
       this.#isBusy = false
     }
@@ -135,11 +135,11 @@ export class DowntimeCounter {
     const readAtMs = clock.now()
     this.#loggedOffsetMs = Infinity
     await replica.propose(command, { forward: false })
-    // A reading that entered the log late is repeated. Otherwise the next leader would take the delay for downtime.
+    // If the proposal was slow, leave the offset unset so that the time is logged again. Otherwise the delay would count as downtime.
     if (clock.now() - readAtMs <= MAX_DRIFT_MS) this.#loggedOffsetMs = ownMs
   }
 
-  /** Resolves as soon as a majority agrees with one clock, preferably this member's. Null if there is no such clock. */
+  /** Returns a wall-clock offset that a majority of the voters agrees with, preferably this member's own. Null if there is none. */
   #agreedOffsetMs(ownMs: number): Promise<number | null> {
     const { replica } = this.#settings
     const { voters } = replica.status().configuration
@@ -185,7 +185,7 @@ export class DowntimeCounter {
   }
 }
 
-/** The first expiring key waits too: a process that writes it and exits must leave the time in the log. */
+/** Whether the command sets a TTL. Even the first such write is held, so that the wall time is logged before its process exits. */
 function setsTtl(command: Command | null): boolean {
   if (command?.type === 'increment') return command.ttlMs > 0
   return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion({ ...command, stamp: null }), 'keyExpiry')

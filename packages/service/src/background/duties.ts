@@ -12,7 +12,7 @@ import { refuseOlderMembers } from './version-gate.js'
 /** A member's background tasks. */
 export interface Duties {
   divergence(): Divergence | null
-  /** Compares the state with the other members now. */
+  /** Compares state hashes with the other members now. */
   compare(): void
   stop(): void
 }
@@ -56,7 +56,7 @@ function compareHashes(settings: ServiceSettings, peers: PeerClient): Divergence
     ask: (id) => peers.admin(id, { type: 'stateHashes' }, deadline(settings)),
     isMajority: (ids, withSelf) => isDataMajority(replica.status().configuration, withSelf ? [replica.id, ...ids] : ids),
     onVerdict: ({ suspect, text }) => {
-      // The hash covers the commands too, so the log is as suspect as the state. This error makes the repair replace both.
+      // Report the log as lost, so that repair replaces both log and state: the hash covers commands too, so either may be wrong.
       if (suspect === 'this') replica[FAIL](new LostLogError(text, 'peer'))
       if (suspect === 'unknown') void verifyData(settings)
     },
@@ -71,7 +71,7 @@ function isDataMajority({ voters, votersOutgoing, witnesses }: Configuration, id
   return holds(voters) && (votersOutgoing.length === 0 || holds(votersOutgoing))
 }
 
-/** Without a majority to decide, only a checksum can show which member is wrong. */
+/** Verifies this member's checksums. Without a majority to decide a divergence, only a checksum can show which member is wrong. */
 async function verifyData({ machine, replica, logger }: ServiceSettings): Promise<void> {
   try {
     await machine.disk.verify?.()

@@ -2,13 +2,13 @@ import { LeaderDuty } from '@balsa/kv'
 import type { Timer } from '@balsa/raft'
 import type { ServiceSettings } from '../service-options.js'
 
-/** The duty that, on the leader, raises the cluster version once all members support a higher one. */
+/** Creates the leader's background duty, which raises the cluster version once all members support a higher version. */
 export function leaderDuty(settings: ServiceSettings): LeaderDuty {
   const { replica, quotaBackendBytes, autoCompaction, maxHistoryBytes } = settings
   const announced = () => replica.status().configuration.members.map(({ id }) => replica.peerVersion(id))
   return new LeaderDuty({
     ...settings,
-    // The last entry is null while a member is connected but silent: it may be restarting with an older release.
+    // The added entry is null while any member is connected but silent, because that member may be restarting with an older release.
     peerVersions: () => [...announced(), replica.supportedClusterVersion()],
     maxHistoryBytes: maxHistoryBytes ?? undefined,
     quotaBytes: quotaBackendBytes,
@@ -35,7 +35,7 @@ export function refuseOlderMembers({ replica, machine, clock }: ServiceSettings,
   enforce()
   const stop = (): void => {
     timer?.cancel()
-    // Raising the minimum also renames the data files, which protects them from log clean-up jobs even after a very short run.
+    // Raise once more on stop, in case the run was very short. Raising also renames the data files, to protect them from log clean-up jobs.
     raise()
   }
   return { stop }

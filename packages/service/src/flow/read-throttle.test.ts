@@ -28,7 +28,7 @@ it('resumes one heavy sender per event-loop iteration, and never pauses light se
   expect(paused()).toEqual([false, false, false])
 })
 
-it("resumes only after both its time slice and the client's drain, in either order", async () => {
+it('resumes a connection only once it has a new time slice and is released, in either order', async () => {
   const { socket, throttle } = connection()
   const release = async (): Promise<void> => throttle.release()
   for (const steps of [
@@ -45,7 +45,7 @@ it("resumes only after both its time slice and the client's drain, in either ord
   }
 })
 
-it('keeps input in order while the request budget is spent', async () => {
+it("keeps input in order while the scheduler's request budget is exhausted", async () => {
   const socket = new Socket()
   const sizes: number[] = []
   const throttle = new ReadThrottle(socket, scheduler, ({ length }) => sizes.push(length))

@@ -1,19 +1,19 @@
 import { type Scheduler, TURN_BYTES } from '@balsa/kv'
 import { Fifo } from '@balsa/raft'
 
-/** Input that had to wait is consumed in parts of this size: a few hundred small requests. */
+/** Backlogged input is consumed in parts of this size, which hold a few hundred small requests. */
 const BACKLOG_PART_BYTES = 8 * 1024
 
-/** Flow control of a connection. A stream without it keeps delivering, and its input is buffered. */
+/** A connection's flow-control methods. A stream without them keeps delivering, and its input is buffered. */
 export interface Pausable {
   pause?(): void
   resume?(): void
 }
 
 /**
- * Decides when a client connection is read. Node.js reads up to 2 MiB per socket in one event-loop iteration, while applying
- * commands gets 2 ms, so fast senders could fill a member with requests that it hardly finishes. A connection that has used its
- * share is paused until the scheduler grants it another slice, and TCP slows the sender.
+ * Decides when a client connection is read. Node.js reads up to 2 MiB per socket in one event-loop iteration, while applying commands gets
+ * only 2 ms, so fast senders could deliver requests faster than the member finishes them. A connection that has used its share is therefore
+ * paused until the scheduler grants it another time slice, and TCP slows the sender.
  */
 export class ReadThrottle<Bytes extends Uint8Array = Uint8Array> {
   readonly #stream: Pausable
@@ -21,7 +21,7 @@ export class ReadThrottle<Bytes extends Uint8Array = Uint8Array> {
   readonly #consume: (bytes: Bytes) => void
   /** Input that arrived while the member's request budget was spent. */
   readonly #backlog = new Fifo<Bytes>()
-  /** Consumed since the last slice. */
+  /** The bytes consumed in the current time slice. */
   #bytes = 0
   #isHeld = false
 
@@ -49,7 +49,7 @@ export class ReadThrottle<Bytes extends Uint8Array = Uint8Array> {
     for (let at = 0; at < bytes.length; at += BACKLOG_PART_BYTES) this.#backlog.push(bytes.subarray(at, at + BACKLOG_PART_BYTES) as Bytes)
   }
 
-  /** Pauses until the next slice. `first` then runs before anything is read, and may yield again. */
+  /** Pauses reading until the next time slice. `first` then runs before anything is read, and may call `yield` again. */
   yield(first?: () => void): void {
     this.#bytes = TURN_BYTES
     this.#stream.pause?.()
@@ -60,7 +60,7 @@ export class ReadThrottle<Bytes extends Uint8Array = Uint8Array> {
     })
   }
 
-  /** Pauses until `release`, because the client does not read its responses. */
+  /** Pauses reading until `release` is called. Used while the client is not reading its responses. */
   hold(): void {
     this.#isHeld = true
     this.#stream.pause?.()

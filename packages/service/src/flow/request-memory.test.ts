@@ -2,7 +2,7 @@ import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { RequestMemory } from './request-memory.js'
 
-it('refuses a new request while the others are recent, then evicts the oldest until it fits', () => {
+it('refuses a request that does not fit while the others are recent, and evicts the oldest once they are stale', () => {
   const clock = new ManualClock()
   const memory = new RequestMemory(100, clock)
   const evicted: string[] = []

@@ -6,10 +6,10 @@ export interface RequestHolder {
   evict(): void
 }
 
-/** Complete requests up to this size are not counted: the call limit bounds them, and they may wait for a lock for days. */
+/** Complete requests up to this size do not count against the budget. The call limit bounds them, and a lock request may wait for days. */
 export const UNCOUNTED_BYTES = 16 * 1024
 
-/** A request that makes progress completes much sooner. */
+/** A request may be evicted after holding memory for this long. A request that makes progress completes much sooner. */
 const STALE_MS = 5000
 
 /**
@@ -19,7 +19,7 @@ const STALE_MS = 5000
 export class RequestMemory {
   readonly #maxBytes: number
   readonly #clock: Pick<Clock, 'now'>
-  /** The oldest first. */
+  /** The requests that hold memory, oldest first. */
   readonly #held = new Map<RequestHolder, { bytes: number; readonly sinceMs: number }>()
   #bytes = 0
 
@@ -32,7 +32,7 @@ export class RequestMemory {
     return this.#bytes
   }
 
-  /** Sets the total that `holder` holds. False means that it does not fit: the holder must fail and set 0. */
+  /** Sets the total bytes that `holder` holds. Returns false if they do not fit; the caller must then fail the request and set 0. */
   hold(holder: RequestHolder, bytes: number): boolean {
     const held = this.#held.get(holder)
     const more = bytes - (held?.bytes ?? 0)

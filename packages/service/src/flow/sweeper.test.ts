@@ -2,7 +2,7 @@ import { ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { sweepEvery } from './sweeper.js'
 
-it('sweeps after pending input, until it is cancelled', () => {
+it('runs each periodic sweep after pending input, until it is cancelled', () => {
   const clock = new ManualClock()
   const seen: string[] = []
   const sweeper = sweepEvery(clock, 100, () => seen.push('sweep'))
@@ -15,7 +15,7 @@ it('sweeps after pending input, until it is cancelled', () => {
   expect(clock.pending).toBe(0)
 })
 
-it('can be cancelled between its timer and the sweep, or from within the sweep', () => {
+it('stops sweeping when cancelled between its timer and the sweep, or from within the sweep', () => {
   const clock = new ManualClock()
   let sweeps = 0
   const early = sweepEvery(clock, 100, () => (sweeps += 1))

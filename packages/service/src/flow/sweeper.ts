@@ -1,8 +1,8 @@
 import type { Clock, Timer } from '@balsa/raft'
 
 /**
- * Calls `sweep` periodically, after pending input. Following a process pause or a burst of connections, data that arrived in
- * time is thus read before its connection is closed for silence.
+ * Calls `sweep` periodically, after pending input has been read. After a process pause or a burst of connections, data that arrived in time
+ * is therefore read before the sweep could close its connection as silent.
  */
 export function sweepEvery(clock: Pick<Clock, 'setTimer' | 'defer'>, intervalMs: number, sweep: () => void): Timer {
   let isOver = false

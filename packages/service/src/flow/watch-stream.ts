@@ -1,20 +1,19 @@
-/** The rules of etcd's watch stream, without its encoding, so that the simulator runs them too. */
+/** Implements etcd's watch stream independently of its encoding, so that the simulator can run it too. */
 import type { GuardedWatcher, RefusalCode, StoreEvent, Turns, WatchDelivery, Watches, WatchRequest } from '@balsa/kv'
 import { MAX_REQUEST_BYTES, PULL_BYTES, TURN_BYTES } from '@balsa/kv'
 import { type Clock, messageOf, type Timer } from '@balsa/raft'
 
-/** One watch of a stream. */
 export class Watch {
   readonly id: bigint
-  /** The client accepts a large revision in fragments. */
+  /** Whether the client accepts a large revision in fragments. */
   readonly fragment: boolean
-  /** The client wants periodic progress notifications. */
+  /** Whether the client wants periodic progress notifications. */
   readonly progress: boolean
   readonly startRevision: number
   watcher: GuardedWatcher | null = null
-  /** The largest revision that was reported; later reports are never below it. */
+  /** The highest revision reported to the client so far. Later reports are never lower. */
   reported = 0
-  /** No event was sent since the last progress tick. */
+  /** Whether no event was sent since the last progress tick. */
   quiet = true
 
   constructor(id: bigint, fragment: boolean, progress: boolean, startRevision: number) {
@@ -29,7 +28,7 @@ type Delivery = NonNullable<ReturnType<GuardedWatcher['pull']>>
 type Events = WatchDelivery & { readonly type: 'events' }
 
 const PROGRESS_RETRY_MS = 100
-/** The chunk size for collecting one revision over several time slices. Small events exhaust a slice before they reach it. */
+/** The chunk size for collecting one revision over several time slices. With small events, a time slice ends before a chunk is full. */
 const CHUNK_BYTES = 2 * TURN_BYTES
 
 /** Why the member ends a watch. */
@@ -40,11 +39,11 @@ export interface WatchHost {
   readonly clock: Clock
   readonly turns: Pick<Turns, 'next'>
   readonly watchProgressIntervalMs: number
-  /** Splits revisions at this size instead of the defaults. */
+  /** Overrides the size in bytes at which a large revision is split into chunks. */
   readonly chunkBytes?: number
 }
 
-/** Encodes and sends the responses of one stream. A result of false means that the client must read before more is sent. */
+/** Encodes and sends one stream's responses. A method returns false if the client must read its output before more is sent. */
 export interface WatchOutput {
   readonly queuedBytes: number
   /** Resolves when the client has read everything, and rejects when it is gone. */
@@ -56,13 +55,13 @@ export interface WatchOutput {
   events(id: bigint, revision: number, events: readonly StoreEvent[], isFragment: boolean): boolean
   /** Starts one response that is built over several event-loop iterations. */
   beginEvents(): { add(events: readonly StoreEvent[]): void; send(id: bigint, revision: number): boolean }
-  /** Every event up to `revision` was sent. A null id means all watches of the stream. */
+  /** Reports that every event up to `revision` was sent. A null id means all watches of the stream. */
   progress(id: bigint | null, revision: number): void
-  /** The stream has closed itself, because the history cannot be read or the client is gone. */
+  /** Called when the stream closes itself, because the history cannot be read or the client is gone. */
   failed(error: unknown): void
 }
 
-/** The watches of one client. A client that stops reading costs only each watch's position and the output already queued. */
+/** Serves the watches of one client. A client that stops reading costs only each watch's position and the output already queued. */
 export class WatchStream {
   readonly #host: WatchHost
   readonly #output: WatchOutput
@@ -71,7 +70,7 @@ export class WatchStream {
   readonly #ready = new Set<Watch>()
   /** The watch that is partway through sending a revision. */
   #partlySent: Watch | null = null
-  /** Sending is blocked until the client reads its output. */
+  /** Whether sending is blocked until the client reads its output. */
   #isStuck = false
   /** Bytes that may still be sent in this time slice. */
   #budget = 0
@@ -93,11 +92,11 @@ export class WatchStream {
 
   /**
    * Runs a request's action, and resolves when the next request may follow. The action waits while a revision is partly sent, because
-   * etcd's clients join a fragment with the next response, even one for another watch. It also waits while the client is not reading, so
-   * that responses cannot pile up.
+   * etcd's clients append the next response to a fragment even if it is for another watch. It also waits while the client is not reading,
+   * so that responses cannot pile up.
    */
   async inTurn(act: () => void): Promise<void> {
-    // A request that was queued when the stream closed must not open a watcher, which would never be closed.
+    // Drop a request that was queued when the stream closed. Otherwise it could open a watcher that is never closed.
     if (this.#closed) return
     if (this.#partlySent === null && !this.#isStuck) return act()
     await new Promise<void>((resolve, reject) => {
@@ -261,10 +260,10 @@ export class WatchStream {
       if (this.#closed) return true
       const next = this.#pull(watch)
       if (next === null) continue
-      // The client gets no part of this revision, so it can resume from there.
+      // End the watch without sending any part of this revision, so that the client can resume at it.
       if (next.type !== 'events') return this.#end(watch, next)
       response.add(next.events)
-      // The last chunk may bring later revisions along.
+      // The last chunk may also contain events of later revisions.
       watch.reported = Math.max(watch.reported, next.events.at(-1)?.revision ?? 0)
       isWhole = !next.more
     }
@@ -272,7 +271,7 @@ export class WatchStream {
     return response.send(watch.id, watch.reported)
   }
 
-  /** Every event up to the revision of the store has been sent. */
+  /** Whether the watch has been sent every event up to the store's revision. */
   #isInSync(watch: Watch): boolean {
     const { revision } = this.#host.store.watches
     return (
@@ -292,11 +291,11 @@ export class WatchStream {
     if (!this.#progressWanted || this.#closed || this.#watches.size === 0) return
     if (!this.#areInSync()) return this.#retryProgress()
     this.#progressWanted = false
-    // Every later event on this stream has a higher revision.
+    // All watches are in sync, so every later event on this stream will have a higher revision.
     this.#output.progress(null, this.#host.store.watches.revision)
   }
 
-  /** Polls, because a watcher that catches up without finding events does not wake the stream. */
+  /** Checks for progress again after a delay, because a watcher that catches up without finding events does not wake the stream. */
   #retryProgress(): void {
     this.#retry ??= this.#host.clock.setTimer(PROGRESS_RETRY_MS, () => {
       this.#retry = null

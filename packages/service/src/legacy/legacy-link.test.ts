@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { ServiceCluster } from '../service-cluster.test-support.js'
 import { LegacyLink } from './legacy-link.js'
 
-/** A link to a real member. After `stall`, the connections that exist stay open but deliver no more requests. */
+/** Creates a link to a real member. After `stall()`, existing connections stay open but deliver no more requests. */
 async function connect() {
   const cluster = await ServiceCluster.start([1, 1, 1])
   const { clock, streams } = cluster

@@ -13,16 +13,16 @@ export interface LegacyLinkOptions {
 }
 
 const CONNECT_TIMEOUT_MS = 2000
-/** A former leader that is alive learns of its successor within this time, and reports the outcome of its pending requests. */
+/** How long requests keep waiting for a former leader. A live one learns of its successor and reports their outcomes within this time. */
 const FORMER_LEADER_GRACE_MS = 1000
 const MAX_BUFFERED_BYTES = 64 * 1024 * 1024
-/** Per address. Keeps timeouts at a slow member from opening ever more connections. */
+/** The maximum retired connections per address, so that timeouts at a slow member do not open ever more connections. */
 const MAX_RETIRED = 8
 
 interface Link {
   readonly connection: ServerConnection
   pending: number
-  /** Takes no new requests, and closes after the last response. */
+  /** A retired connection takes no new requests, and closes after its last response. */
   retired: boolean
 }
 
@@ -37,7 +37,7 @@ export class LegacyLink {
     this.#options = options
   }
 
-  /** One attempt. Refused: the member's own refusals, UNAVAILABLE, CLUSTER_MISMATCH, DEADLINE, STOPPED. */
+  /** Makes one attempt. It may be refused by the member itself, or with UNAVAILABLE, CLUSTER_MISMATCH, DEADLINE or STOPPED. */
   request(address: string, request: PeerRequest, untilMs: number): Promise<StoreAnswer> {
     if (this.#closed) return Promise.reject(new BalsaError('STOPPED', 'this member is stopping'))
     const { clock } = this.#options
@@ -48,7 +48,7 @@ export class LegacyLink {
       const sent = link.connection.request(request, { onAnswer: resolve, onError: (error) => reject(asRetryable(error)) })
       timer = clock.setTimer(untilMs - clock.now(), () => {
         const code = sent.cancel() ? 'DEADLINE' : 'OUTCOME_UNKNOWN'
-        // A half-open connection, or one with a corrupt frame length, stays silent without closing.
+        // Retire the connection after a timeout: if it is half-open or has a corrupt frame length, it stays silent without closing.
         if (code === 'OUTCOME_UNKNOWN' && this.#retiredTo(address) < MAX_RETIRED) link.retired = true
         reject(new BalsaError(code, `${request.type} request to the member at ${address} timed out`))
       })
@@ -67,7 +67,7 @@ export class LegacyLink {
     }
   }
 
-  /** Fails the requests that still wait for a former leader. If its host is gone, only their deadline would end them. */
+  /** After a grace period, fails the requests that still wait for a former leader, which may be gone and never respond. */
   leaderChanged(leaderAddress: () => string): void {
     if (this.#links.size === 0) return
     this.#graceTimer?.cancel()
@@ -115,7 +115,7 @@ function closeIfUnused({ retired, pending, connection }: Link): void {
   if (retired && pending === 0) connection.close('the connection is no longer used')
 }
 
-/** A member's login fails only while one of the two members has not applied the latest authentication change. */
+/** Makes a failed login between members retryable. It only means that one of them has not applied the latest authentication change. */
 const asRetryable = (error: BalsaError): BalsaError =>
   error.code === 'UNAUTHENTICATED'
     ? new BalsaError('UNAVAILABLE', `an authentication change has not reached all members yet: ${error.message}`, { cause: error })

@@ -3,19 +3,19 @@ import { MAX_CLIENT_FRAME_BYTES } from '@balsa/kv'
 /** Limits per client connection and per member. Times are in ms, sizes in bytes. */
 export interface ClientLimits {
   readonly maxConnections: number
-  /** Below `maxConnections`, so that one host cannot lock out an operator on another. */
+  /** The limit per client address. It is below `maxConnections`, so that one host cannot lock out an operator on another host. */
   readonly maxConnectionsPerAddress: number
-  /** The time from accept to a complete handshake, or to the first byte of HTTP. */
+  /** The time allowed from accepting a connection to a complete handshake, or to the first byte of HTTP. */
   readonly handshakeTimeoutMs: number
   readonly maxFrameBytes: number
   /** The time in which a frame must arrive completely. */
   readonly frameTimeoutMs: number
-  /** Partial frames of all connections together. */
+  /** The maximum total size of partly received frames across all connections. */
   readonly maxPartialBytes: number
   readonly maxInFlightPerConnection: number
   readonly maxInFlight: number
   readonly maxWatchesPerConnection: number
-  /** Unread output above which the connection is no longer read. Above `maxQueuedBytes`, its reads are refused. */
+  /** The member stops reading a connection with more unsent output than this. Above `maxQueuedBytes`, it refuses read requests. */
   readonly pauseAboveBytes: number
   readonly maxQueuedBytes: number
   /** A client that reads none of its pending output for this long is disconnected. */

@@ -35,7 +35,7 @@ import type { Logger } from '../ports/logger.js'
 import type { ClientStream, ClientStreamHandlers } from '../ports/client-stream.js'
 import type { MemberAnswer, MemberRequest, MemberWatches, RequestHandler } from './handler.js'
 
-/** What the sessions of one member share. */
+/** The state and services that all client sessions of one member share. */
 export interface SessionHost {
   readonly clock: Clock
   readonly random: Random
@@ -44,7 +44,7 @@ export interface SessionHost {
   readonly metrics: ServiceMetrics
   readonly logger: Logger
   readonly scheduler: Scheduler
-  /** Unanswered requests on all connections. */
+  /** The number of pending requests across all connections. */
   inFlight: number
   readonly partialFrames: RequestMemory
   /** Whether new requests are refused because the member is stopping. */
@@ -56,35 +56,35 @@ export interface SessionHost {
 
 /** What the transport knows about a client. */
 export interface ClientInfo {
-  /** For logs, and for fairness between logins. */
+  /** The client's address, used in logs and to schedule logins fairly. */
   readonly address?: string
-  /** The common name of its verified certificate. */
+  /** The common name in the client's verified certificate. */
   readonly certificateName?: string
   /** When the connection was accepted. Default: now. */
   readonly openedMs?: number
-  /** The client is the application that embeds this member. It has every right, and is never disconnected for being slow or idle. */
+  /** Whether the client is the application that embeds this member. It has all permissions, and is never dropped as slow or idle. */
   readonly trusted?: boolean
-  /** The checksum of this connection's frames, if its two ends have agreed on another than the member's. */
+  /** Overrides the member's checksum function for this connection's frames. Both ends must use the same function. */
   readonly crc32?: Crc32
 }
 
 /** Until the handshake is done, a client cannot make the server buffer more than this. */
 const MAX_HELLO_BYTES = 256
-/** A larger output buffer is given to the stream instead of being reused. */
+/** An output buffer larger than this is handed to the stream instead of being copied and reused. */
 const KEPT_BUFFER_BYTES = 64 * 1024
 
-/** For anonymous clients while authentication is enabled. One read can hold thousands of frames, and refusals are costly. */
+/** The frame limit per time slice for anonymous clients while authentication is on: refusing thousands at once is costly. */
 const ANONYMOUS_FRAMES_PER_TURN = 16
-/** Enough for a login. Larger frames are refused undecoded, because decoding one transaction can take 300 ms. */
+/** An anonymous client's larger frames are refused without decoding, which can take 300 ms for a transaction. A login fits. */
 const ANONYMOUS_FRAME_BYTES = 8 * 1024
 /** After a protocol error the client has this long to read the reason. */
 const LINGER_MS = 1000
 const NOTHING = new Uint8Array(0)
 
-/** Watches pause while this much output is unread. Their events stay in the history. */
+/** Watches pause while this much output is unread. Their events stay in the history until they resume. */
 const UNREAD_EVENTS_BYTES = 128 * 1024
 
-/** Retryable, so that the client reconnects and authenticates again. */
+/** The error for a connection whose credentials became invalid. It is retryable, so that the client reconnects and logs in again. */
 const DISMISSED = new BalsaError('UNAVAILABLE', 'connection closed because authentication has changed; log in again')
 
 const isUnauthenticated = (answer: MemberAnswer): boolean =>
@@ -120,16 +120,16 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   readonly #streams: WatchStreams
   /** Queries for which a `working` frame was sent, by id. Only those can be cancelled. */
   readonly #longQueries = new Map<number, WaitingClient>()
-  /** Has the rights of the authenticated user. */
+  /** Serves requests with the permissions of the authenticated user. */
   #handler: RequestHandler
   #token: string
   readonly #challenge: string
   /** The login in progress; aborted on disconnect. */
   #loggingIn: AbortController | null = null
-  /** The connection's credentials are no longer valid. */
+  /** Whether the connection's credentials have become invalid. */
   #dismissed = false
   #history: HistoryResponder | null = null
-  /** The client sent credentials while authentication was off on this member. If the leader has it on, the client must log in again. */
+  /** Whether the client logged in while authentication was off on this member. If the leader has it on, the client must log in again. */
   #loginWasIgnored = false
   #welcomed = false
   #closed = false
@@ -137,7 +137,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   #inFlight = 0
   #partialSinceMs: number | null = null
   #lastRequestMs: number
-  /** When the output last made progress, and how much was buffered then. */
+  /** When the buffered output last shrank. `#stuckBytes` is its size at the last check. */
   #stuckSinceMs: number | null = null
   #stuckBytes = 0
   #linger: Timer | null = null
@@ -171,7 +171,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       barrier: (fresh) => watching().barrier(fresh),
     }
     this.#streams = new WatchStreams(service, connection, host.limits.maxWatchesPerConnection)
-    // Sent with the first response.
+    // The magic bytes are sent together with the first response.
     this.#writer.raw(CLIENT_MAGIC)
   }
 
@@ -218,7 +218,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     const { partialFrames, clock } = this.#host
     const bytes = this.#decoder.bufferedBytes
     if (bytes === 0 && this.#partialSinceMs === null) return
-    // Bytes that only extend a frame do not restart its timeout.
+    // Restart the frame timeout only when a new frame begins, not when bytes extend the current frame.
     if (this.#partialSinceMs === null || bytes <= arrived) {
       partialFrames.hold(this, 0)
       this.#partialSinceMs = bytes === 0 ? null : clock.now()
@@ -253,7 +253,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
 
   #undecodable(error: unknown, body: Uint8Array): void {
     const known = error instanceof BalsaError && this.#welcomed
-    // A command of a newer version is not a protocol error, so the connection stays open.
+    // A command from a newer version is not a protocol error: refuse it, but keep the connection open.
     if (known && error.code === 'VERSION_MISMATCH') this.#send({ type: 'error', id: requestIdOf(body), error: wireError(error) })
     else this.#protocolError(error, this.#welcomed ? requestIdOf(body) : 0)
   }
@@ -339,7 +339,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     let answered = false
     const answer = (given: MemberAnswer): void => {
       if (answered) return
-      // The request was sent before authentication changed, so it deserves a retry.
+      // If authentication changed after the client logged in, replace UNAUTHENTICATED with a retryable error.
       const response =
         (this.#dismissed || this.#loginWasIgnored) && isUnauthenticated(given)
           ? ({ type: 'error', id: request.id, error: wireError(DISMISSED) } as const)
@@ -376,7 +376,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     return null
   }
 
-  /** Refuses reads whose responses would pile up for a slow reader. Write responses are small and always sent. */
+  /** Replaces a read's response with OVERLOADED if too much output is unread. Write responses are small and always sent. */
   #bounded(response: MemberAnswer): MemberAnswer {
     if ((response.type !== 'value' && response.type !== 'answer') || this.#queuedBytes <= this.#host.limits.maxQueuedBytes) return response
     const error = new BalsaError('OVERLOADED', 'read rejected: too many unread responses on this connection', {
@@ -427,7 +427,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   /** Closes the connection if one of its timeouts has expired. */
   sweep(nowMs: number): void {
     if (this.#closed) return
-    // Not every stream reports that it has drained.
+    // Poll for a drained buffer, because not every stream calls `onDrain`.
     if (this.#stream.bufferedBytes === 0) this.onDrain()
     this.#streams.progress()
     if (this.#trusted) return
@@ -494,6 +494,6 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
 
 const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 
-/** 132 bits. The challenge must be unpredictable, so a real member needs a cryptographic `Random`. */
+/** Returns a login challenge of 132 bits. It must be unpredictable, so a real member needs a cryptographic `Random`. */
 const drawChallenge = (random: Random): string =>
   Array.from({ length: 22 }, () => BASE64URL.charAt(Math.floor(random.next() * BASE64URL.length))).join('')

@@ -9,7 +9,7 @@ export type MemberAnswer = Extract<
 >
 
 export interface MemberWatches extends WatchService, Pick<MemberStore, 'onBehind'> {
-  /** Whether a leader is known. Without one, the member's state grows stale, and its watchers cannot tell. */
+  /** Whether a leader is known. Without a leader the member's state grows stale, and watching clients cannot notice that. */
   hasLeader(): boolean
 }
 
@@ -22,15 +22,15 @@ export interface Admission {
 /** Serves the requests of one principal. */
 export interface RequestHandler {
   readonly watching: MemberWatches
-  /** Without it, clients check the history as they do with a 0.1.0 member. */
+  /** Serves the epoch-based history check. If absent, clients check the history as they do with a 0.1.0 member. */
   readonly history?: HistorySource | undefined
   greeting(): Pick<Welcome, 'clusterId' | 'memberId' | 'leaderAddress'>
   /** Calls `answer` exactly once, possibly before it returns, and at the latest after the request timeout. */
   handle(request: MemberRequest, answer: (answer: MemberAnswer) => void, caller?: QueryCaller): void
-  /** Authenticates by the common name of a verified certificate; empty for none. */
+  /** Authenticates by the common name of a verified certificate. `certificateName` is empty if there is no certificate. */
   admit(certificateName: string): Admission
   /** Authenticates by password or token; see `Authenticator.login`. */
   login(credentials: Credentials, challenge: string, from: string, signal: AbortSignal): Promise<Admission>
-  /** See `Authenticator.stillHolds`. */
+  /** Whether a connection that authenticated with `token` may continue. */
   stillHolds(token: string): boolean
 }

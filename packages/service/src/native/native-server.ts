@@ -11,11 +11,11 @@ import type { RequestHandler } from './handler.js'
 
 export interface NativeServerOptions extends Pick<SessionHost, 'clock' | 'random' | 'crc32' | 'metrics' | 'logger'> {
   readonly limits?: Partial<ClientLimits>
-  /** Serves a connection until it authenticates. */
+  /** The handler for a connection that has not authenticated yet. */
   readonly handler: RequestHandler
 }
 
-/** A member that has known no leader for this long may be partitioned, so it sends its watchers elsewhere. */
+/** After this long without a leader the member may be partitioned, so it ends its watches and clients resume them elsewhere. */
 const LEADERLESS_MS = 3000
 
 /** All connections of a member that speak the native protocol, and the limits that they share. */
@@ -34,7 +34,7 @@ export class NativeServer implements SessionHost {
   readonly #sessions = new Set<ClientSession>()
   #unflushed: ClientSession[] = []
   #leaderSeenMs = 0
-  /** Runs only while there are sessions. */
+  /** The timer that checks connection timeouts. It runs only while there are sessions. */
   #sweeper: Timer | null = null
   #unsubscribe: (() => void) | undefined
 

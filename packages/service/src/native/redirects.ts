@@ -11,13 +11,13 @@ export type Forwarding = 'fallback' | 'always' | 'never'
 export interface RedirectsOptions {
   readonly replica: Pick<Replica, 'id' | 'leaderId'>
   readonly clock: Pick<Clock, 'now'>
-  /** Empty when unknown. */
+  /** Returns a member's client address, or '' if it is unknown. */
   readonly clientAddressOf: (id: MemberId) => string
 }
 
-/** A client that still sends here this long after a redirect has failed to reach the leader. */
+/** If a client still writes to this member this long after a redirect, it is assumed to be unable to reach the leader. */
 const RETURNED_AFTER_MS = 250
-/** The leader may have become reachable since. */
+/** After this long, a client is redirected again, because the leader may have become reachable. */
 const REDIRECT_AGAIN_AFTER_MS = 60_000
 
 /** Chooses between redirecting a native client and forwarding its request. */
@@ -36,7 +36,7 @@ export class Redirects {
     if (leaderId === null || leaderId === id) return false
     if (forwarding !== 'fallback') return forwarding === 'always'
     const address = clientAddressOf(leaderId)
-    // Members on different hosts may all advertise the same loopback address.
+    // Forward if a redirect cannot work: the address is unknown, or equals ours (all hosts may advertise one loopback address).
     if (address === '' || address === clientAddressOf(id)) return true
     if (connection === undefined) return false
     const nowMs = clock.now()

@@ -138,7 +138,7 @@ describe('MemberRequests', () => {
   })
 
   it.each(['OUTCOME_UNKNOWN', 'DEADLINE', 'OVERLOADED', 'STOPPED', 'LEADERSHIP_LOST'] as const)(
-    'passes %s on with its family',
+    'returns a store error %s with its code and family',
     async (code) => {
       fails = new BalsaError(code, 'because')
       for (const request of [write(), get('linearizable'), get('stale')]) {
@@ -186,7 +186,7 @@ describe('MemberRequests', () => {
     expect(await from(client), 'and so may this one now').toBe('NOT_LEADER')
   })
 
-  it.each(['', 'own:1'])('forwards at once when the leader address %j is of no use to the client', async (leaderAddress) => {
+  it.each(['', 'own:1'])("forwards at once when the client cannot use the leader's address (%j)", async (leaderAddress) => {
     fails = new BalsaError('NOT_LEADER', 'member 5 is the leader', { leaderId: 5 })
     status = { ...STATUS, leaderId: 5, leaderAddress }
     expect(await ask(write())).toMatchObject({ type: 'result' })
@@ -211,7 +211,7 @@ describe('MemberRequests', () => {
     expect(JSON.stringify(answer)).not.toContain('secret')
   })
 
-  it("greets with its ids and the leader's address, and serves status requests", async () => {
+  it("returns its ids and the leader's address in the handshake, and serves status requests", async () => {
     expect(requests.greeting()).toEqual({ clusterId: 1, memberId: 2, leaderAddress: '' })
     expect(await ask({ type: 'status', id: 9 })).toEqual({ type: 'status', id: 9, status: STATUS })
   })

@@ -47,13 +47,13 @@ export interface MemberRequestsOptions {
   readonly withNames: (text: string) => string
 }
 
-/** On whose behalf a handler works. */
+/** The identity and forwarding mode of a request handler. */
 export interface HandlerOptions {
-  /** A user name, '' for the member's own unrestricted rights, or null (default) for an anonymous client. */
+  /** A user name, '' for the member's own unrestricted permissions, or null (default) for an anonymous client. */
   readonly principal?: Principal
-  /** Default 'fallback'. */
+  /** How a follower handles writes and admin calls. Default 'fallback'. */
   readonly forwarding?: Forwarding
-  /** The caller is another member. Its commands already name their user, and go into the log unchanged. */
+  /** Whether the caller is another member. Its commands already name their user, and go into the log unchanged. */
   readonly isRelay?: boolean
 }
 
@@ -104,13 +104,13 @@ export class MemberRequests implements RequestHandler {
 
   async login(credentials: Credentials, challenge: string, from: string, signal: AbortSignal): Promise<Admission> {
     const token = await this.#options.authenticator.login(credentials, challenge, from, signal)
-    // The user may have changed during the await.
+    // Check the token again, because the user's credentials may have changed during the await.
     if (token !== '' && !this.stillHolds(token)) throw refusalError('UNAUTHENTICATED')
     return this.#admission(credentials.user, token)
   }
 
   #admission(user: string, token: string): Admission {
-    // While authentication is disabled, a login proves nothing.
+    // An empty token means that authentication is disabled. The login then proves nothing, so the client stays anonymous.
     const principal = token === '' ? null : user
     return { token, handler: new MemberRequests(this.#options, principal === '' ? RELAY : { principal, forwarding: this.#forwarding }) }
   }
@@ -162,7 +162,7 @@ export class MemberRequests implements RequestHandler {
     const { id, key } = request
     const refusal = asError(keyRefusal(key))
     if (refusal !== null) return fail(refusal)
-    // The key is a view of the received bytes, which stay unchanged until the store has read it.
+    // The key needs no copy: it is a view of the received bytes, which stay unchanged until the store has read it.
     this.#store
       .readWithAge({ type: 'get', key }, this.#readOptions(request))
       .then(({ answer: { revision, record }, ageMs }) => answer({ type: 'value', id, revision, ageMs, record }), fail)
@@ -183,11 +183,11 @@ export class MemberRequests implements RequestHandler {
     return this.#store.execute(parsed, { untilMs: this.#deadline(), forward, encoded: command })
   }
 
-  /** Only members may name the user of a command. */
+  /** Returns an error if a client's command names a user, which only members may do. Otherwise returns null. */
   #impersonation({ user }: Command): BalsaError | null {
     if (user === undefined || this.#principal === '') return null
     if (this.#options.guard.authorizer.enabled) return new BalsaError('INVALID', 'write rejected: only members may write for another user')
-    // The sender is probably a member that has already applied the command that enables authentication.
+    // Make the error retryable: the sender is probably a member that has already applied the command that enables authentication.
     return new BalsaError('UNAVAILABLE', 'authentication is not enabled on this member yet', { hint: 'Retry shortly.' })
   }
 }
@@ -199,7 +199,7 @@ function queryRefusal(query: ClientQuery, limits: RequestLimits): BalsaError | n
   return query.type === 'txn' ? excessOfTxn(query.txn, limits) : null
 }
 
-/** Keeps the state machine from collecting more than one frame can carry. */
+/** Limits the query, so that the state machine collects no more data than one response frame can carry. */
 function withinFrame(query: ClientQuery): ClientQuery {
   if (query.type === 'range') return { ...query, maxBytes: Math.min(query.maxBytes, MAX_PAGE_BYTES) }
   if (query.type !== 'txn') return query
@@ -207,16 +207,16 @@ function withinFrame(query: ClientQuery): ClientQuery {
   return { ...query, found: (bytes) => requireSendable((all += bytes), MAX_TXN_READ_BYTES) }
 }
 
-/** The most bytes that an entry takes besides its key and value. */
+/** The maximum encoded size of an entry, excluding its key and value. */
 const ENTRY_BYTES = 48
 
-/** Ranges in key order are paged. Any other response must fit into one frame, or fails with TOO_LARGE. */
+/** Returns the response, or throws TOO_LARGE if it does not fit into one frame. Only ranges in key order can be paged. */
 function sendable(answer: ClientQueryAnswer): ClientQueryAnswer {
   requireSendable(sizeOf(answer))
   return answer
 }
 
-/** Only single large values need the full frame size. */
+/** The limit on the bytes that a transaction reads. It is below the frame limit, which only single large values need. */
 const MAX_TXN_READ_BYTES = 4 * 1024 * 1024
 
 function requireSendable(bytes: number, maxBytes = MAX_MEMBER_FRAME_BYTES): void {

@@ -1,12 +1,12 @@
 import type { QueryCaller } from '@balsa/kv'
 import type { Clock } from '@balsa/raft'
 
-/** A fifth of the client's default attempt timeout. */
+/** The interval between progress frames for a long query: a fifth of the client's default attempt timeout. */
 export const WORKING_EVERY_MS = 100
 
 /**
- * The caller of one query. A client cannot tell a long scan from a lost request. It would retry, slow the member further and
- * finally disconnect, so it is sent progress frames.
+ * Represents the client of one query, and sends it progress frames. Without them the client could not distinguish a long scan from a lost
+ * request, so it would retry, slow the member further and finally disconnect.
  */
 export class WaitingClient implements QueryCaller {
   readonly #connection: QueryCaller
@@ -26,7 +26,7 @@ export class WaitingClient implements QueryCaller {
     return this.#gaveUp ? this : this.#connection.cancelled
   }
 
-  /** The client has cancelled the query but stays connected. */
+  /** Called when the client cancels the query but stays connected. */
   giveUp(): void {
     this.#gaveUp = true
   }

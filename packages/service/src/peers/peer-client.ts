@@ -18,7 +18,7 @@ import { encodePeerRequest, PEER_METHOD, type PeerRequest } from './peer-protoco
 export interface PeerClientOptions {
   readonly replica: Pick<Replica, 'id' | 'callPeer' | 'peerVersion'>
   readonly legacy: LegacyLink | null
-  /** Empty when unknown. */
+  /** Returns a member's client address, or '' if it is unknown. */
   readonly clientAddressOf: (id: MemberId) => string
 }
 
@@ -84,7 +84,7 @@ export class PeerClient {
   }
 }
 
-/** MALFORMED would be a refusal, but the call has run. */
+/** Decodes a response. A malformed one throws OUTCOME_UNKNOWN, because MALFORMED would imply that the call had no effect. */
 function decode(from: MemberId, bytes: Uint8Array): ServerResponse {
   try {
     return decodeResponse(bytes)

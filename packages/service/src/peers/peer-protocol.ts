@@ -33,7 +33,7 @@ export const encodePeerRequest = (request: PeerRequest, principal: Principal): U
   return writer.take()
 }
 
-/** Answers the calls of other members. */
+/** Registers the handler for service calls from other members. */
 export const servePeers = (replica: Pick<Replica, 'handlePeerCalls'>, handlerFor: (principal: Principal) => RequestHandler): Disposable =>
   replica.handlePeerCalls(PEER_METHOD, async (bytes) => {
     const reader = new ByteReader(bytes, 'service call')

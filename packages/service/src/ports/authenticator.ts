@@ -1,6 +1,6 @@
 import { type Credentials, type Guard, refusalError } from '@balsa/kv'
 
-/** Establishes who a client is. What that user may do is decided by the replicated state. */
+/** Establishes who a client is. The replicated state decides what that user may do. */
 export interface Authenticator {
   /**
    * Resolves to a token, which is empty while authentication is disabled. The user '' is another member. `from` is the client's

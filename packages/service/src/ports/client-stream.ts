@@ -1,7 +1,7 @@
 import type { Connection, ConnectionHandlers } from '@balsa/raft'
 import type { Pausable } from '../flow/read-throttle.js'
 
-/** The server's end of a client connection. `close` sends what is buffered first. */
+/** The server's end of a client connection. `close` flushes the buffered output before closing. */
 export interface ClientStream extends Connection, Pausable {
   /** Closes at once and discards buffered output. Default: `close`. */
   destroy?(): void
@@ -10,6 +10,6 @@ export interface ClientStream extends Connection, Pausable {
 export interface ClientStreamHandlers extends ConnectionHandlers {
   /** Called when the buffered output has been sent. */
   onDrain(): void
-  /** The client has closed its side. Requests that it sent are still answered. */
+  /** Called when the client half-closes the connection. Requests that it has already sent still get responses. */
   onEnd(): void
 }

@@ -2,7 +2,7 @@ import type { ErrorFamily } from '@balsa/raft'
 
 export const REQUEST_TYPES = ['get', 'getStale', 'range', 'lease', 'leases', 'txn', 'write', 'session', 'status', 'admin'] as const
 export type RequestKind = (typeof REQUEST_TYPES)[number]
-/** How a request ended: with an answer, or with an error of this family. */
+/** How a request ended: `ok`, or the family of its error. */
 export const OUTCOMES = ['ok', 'refused', 'unknown', 'fatal'] as const satisfies readonly ('ok' | ErrorFamily)[]
 export type Outcome = (typeof OUTCOMES)[number]
 
@@ -33,7 +33,7 @@ export interface ServiceMetrics {
   /** Client writes of every protocol that this member proposed or forwarded. */
   readonly proposals: Counter<{ readonly outcome: Outcome }>
   readonly commitLatency: Histogram
-  /** This and the following ones cover the native protocol. */
+  /** Requests over the native protocol. The metrics below also cover only that protocol. */
   readonly requests: Counter<{ readonly type: RequestKind; readonly outcome: Outcome }>
   readonly requestDuration: Histogram
   readonly clientBytesReceived: Counter

@@ -8,7 +8,7 @@ export class DirectStore implements MemberStore {
   readonly memberId = 2
   readonly machine = new KvStateMachine()
   readonly watches = this.machine.watches
-  /** Commands that are committed elsewhere. The next linearizable read applies them. */
+  /** Commands that are committed but not yet applied on this member. The next linearizable read applies them. */
   late: ClientCommand[] = []
   readonly term = (): number => 1
   readonly revision = (): number => this.machine.revision

@@ -60,7 +60,7 @@ it('honours a permission granted through another member, except in stale reads',
   await expect(get('linearizable')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
 })
 
-it("runs a member's command with its named user's permissions, and lets only members name a user", async () => {
+it("runs a member's command with the permissions of the user that it names, and ignores a user named by a client", async () => {
   const members = new GuardedStore({ store, guard: store.machine.guard, principal: '' })
   const put = { type: 'put', stamp: null, key: Buffer.from('secret'), value: NONE } as const
   expect(await members.execute({ ...put, user: 'ann' }, call)).toMatchObject({ code: 'PERMISSION_DENIED' })

@@ -22,7 +22,7 @@ export interface GuardedStoreOptions {
   readonly store: MemberStore
   readonly guard: Guard
   readonly principal: Principal
-  /** Default: only the limits of the data model. */
+  /** The request limits to enforce. Default: only the limits of the data model. */
   readonly limits?: RequestLimits | undefined
 }
 
@@ -46,7 +46,7 @@ class Authentication {
   }
 
   get #holds(): boolean {
-    // Anonymous clients have no credentials. A member authenticates per connection, and that connection is closed instead.
+    // Anonymous clients have no credentials to invalidate. For a member, an authentication change closes its connection instead.
     if (this.#principal === null || this.#principal === '') return true
     return this.#presentRevision === this.#passwordRevision && bytesEqual(this.#guard.state.secret, this.#secret)
   }
@@ -56,7 +56,7 @@ class Authentication {
   }
 }
 
-/** The store as one principal may use it: checks request limits and permissions. */
+/** Wraps the store for one principal, and checks request limits and that principal's permissions. */
 export class GuardedStore implements MemberStore {
   readonly clusterId: number
   readonly memberId: number
@@ -99,8 +99,8 @@ export class GuardedStore implements MemberStore {
   }
 
   /**
-   * Checks permissions before the read, to save work, and after it, because this member may only then have applied a revocation.
-   * Before denying, it catches up as far as the read would, in case of a recent grant.
+   * Checks permissions before the read, to save work, and again after it, because the read may have applied a revocation. Before denying a
+   * read, it catches up as far as the read would, in case the permission was granted recently.
    */
   async readWithAge<Query extends KvQuery>(query: Query, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Query>>> {
     const rule = (authorizer: Authorizer, principal: Principal): RefusalCode | null => authorizer.ofQuery(principal, query)
@@ -120,7 +120,7 @@ export class GuardedStore implements MemberStore {
     if (!this.#guard.authorizer.enabled) return this.#store.execute(command, options)
     const refusal = this.#authentication.refusalBy((authorizer, principal) => authorizer.ofUser(principal))
     if (this.#principal === null || refusal !== null) return Promise.reject(refusalError(refusal ?? 'UNAUTHENTICATED'))
-    // A member that acts for a user must keep that name, or the command would have every right.
+    // When a member acts for a user, keep that user's name. Otherwise the command would run with unrestricted permissions.
     const user = this.#principal === '' ? (command.user ?? '') : this.#principal
     return this.#store.execute({ ...command, user }, { ...options, encoded: undefined })
   }
@@ -155,7 +155,7 @@ class GuardedWatches implements Watches {
     const refusalNow = (): RefusalCode | null =>
       this.#authentication.refusalBy((authorizer, principal) => authorizer.ofWatch(principal, request))
     let refusal = refusalNow()
-    // Even without events, the position of a watcher tells when keys of its range were written.
+    // Open no real watcher for a refused watch: even without events, its position would reveal when keys in its range were written.
     if (refusal !== null) return refusedWatcher(refusal)
     const inner = this.#watches.open(request, onReady)
     const close = (): void => {

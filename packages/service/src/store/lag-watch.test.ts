@@ -33,7 +33,7 @@ it.each([
   ['follower', 0],
   ['follower', 200],
   ['leader', 200],
-] as const)('a watch leaves a %s whose disk hangs, with writes every %i ms', async (role, pauseMs) => {
+] as const)('moves a watch off a %s whose disk hangs, with writes every %i ms', async (role, pauseMs) => {
   const { cluster, member, writer, write } = await watchingAt(role)
   const unhealthy = async () => (await cluster.run(writer.admin.members())).members.filter(({ healthy }) => !healthy)
   const release = holdSyncs(member)
@@ -47,7 +47,7 @@ it.each([
   expect([member.service.readiness.ready, await unhealthy()]).toEqual([true, []])
 })
 
-it('a watch leaves a follower that gets heartbeats but no entries', async () => {
+it('moves a watch off a follower that gets heartbeats but no entries', async () => {
   const { cluster, member, write } = await watchingAt('follower')
   cluster.network.addFilter(({ to, lane }) => to !== member.replica.id || lane === 'control')
   expect(await write(3, 100)).toBeLessThan(6200)
@@ -56,7 +56,7 @@ it('a watch leaves a follower that gets heartbeats but no entries', async () => 
 it.each([
   [250, 2],
   [10_000, 0],
-])('with an election timeout of %i ms, a state 6 s old is reported %i times in three checks', async (electionTimeoutMs, expected) => {
+])('with an election timeout of %i ms, reports a 6 s lag %i times in three checks', async (electionTimeoutMs, expected) => {
   const clock = new ManualClock()
   let reports = 0
   const watch = new LagWatch({ id: asMemberId(1), leaderId: asMemberId(2), ageMs: 6000 }, clock, electionTimeoutMs)

@@ -2,23 +2,23 @@ import { BalsaError, type Clock, type Replica, type Timer } from '@balsa/raft'
 import { sweepEvery } from '../flow/sweeper.js'
 
 const CHECK_MS = 1000
-/** For causes other than a stalled disk, such as a slow link or a state transfer. */
+/** The lag at which a member counts as behind, for example on a slow link. A stalled disk is reported separately. */
 const MAX_LAG_MS = 4000
 
 export type LaggingReplica = Pick<Replica, 'id' | 'leaderId'> & Partial<Pick<Replica, 'stall' | 'ageMs'>>
 
-/** Tells watches and lock waiters, which have no deadline, that the cluster advances without this member. */
+/** Notifies watches and lock waiters, which have no deadline, when this member has fallen behind the cluster. */
 export class LagWatch {
   readonly #replica: LaggingReplica
   readonly #clock: Clock
   readonly #maxLagMs: number
   readonly #listeners = new Set<(error: BalsaError) => void>()
-  /** Runs only while there are listeners. */
+  /** The timer of the periodic check. It runs only while there are listeners. */
   #timer: Timer | null = null
   #wasLagging = false
 
   constructor(replica: LaggingReplica, clock: Clock, electionTimeoutMs = 0) {
-    // A healthy follower's state is up to three heartbeat intervals old.
+    // Scale the limit with the election timeout, because a healthy follower's state is up to three heartbeat intervals old.
     this.#maxLagMs = Math.max(MAX_LAG_MS, 2 * electionTimeoutMs)
     this.#replica = replica
     this.#clock = clock
@@ -39,7 +39,7 @@ export class LagWatch {
   #check(): void {
     const { id, leaderId, stall, ageMs = 0 } = this.#replica
     const isLagging = leaderId !== null && leaderId !== id && ageMs > this.#maxLagMs && ageMs < Infinity
-    // After a pause or an election the state looks old for a few heartbeats, so one observation is not enough.
+    // Require two lagging checks in a row, because the state looks old for a few heartbeats after a pause or an election.
     const error = stall?.refusal ?? (isLagging && this.#wasLagging ? laggingError(ageMs) : null)
     this.#wasLagging = isLagging
     if (error !== null) for (const listener of [...this.#listeners]) listener(error)

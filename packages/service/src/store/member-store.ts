@@ -7,7 +7,7 @@ export interface StoreCallOptions {
 }
 
 export interface RoutedCallOptions extends StoreCallOptions {
-  /** False makes one attempt on this member, which a follower refuses with NOT_LEADER. Default true. */
+  /** Whether to forward to the leader (default true). If false, this member tries once, and a follower refuses with NOT_LEADER. */
   readonly forward?: boolean
 }
 
@@ -16,7 +16,7 @@ export interface WriteOptions extends RoutedCallOptions {
   readonly encoded?: Uint8Array | undefined
 }
 
-/** A command with the authenticated user that it runs as; '' is the member itself. */
+/** A command, including the authenticated user that it runs as. The user '' is the member itself. */
 export type ClientCommand = Command
 
 export interface ReadOptions extends StoreCallOptions, ReadMode {
@@ -24,9 +24,9 @@ export interface ReadOptions extends StoreCallOptions, ReadMode {
   readonly patient?: boolean
 }
 
-/** The store as every protocol adapter sees it. All promises reject with BalsaError. */
+/** The store interface that every protocol adapter uses. All promises reject with BalsaError. */
 export interface MemberStore {
-  /** Below 2^53. */
+  /** The cluster id, below 2^53. */
   readonly clusterId: number
   readonly memberId: number
   /** This member's current term. */
@@ -34,25 +34,25 @@ export interface MemberStore {
   /** The revision that this member has applied. */
   revision(): number
   /**
-   * Resolves to the answer and the greatest possible age of the state (Infinity if unknown). Values in the answer must not be
-   * modified. A range at a revision that cannot be read resolves with a `refusal`.
-   * Refused: NO_LEADER, NOT_LEADER (leadership changed), OVERLOADED, DEADLINE, STOPPED; UNAVAILABLE for a stale read while a
-   * snapshot is being installed.
+   * Runs a query, and resolves to its result and an upper bound on the state's age (Infinity if unknown). Do not modify values in the
+   * result. A range at an unreadable revision resolves with a `refusal`.
+   * May be refused with NO_LEADER, NOT_LEADER (leadership changed), OVERLOADED, DEADLINE or STOPPED, and a stale read with UNAVAILABLE
+   * while a snapshot is being installed.
    */
   readWithAge<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>>
   /**
-   * Replicates a command from any member, and resolves once this member has applied it. A refusal by the state machine is a
-   * result of type 'refused'. A command without a request id runs at most once.
-   * Refused: TOO_LARGE, OVERLOADED, NO_LEADER, UNAVAILABLE, DEADLINE, STOPPED. Unknown: OUTCOME_UNKNOWN, LEADERSHIP_LOST.
+   * Replicates a command from any member, and resolves once this member has applied it. A refusal by the state machine is a result of type
+   * 'refused'. A command without a request id runs at most once. May be refused with TOO_LARGE, OVERLOADED, NO_LEADER, UNAVAILABLE,
+   * DEADLINE or STOPPED. After OUTCOME_UNKNOWN or LEADERSHIP_LOST the command may have been applied.
    */
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult>
   /**
-   * Returns null if this member may serve reads, or else a promise to wait for. After a restart, it must first catch up with any state that
-   * it may have served before. Only a stale read of `stats` does not wait. Refused: TOO_STALE, STOPPED.
+   * Returns null if this member may serve reads, or else a promise to wait for, which may reject with TOO_STALE or STOPPED. A restarted
+   * member must first catch up with any state that it served before. All reads wait for that, except stale reads of `stats`.
    */
   whenRecovered?(options: StoreCallOptions): Promise<void> | null
   readonly watches: Watches
-  /** Calls `listener` once a second while the cluster advances without this member. Returns the function that unsubscribes. */
+  /** Calls `listener` once a second while this member lags behind the cluster. Returns a function that unsubscribes. */
   onBehind?(listener: (error: BalsaError) => void): () => void
   status(): MemberStatus
 }

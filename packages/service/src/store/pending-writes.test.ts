@@ -10,7 +10,7 @@ it.each([
   ['leader', 3000],
   ['follower', 3000],
   ['all', 8000],
-])('1,000 puts stay 1,000 entries when fsync stalls (%s, %i ms)', async (role, stallMs) => {
+])('adds no duplicate log entries for 1,000 puts while fsync stalls (%s, %i ms)', async (role, stallMs) => {
   const cluster = await ServiceCluster.start()
   const { client, sent } = countedClient(cluster, cluster.withRole('follower'))
   const putAll = async () => {
@@ -23,11 +23,11 @@ it.each([
   cluster.clock.setTimer(stallMs, holdSyncs(...cluster.members.filter(({ replica }) => role === 'all' || replica.role === role)))
   const used = await putAll()
   expect(used.entries).toBeLessThan(1010)
-  // A member ends each request after five seconds, and the client then sends it again.
+  // A member times out each request after five seconds, so allow one resend per five seconds of stall.
   expect(used.bytes).toBeLessThan(1.1 * needed.bytes * Math.ceil(stallMs / 5000))
 })
 
-it('shares a proposal only among equal commands, each with its own deadline', async () => {
+it("shares a proposal only among identical commands, and keeps each caller's own deadline", async () => {
   const clock = new ManualClock()
   const writes = new PendingWrites<number>(clock)
   let proposals = 0

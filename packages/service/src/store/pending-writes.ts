@@ -1,11 +1,11 @@
 /**
- * The session writes that this member has proposed and not yet applied. A client's retry waits for the first proposal instead of adding
- * a log entry. The session table would discard the duplicate too, but only after every member had written it to its slow disk.
+ * Tracks the session writes that this member has proposed and not yet applied. A client's retry waits for the first proposal instead of
+ * adding a log entry. The session table would discard the duplicate too, but only after every member had written it to disk.
  */
 import { bytesEqual, type WriteStamp } from '@balsa/kv'
 import { BalsaError, type Clock, NumberMap, type Timer } from '@balsa/raft'
 
-/** One scan expires all callers that are due, so deadlines may be this late. */
+/** The minimum interval between scans for expired callers. A deadline may fire this much late. */
 const SCAN_INTERVAL_MS = 50
 
 interface Caller<Result> {
@@ -21,7 +21,7 @@ interface PendingWrite<Result> {
 
 export class PendingWrites<Result> {
   readonly #clock: Clock
-  /** By session, then by sequence number. */
+  /** The pending writes, by session id and then by sequence number. */
   readonly #sessions = new NumberMap<NumberMap<PendingWrite<Result>>>()
   #timer: Timer | null = null
   #timerAtMs = Infinity
@@ -36,12 +36,12 @@ export class PendingWrites<Result> {
   }
 
   /**
-   * Calls `propose` unless the same write is pending. A shared proposal gets no deadline, so that it is still known when its caller has
-   * timed out and retries.
+   * Calls `propose`, or joins the pending proposal of the same write. The proposal itself gets no deadline, so that it is still pending
+   * when its caller times out and retries.
    */
   run(stamp: WriteStamp, command: Uint8Array, untilMs: number, propose: (untilMs: number) => Promise<Result>): Promise<Result> {
     const pending = this.#sessions.get(stamp.session)?.get(stamp.sequence)
-    // The bytes include the user, who must not get the result of another user's write.
+    // Join a pending proposal only if the bytes match. They include the user, who must not get the result of another user's write.
     if (untilMs <= this.#clock.now() || (pending !== undefined && !bytesEqual(pending.command, command))) return propose(untilMs)
     return new Promise((resolve, reject) => {
       const caller = { untilMs, resolve, reject }

@@ -5,7 +5,7 @@ import { ServiceCluster } from '../service-cluster.test-support.js'
 import type { ReadOptions } from './member-store.js'
 import { ReadClock } from './read-clock.js'
 
-/** Nothing logs the time unless a read does, as when the leader's event loop was blocked. */
+/** Starts a cluster in which only reads advance the logged time, as happens when the leader's event loop is blocked. */
 async function idleCluster(role: 'leader' | 'follower', version = 4) {
   const cluster = await ServiceCluster.start([version, version, version], [0, 0, 0])
   const member = cluster.withRole(role)
@@ -22,7 +22,7 @@ async function listed(store: Store, revision = 0): Promise<string[]> {
   return values
 }
 
-describe('a read that starts after the TTL, before the log has that time', () => {
+describe("a read after a key's TTL has passed, when no log entry has recorded that time yet", () => {
   const shapes: [string, (store: Store) => Promise<unknown>, unknown][] = [
     ['get', (store) => store.get('b/code'), null],
     ['getMany', async (store) => (await store.getMany(['b/code', 'b/kept'])).map((entry) => entry?.text()), [undefined, 'kept']],
@@ -30,7 +30,7 @@ describe('a read that starts after the TTL, before the log has that time', () =>
     ['entries at the current revision', (store) => listed(store, 3), ['kept']],
   ]
 
-  it.each(shapes)('does not see the key: %s', async (_, read, expected) => {
+  it.each(shapes)('hides an expired key from %s', async (_, read, expected) => {
     for (const role of ['leader', 'follower'] as const) {
       const { cluster, store } = await idleCluster(role, role === 'leader' ? 4 : 3)
       expect(await cluster.run(store.get('b/code'))).not.toBeNull()
@@ -39,7 +39,7 @@ describe('a read that starts after the TTL, before the log has that time', () =>
     }
   })
 
-  it('shares its write with other reads, and needs none for other keys or long before the deadline', async () => {
+  it('shares one log entry among reads of an expired key, and writes none for other keys or early reads', async () => {
     const { cluster, store, entries } = await idleCluster('follower')
     await cluster.run(store.get('b/code'))
     const before = entries()
@@ -51,14 +51,14 @@ describe('a read that starts after the TTL, before the log has that time', () =>
     expect(entries()).toBe(before + 1)
   })
 
-  it('lags by no more than its bound if it is stale', async () => {
+  it('lets a stale read see an expired key only within maxStaleMs', async () => {
     const { cluster, store } = await idleCluster('follower')
     const isSeen = async (maxStaleMs: number) => (await cluster.run(store.get('b/code', { consistency: 'stale', maxStaleMs }))) !== null
     await cluster.clock.advanceAsync(2000)
     expect([await isSeen(5000), await isSeen(500), await isSeen(5000)]).toEqual([true, false, false])
   })
 
-  it('leaves the key gone for the next leader', async () => {
+  it('keeps a key expired under the next leader once a read has seen it expire', async () => {
     const { cluster, member, store } = await idleCluster('leader')
     await cluster.clock.advanceAsync(1000)
     expect(await cluster.run(store.get('b/code'))).toBeNull()
@@ -70,7 +70,7 @@ describe('a read that starts after the TTL, before the log has that time', () =>
   })
 })
 
-it('reads do not wait for a backlog to be deleted', async () => {
+it('serves reads without waiting for a backlog of expired keys to be deleted', async () => {
   const cluster = await ServiceCluster.start([4, 4, 4], [0, 0, 0])
   const member = cluster.withRole('follower')
   const store = cluster.storeOn(member)
@@ -98,11 +98,11 @@ describe('when the time cannot be logged', () => {
     return clock.settled(reading)
   }
 
-  it("a full disk leaves the decision to this member's clock", async () => {
+  it("decides expiry by this member's clock if a full disk prevents logging the time", async () => {
     expect(await isSeen(new BalsaError('NO_SPACE', 'scripted'))).toBe(false)
   })
 
-  it('the read is refused otherwise', async () => {
+  it('refuses the read if logging the time fails for any reason other than a full disk', async () => {
     await expect(isSeen(new BalsaError('OVERLOADED', 'scripted'))).rejects.toMatchObject({ code: 'OVERLOADED' })
     await expect(isSeen(new BalsaError('OUTCOME_UNKNOWN', 'scripted'))).rejects.toMatchObject({ code: 'DEADLINE' })
     await expect(isSeen('hangs')).rejects.toMatchObject({ code: 'DEADLINE' })

@@ -1,7 +1,7 @@
 /**
- * Makes sure that a read sees the time at which it started. The state machine hides the keys that have expired by the time of the last log
- * entry (kv/mvcc/expiry.ts). If a key of the read may have expired since, this member writes an empty command and reads again. Hiding the
- * key by a local clock instead would let it return, on another member or after a renewal that is still on its way.
+ * Ensures that a read sees no key that expired before the read started. The state machine hides keys that expired by the time of the last
+ * log entry (kv/mvcc/expiry.ts). If a requested key may have expired since, this member writes an empty command and reads again. Hiding the
+ * key by the local clock instead could make it reappear, on another member or after a renewal that is still in flight.
  */
 import type { GetQuery, KvStateMachine } from '@balsa/kv'
 import { BalsaError, type Clock, retryCall } from '@balsa/raft'
@@ -13,7 +13,7 @@ type Machine = Partial<Pick<KvStateMachine, 'timeMs' | 'timeSeenAtMs'>>
 /** How much faster the leader's clock may run than this member's. Too high a value costs only an occasional empty command. */
 const MAX_CLOCK_RATIO = 1.25
 const WRITE_TIMEOUT_MS = 5000
-/** A stale read must not wait long for the cluster. */
+/** The maximum time that a stale read waits for the cluster to log the time. */
 const STALE_WAIT_MS = 1000
 const EMPTY_COMMAND = { type: 'txn', stamp: null, user: '', txn: { compares: [], success: [], failure: [] } } as const
 
@@ -28,7 +28,7 @@ export class ReadClock {
   readonly #store: Pick<MemberStore, 'execute'>
   readonly #machine: Machine
   readonly #clock: Clock
-  /** At the local time `sentMs`, cluster time was at most `timeMs`. From the last empty command that this member has applied. */
+  /** At local time `sentMs`, cluster time was at most `timeMs`. Taken from the last empty command that this member applied. */
   #bound = { sentMs: Number.NEGATIVE_INFINITY, timeMs: 0 }
   #writing: Promise<void> | null = null
 
@@ -38,12 +38,12 @@ export class ReadClock {
     this.#clock = clock
   }
 
-  /** Calls `read` with the time for its query, and once more if the log has to catch up with that time first. */
+  /** Calls `read` with the cluster time at its start. If a key may have expired, logs the time and calls `read` again. */
   read<Answer>(options: ReadOptions, read: (time?: ReadTime) => Promise<Answer>): Promise<Answer> {
     const { consistency, maxStaleMs = Number.POSITIVE_INFINITY } = options
     if (consistency === 'stale' && maxStaleMs === Number.POSITIVE_INFINITY) return read()
     const nowMs = this.#clock.now()
-    // The upper bound is unknown until this member has written, which a stale read should not need.
+    // A stale read uses an estimate, because the upper bound is unknown until this member has written a command.
     const startMs = consistency === 'stale' ? this.#estimateAt(nowMs - maxStaleMs) : this.#boundAt(nowMs)
     return read({ startMs, onUndecided: abandonRead }).catch((error: unknown) => {
       if (error !== UNDECIDED) throw error
@@ -51,7 +51,7 @@ export class ReadClock {
     })
   }
 
-  /** Cluster time runs no faster than the leader's clock, and stands still between leaders. */
+  /** Returns an upper bound on cluster time at `localMs`. Cluster time follows the leader's clock, and stops between leaders. */
   #boundAt(localMs: number): number {
     return this.#bound.timeMs + 1 + (localMs - this.#bound.sentMs) * MAX_CLOCK_RATIO
   }
@@ -70,14 +70,14 @@ export class ReadClock {
       if (!(cause instanceof BalsaError) || cause.family === 'fatal') throw cause
       const message = `cannot tell whether a key of this read has expired: ${cause.message}`
       if (isStale) throw new BalsaError('TOO_STALE', message, { cause, hint: 'Raise maxStaleMs, or read from another member.' })
-      // A cluster with a full disk still serves reads, and has only this member's clock for them.
+      // A full disk cannot log the time but must still serve reads, so fall back to this member's clock.
       if (cause.code === 'NO_SPACE') return read({ startMs: this.#estimateAt(localMs), onUndecided: () => undefined })
       throw cause.family === 'refused' ? cause : new BalsaError('DEADLINE', message, { cause })
     }
     return read()
   }
 
-  /** Resolves when this member has applied a command that it sent at `localMs` or later. Waiting reads share the commands. */
+  /** Resolves when this member has applied a command that it sent at `localMs` or later. Concurrent reads share one command. */
   async #logTimeAfter(localMs: number, untilMs: number): Promise<void> {
     while (this.#bound.sentMs < localMs) {
       const writing = (this.#writing ??= this.#write().finally(() => (this.#writing = null)))

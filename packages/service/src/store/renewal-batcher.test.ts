@@ -4,7 +4,7 @@ import { ServiceCluster } from '../service-cluster.test-support.js'
 import type { ClientCommand } from './member-store.js'
 import { RenewalBatcher } from './renewal-batcher.js'
 
-it('renewals need less than a third of the fsyncs and messages of as many puts', async () => {
+it('batches lease renewals into less than a third of the fsyncs and messages of as many puts', async () => {
   const cluster = await ServiceCluster.start()
   const { store } = cluster.withRole('follower').service
   await cluster.run(store.execute({ type: 'leaseGrant', stamp: null, lease: 1n, ttlMs: 5000 }, cluster.deadline))
@@ -27,7 +27,7 @@ it('renewals need less than a third of the fsyncs and messages of as many puts',
   expect(renewals.messages).toBeLessThan(puts.messages / 3)
 })
 
-it('does not delay a single renewal, and waits 20 ms at most for a stuck one', async () => {
+it('does not delay a single renewal, and waits at most 20 ms behind a stuck renewal', async () => {
   const clock = new ManualClock(0)
   const batcher = new RenewalBatcher(clock)
   await expect(batcher.run(() => Promise.reject(new Error('refused')))).rejects.toThrow('refused')

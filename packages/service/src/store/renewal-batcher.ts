@@ -1,6 +1,6 @@
 /**
  * Group commit for lease renewals. Their cost lies in the messages and fsyncs of each replication round, and a few milliseconds do not
- * matter to a lease. So a member keeps one batch in flight and collects the next meanwhile. A single renewal never waits.
+ * matter to a lease. So a member keeps one batch in flight and collects the next batch meanwhile. A lone renewal is not delayed.
  */
 import type { Clock, Timer } from '@balsa/raft'
 

@@ -92,7 +92,7 @@ describe('ReplicaStore over a scripted replica', () => {
     return settled
   }
 
-  it('limits how many large writes it relays at once, and lets small ones pass', async () => {
+  it('limits how many large writes it relays at once, and does not limit small writes', async () => {
     const answers: ((result: CommandResult) => void)[] = []
     const follower = store({ peers: { write: () => new Promise((resolve) => answers.push(resolve)) } })
     const costly = () => follower.execute({ type: 'leaseRevoke', stamp: null, lease: 1n }, { untilMs: 2000 })
@@ -120,7 +120,7 @@ describe('ReplicaStore over a scripted replica', () => {
     expect([asked, proposed]).toEqual([['replica'], ['refused']])
   })
 
-  it('catches up with a relayed write before it resolves', async () => {
+  it('catches up with a relayed write before resolving it', async () => {
     outcomes = [{ type: 'deleted', revision: 7, previous: null }]
     await execute()
     expect(asked).toEqual(['member 2', 'stats'])

@@ -39,10 +39,10 @@ export interface ReplicaStoreOptions {
 }
 
 const RETRY_DELAY_MS = 20
-/** Large writes wait at the leader and occupy request slots of the connection. Half of the slots stay free for lease renewals. */
+/** The maximum large writes relayed at once. They queue at the leader, so half of the request slots are kept for lease renewals. */
 const MAX_LARGE_RELAYED = 2048
 
-/** Refusals that clear up by themselves, so that a retry is safe and useful. */
+/** Transient refusals, after which a retry is safe and may succeed. */
 export const TRANSIENT: ReadonlySet<string> = new Set(['NOT_LEADER', 'NO_LEADER', 'TRANSFER_IN_PROGRESS', 'UNAVAILABLE', 'SUPERSEDED'])
 
 /** Reads from the replica, and routes writes to the log. It does not authorize: see GuardedStore. */
@@ -105,7 +105,7 @@ export class ReplicaStore implements MemberStore {
 
   #read<Q extends KvQuery>(query: Q, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Q>>> {
     if (options.consistency === 'stale' && query.type === 'stats') {
-      // Status calls and liveness probes must work without a quorum.
+      // Serve a stale `stats` read even during recovery, because status calls and liveness probes must work without a quorum.
       const diagnostic = { ...options, [DURING_RECOVERY]: true }
       return this.#readReplica(query, diagnostic)
     }
@@ -121,7 +121,7 @@ export class ReplicaStore implements MemberStore {
     return answer as Promise<AgedAnswer<AnswerOf<Q>>>
   }
 
-  /** See `DowntimeCounter.hold`. After a start, this member knows whether expiring keys exist only once it has caught up. */
+  /** Returns a promise if a read must wait for downtime to be counted. After startup it first catches up, to learn whether keys expire. */
   #holdRead(options: ReadOptions): Promise<unknown> | null {
     const { downtime = null, replica } = this.#options
     if (downtime === null) return null
@@ -162,7 +162,7 @@ export class ReplicaStore implements MemberStore {
     return this.#attempt(command, encoded, options)
   }
 
-  /** Adds only one promise to the replica's own: thousands of writes wait at a time, and the garbage collector copies what they hold. */
+  /** Sends the write, and retries transient refusals. It avoids extra promises, because thousands of pending writes burden the GC. */
   #attempt(command: ClientCommand, encoded: Uint8Array, options: WriteOptions): Promise<CommandResult> {
     const { clock, metrics, replica, downtime } = this.#options
     const isRedirected = options.forward === false && replica.leaderId !== replica.id
@@ -192,19 +192,19 @@ export class ReplicaStore implements MemberStore {
     return admission.propose(encoded, { untilMs, forward }, command)
   }
 
-  /** Has the leader run the write and return the result. For a witness, which applies nothing, and for a 0.1.0 leader. */
+  /** Sends the write to the leader and returns the leader's result. Used on a witness, which applies nothing, and with a 0.1.0 leader. */
   async #relay(leaderId: MemberId, command: ClientCommand, encoded: Uint8Array, untilMs: number): Promise<{ result: CommandResult }> {
     const { admission, peers, replica } = this.#options
     const slots = admission.isCheap(command) ? 0 : 1
     if (this.#largeRelayed + slots > MAX_LARGE_RELAYED) throw overloaded()
     this.#largeRelayed += slots
     const result = await peers.write(leaderId, encoded, { untilMs }).finally(() => (this.#largeRelayed -= slots))
-    // The caller's next local read must see the write. If catching up fails, the write has succeeded all the same.
+    // Catch up, so that the caller's next local read sees the write. Ignore a failure, because the write has already succeeded.
     if (!isVisibleAt(this.revision(), result)) await replica.readWithAge({ type: 'stats' }, { untilMs }).catch(() => undefined)
     return { result }
   }
 
-  /** Rejects with DEADLINE when no time is left, and at once if the client should use another member. */
+  /** Waits before a retry. Rejects with DEADLINE if no time is left, and at once if this member's disk is stalled. */
   async #beforeRetry(reason: BalsaError, { untilMs }: StoreCallOptions): Promise<void> {
     const { replica, clock } = this.#options
     if (replica.stall?.refusal) throw replica.stall.refusal

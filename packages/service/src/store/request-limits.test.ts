@@ -10,7 +10,7 @@ const puts = (count: number): Txn => ({
 })
 
 describe('request limits', () => {
-  it('apply the defaults unless they are configured', () => {
+  it('applies the default request limits unless others are configured', () => {
     const codeOf = (count: number, overrides = {}) =>
       excessOf({ type: 'txn', stamp: null, txn: puts(count) }, { ...DEFAULT_REQUEST_LIMITS, ...overrides })?.code
     expect([codeOf(128), codeOf(129)]).toEqual([undefined, 'TOO_MANY_OPERATIONS'])

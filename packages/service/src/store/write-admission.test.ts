@@ -64,13 +64,13 @@ it('admits several medium-sized writes together', async () => {
   expect(log.size).toBe(5)
 })
 
-it('counts operations as keys', () => {
+it('counts each operation of a transaction as one key toward the in-flight limit', () => {
   const success = Array.from({ length: 128 }, (_, at) => ({ type: 'append', key: keyOf(at), value: keyOf(at) }) as const)
   for (let at = 0; at < 200; at++) void write(String(at), txnOf(success))
   expect(log.size).toBe(128)
 })
 
-it('counts the keys attached to a revoked lease', () => {
+it('counts the keys attached to a revoked lease toward the in-flight limit', () => {
   void write('long', deleting(5000))
   for (const lease of [2n, 1n]) void write(`lease ${lease}`, { type: 'leaseRevoke', stamp: null, lease })
   expect([...log.keys()]).toEqual(['long', 'lease 1'])
@@ -91,7 +91,7 @@ it('rejects a queued write that is close to its deadline', async () => {
   expect(await Promise.all(both)).toEqual(['applied', 'OVERLOADED'])
 })
 
-it('never proposes a rejected write, and counts a proposed one even after its caller times out', async () => {
+it('never proposes a rejected write, and keeps a proposed write in flight after its caller times out', async () => {
   const early = [write('a', deleting(5000)), write('b', deleting(5000))]
   void write('c', deleting(5000), 9000)
   await clock.advanceAsync(2000)

@@ -6,11 +6,11 @@ import { RenewalBatcher } from './renewal-batcher.js'
 
 /** A write that touches at most this many keys is proposed at once. That covers puts, conditional writes, locks and elections. */
 const FEW_KEYS = 32
-/** Larger writes wait while this many of their keys are proposed but not applied: about 100 ms of work. */
+/** Large writes wait while this many keys of earlier large writes are proposed but not applied: about 100 ms of work. */
 const MAX_KEYS_IN_FLIGHT = 16_384
-/** Counting takes time too. A write with more keys than this takes the whole allowance. */
+/** Counting stops at this many keys, because counting takes time too. A write with more keys counts as MAX_KEYS_IN_FLIGHT. */
 const MAX_COUNTED_KEYS = 4096
-/** The share of its timeout that a write may wait. Writes admitted at the last moment would all be applied and none answered. */
+/** The fraction of its timeout that a write may spend queued. A write admitted later would be applied after its caller timed out. */
 const WAITING_SHARE = 0.75
 const MAX_WAITING = 10_000
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
@@ -33,13 +33,13 @@ interface LargeWrite {
 }
 
 /**
- * Admission control for the writes that this member takes. A transaction of a few bytes can touch a million keys, and once it is
- * in the log every member must apply it before anything later, even if its client has left. Large writes therefore queue here,
- * where small ones overtake them: a lease renewal waits for at most one long command per member.
+ * Admission control for the writes that this member receives. A transaction of a few bytes can touch a million keys, and once it is in the
+ * log every member must apply it before any later entry, even if its client has left. Large writes therefore queue here, and small writes
+ * overtake them: a lease renewal waits for at most one long command per member.
  */
 export class WriteAdmission {
   readonly #options: WriteAdmissionOptions
-  /** The oldest first. */
+  /** The queued large writes, oldest first. */
   readonly #waiting = new Set<LargeWrite>()
   readonly #pending: PendingWrites<Proposed<CommandResult>>
   readonly #renewals: RenewalBatcher
@@ -52,7 +52,7 @@ export class WriteAdmission {
     this.#renewals = new RenewalBatcher(options.clock)
   }
 
-  /** As `Replica.propose`. `parsed` is the decoded command. Rejects with OVERLOADED if the write is not admitted in time. */
+  /** Like `Replica.propose`. `parsed` is the decoded command. Rejects with OVERLOADED if the write is not admitted in time. */
   propose(command: Uint8Array, options: RoutedCallOptions, parsed: Command): Promise<Proposed<CommandResult>> {
     if (parsed.type === 'leaseKeepAlive') return this.#renewals.run(() => this.#proposeOnce(command, options, parsed))
     const isAdmitted = this.isCheap(parsed) || this.#pending.has(stampOf(parsed), command)
@@ -66,12 +66,12 @@ export class WriteAdmission {
     return this.#pending.run(stamp, command, options.untilMs, (untilMs) => replica.propose(command, { ...options, untilMs }))
   }
 
-  /** Whether the write bypasses the queue. */
+  /** Whether the write touches few enough keys to bypass the queue. */
   isCheap(parsed: Command): boolean {
     try {
       return this.#options.machine.keysConcerned(parsed, FEW_KEYS) <= FEW_KEYS
     } catch {
-      // The store cannot be read. The write is counted again on admission, and then fails with that error.
+      // The store cannot be read. Queue the write: its keys are counted again on admission, which then reports the error.
       return false
     }
   }
@@ -111,9 +111,9 @@ export class WriteAdmission {
   async #counted({ command, parsed, untilMs, forward, reject }: LargeWrite): Promise<Proposed<CommandResult>> {
     const { machine, clock } = this.#options
     const counted = machine.keysConcerned(parsed, MAX_COUNTED_KEYS)
-    // The keys may be gone by now. The minimum keeps thousands of such writes from being counted in one go.
+    // Count at least FEW_KEYS, even if the keys are gone by now. Otherwise thousands of such writes could be admitted at once.
     const keys = counted > MAX_COUNTED_KEYS ? MAX_KEYS_IN_FLIGHT : Math.max(FEW_KEYS, counted)
-    // The replica gets no deadline: the write counts until it is applied or lost, even after its caller has timed out.
+    // Propose without a deadline: the write's keys stay in flight until it is applied or lost, even after its caller has timed out.
     const timer = clock.setTimer(Math.max(0, untilMs - clock.now()), () => reject(unknown()))
     this.#keysInFlight += keys
     try {
