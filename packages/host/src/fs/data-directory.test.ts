@@ -47,7 +47,7 @@ const killed = (child: ChildProcess): Promise<void> =>
   })
 
 describe('openDataDirectory', () => {
-  it('releases the lock only once', async () => {
+  it("does not release the next owner's lock when it is closed twice", async () => {
     const first = await openDataDirectory(root)
     await first.close()
     const second = await openDataDirectory(root)
@@ -56,7 +56,7 @@ describe('openDataDirectory', () => {
     await second.close()
   })
 
-  it('waits for a released lock that a child process still holds', async ({ skip }) => {
+  it('waits until a child process gives up a lock that its owner has already released', async ({ skip }) => {
     skip(process.platform !== 'linux', 'needs flock(1)')
     const child = spawn('flock', [root, 'cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
     children.push(child)
@@ -107,7 +107,7 @@ describe('openDataDirectory', () => {
     skip(process.platform !== 'linux', 'imitates Windows on Linux')
     pretendPlatform('win32')
     const listen = Reflect.get(Server.prototype, 'listen') as (options: object, done: unknown) => Server
-    // A socket file stands in for the pipe: both refuse a second listener.
+    // A Unix socket stands in for the named pipe, because both refuse a second listener.
     const spy = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server, { path }: { path: string }, done) {
       expect(path.startsWith('\\\\.\\pipe\\')).toBe(true)
       return listen.call(this, { path: join(root, path.slice(-16)) }, done)
@@ -184,7 +184,7 @@ describe('openDataDirectory', () => {
     }
   })
 
-  it('sees a claim with a longer process ID when its own path barely fits a socket address', async () => {
+  it('sees the lock of a process with a longer PID when the path barely fits a socket address', async () => {
     const own = process.pid
     const become = (value: number) => Object.defineProperty(process, 'pid', { value, configurable: true })
     try {

@@ -1,4 +1,3 @@
-/** A data directory is used by one process at a time: see `directory-lock.ts`. */
 import { resolve } from 'node:path'
 import { resolveDirectory, restrictAccess } from './directory-access.js'
 import { lockDirectory } from './directory-lock.js'
@@ -15,7 +14,7 @@ export interface DataDirectory {
 
 /** Options of {@link openDataDirectory}. */
 export interface DataDirectoryOptions {
-  /** Waits between two attempts when two processes start at the same moment. Default: setTimeout. For tests. */
+  /** For tests: waits between two attempts to take the lock. Default: setTimeout. */
   readonly pause?: (ms: number) => Promise<void>
   /** Receives warnings about permissions that could not be restricted. Default: `process.emitWarning`. */
   readonly onWarning?: ((message: string) => void) | undefined

@@ -16,7 +16,7 @@ async function warningsOf(path: string): Promise<string[]> {
   return warnings
 }
 
-/** A used data directory after Kubernetes has applied fsGroup. */
+/** Creates a data directory with the group-writable modes that Kubernetes' fsGroup leaves. */
 async function volume(): Promise<{ readonly root: string; readonly modes: () => number[] }> {
   const root = await newDirectory()
   const directories = ['.', 'tables', 'lost+found'].map((name) => join(root, name))
@@ -28,7 +28,7 @@ async function volume(): Promise<{ readonly root: string; readonly modes: () => 
   return { root, modes: () => [...directories, ...files].map(modeOf) }
 }
 
-it('makes its own directory and files private again', async ({ skip }) => {
+it("removes group access from the data directory and from Balsa's files", async ({ skip }) => {
   skip(IS_WINDOWS, NO_MODES)
   const { root, modes } = await volume()
   expect(await warningsOf(root)).toEqual([])
@@ -74,7 +74,7 @@ it.for([
   ['dangling', /symbolic link/],
   ['file', /not a directory/],
   ['file/data', /ENOTDIR|not a directory/],
-] as const)('refuses the path %s', async ([name, reason], { skip }) => {
+] as const)('refuses "%s", which cannot be a directory, and says why', async ([name, reason], { skip }) => {
   skip(IS_WINDOWS && name === 'dangling', NO_LINKS)
   const root = await newDirectory()
   if (name === 'dangling') fs.symlinkSync(join(root, 'unmounted'), join(root, 'dangling'))

@@ -22,7 +22,7 @@ const VOLUME_ENTRY =
 /** Whether file systems create this entry in the root of a volume. A directory with only such entries counts as empty. */
 export const isVolumeEntry = (name: string): boolean => VOLUME_ENTRY.test(name)
 
-/** Undefined on Windows, where access control lists apply and the reported owner and mode mean nothing. */
+/** Returns the effective user ID, or undefined on Windows, where ACLs apply and a file's owner and mode mean nothing. */
 const currentUser = (): number | undefined => (process.platform === 'win32' ? undefined : process.geteuid?.())
 
 const ownership = ({ uid, gid, mode }: Stats): string => `owner ${uid}, group ${gid}, mode ${(mode & 0o7777).toString(8).padStart(4, '0')}`
@@ -36,7 +36,7 @@ async function requirePermissions(path: string): Promise<void> {
     (access) => ![path, join(path, 'tables')].every((each) => process.permission.has(`fs.${access}`, each)),
   )
   if (missing.length > 0) {
-    // A plain path grants a directory's contents only if the directory exists when Node.js starts.
+    // Suggest `path/*`, because a plain path grants a directory's contents only if the directory exists when Node.js starts.
     throw notPermitted(
       `use the data directory ${path}`,
       missing.map((access) => `--allow-fs-${access}=${shellWord(join(path, '*'))}`).join(' '),
@@ -59,7 +59,7 @@ async function requirePermissions(path: string): Promise<void> {
   requireNetwork('listen on the socket that locks its data directory')
 }
 
-/** Windows reports a path below a file as missing. */
+/** Throws if an ancestor of `path` is a file. Windows reports such a path as merely missing. */
 async function requireNoFileAbove(path: string): Promise<void> {
   for (let above = dirname(path); above !== dirname(above); above = dirname(above)) {
     const stats = await fs.stat(above).catch(() => null)
@@ -98,7 +98,7 @@ export async function resolveDirectory(path: string, { create }: { readonly crea
   return target
 }
 
-/** Makes Balsa's files private and returns warnings about what remains open. The caller holds the directory lock. */
+/** Makes Balsa's files private, and returns warnings about what other users can still access. The caller holds the directory lock. */
 export async function restrictAccess(directory: string): Promise<string[]> {
   const user = currentUser()
   if (user === undefined) return []
@@ -127,11 +127,11 @@ export async function restrictAccess(directory: string): Promise<string[]> {
   return warnings
 }
 
-/** Root would add private files that the member's own user can no longer open. */
+/** Refuses to run as root on another user's data, because that user could not open the private files that root creates. */
 async function refuseRootOnUserData(directory: string): Promise<void> {
   const owner = (await fs.lstat(join(directory, 'identity')).catch(() => null))?.uid ?? 0
   if (owner === 0) return
-  // Some mounts (root squashing, desktop file sharing) report one owner for every file, including the lock just created.
+  // Allow mounts (root squashing, desktop file sharing) that report one owner for every file, even for our new lock.
   const lock = (await fs.readdir(directory)).find((name) => name.startsWith(`lock-${process.pid}-`))
   if (lock !== undefined && (await fs.lstat(join(directory, lock))).uid === owner) return
   throw unusable(
@@ -141,7 +141,7 @@ async function refuseRootOnUserData(directory: string): Promise<void> {
   )
 }
 
-/** Returns the paths that other users can still access. */
+/** Makes the entries private, recursively, and returns the paths that other users can still access. */
 async function restrictEntries(directory: string, names: readonly string[], user: number): Promise<string[]> {
   const exposed: string[] = []
   for (const name of names) {
@@ -157,7 +157,7 @@ async function restrictEntries(directory: string, names: readonly string[], user
   return exposed
 }
 
-/** Returns the resulting status: some file systems refuse or ignore chmod. */
+/** Removes group and other permissions, and returns the resulting stats, because some file systems refuse or ignore chmod. */
 async function restrict(path: string, stats: Stats, user: number): Promise<Stats> {
   if (stats.uid !== user || (stats.mode & OPEN_TO_OTHERS) === 0) return stats
   let handle: fs.FileHandle | undefined

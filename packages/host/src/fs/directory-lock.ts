@@ -1,13 +1,13 @@
 /**
  * Keeps a second process out of a data directory. The owner holds two locks:
  *
- * 1. The operating system's (`system-lock.ts`), where it can be had.
- * 2. The one that releases up to 0.3 use: a claim (`lock-claim.ts`), or on Windows a pipe named after the directory.
+ * 1. The operating system's lock (`system-lock.ts`), where one is available.
+ * 2. The lock of releases up to 0.3: a lock file called a claim (`lock-claim.ts`), or on Windows a pipe named after the directory.
  *
- * Claims alone also exclude each other. A process makes its own claim, then lists the others, and gives up if one is alive. Of two
- * processes, the one that lists later sees the other's claim (Dekker's argument). Dead claims are deleted; no name is ever reused. A claim
- * that is still being made can look dead, but its owner lists afterwards, and gives up when it finds the deleter's claim or misses its own.
- * Two that start at once may both give up, so each retries after a random pause.
+ * Claims also work without the first lock. A process creates its claim, then lists the others, and gives up if one has a live owner. Of
+ * two processes, the one that lists later sees the other's claim (Dekker's argument). Dead claims are deleted; no name is ever reused. A
+ * half-created claim can look dead and be deleted, but its owner lists afterwards, and gives up if it finds the deleter's claim or misses
+ * its own. Two processes that start at once may both give up, so each retries after a random pause.
  *
  * Not covered: two machines that share a directory over a network.
  */
@@ -30,7 +30,7 @@ export async function lockDirectory(directory: string, pause: (ms: number) => Pr
     try {
       const release = await (process.platform === 'win32' ? tryOnWindows(directory) : tryOnUnix(directory, pause, forkPauses))
       let released: Promise<void> | undefined
-      // A descriptor must not be closed twice: its number may belong to another file by then.
+      // Release only once, because a closed descriptor's number may already belong to another file.
       return () => (released ??= release())
     } catch (error) {
       if (!(error instanceof BalsaError)) throw lockFailure(directory, error)
@@ -40,7 +40,7 @@ export async function lockDirectory(directory: string, pause: (ms: number) => Pr
   }
 }
 
-/** Runs `next` with `release`'s resource held. Returns a function that frees both, in reverse order. */
+/** Acquires a second resource with `next`, and returns a function that frees both. Calls `release` if `next` fails. */
 async function holding(release: Release, next: () => Promise<Release>): Promise<Release> {
   try {
     return inSequence(await next(), release)
@@ -61,15 +61,15 @@ async function tryOnWindows(directory: string): Promise<Release> {
   })
 }
 
-/** Consumes `forkPauses`, which all attempts share. */
+/** Makes one attempt to take both locks. Each wait uses up an element of `forkPauses`, which all attempts share. */
 async function tryOnUnix(directory: string, pause: (ms: number) => Promise<void>, forkPauses: number[]): Promise<Release> {
   const claims = await Claims.in(directory)
   return holding(claims.close, async () => {
-    // Saves a process that waits for the directory from starting a helper at every attempt.
+    // Look for a live owner first, so that a waiting process does not start the lock helper at every attempt.
     for (const other of await claims.list()) if (await claims.accepts(other)) throw locked(directory, other)
     const own = newClaimName()
     let lock = await lockOnUnix(directory, claims.pathOf(own))
-    // A lock without a claim may have been released already.
+    // Retry a busy lock that has no claim file: it may be released already, and linger only in a forked child.
     while (lock.state === 'busy' && forkPauses.length > 0 && (await claims.list()).length === 0) {
       await lock.release()
       await pause(forkPauses.shift() ?? 0)

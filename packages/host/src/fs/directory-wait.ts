@@ -7,7 +7,7 @@ export interface DirectoryWait {
 }
 
 const RETRY_MS = 50
-/** A normal restart finishes sooner. */
+/** The wait after which a warning is logged. A normal restart frees the directory sooner. */
 const WARN_AFTER_MS = 5000
 
 /**

@@ -6,7 +6,7 @@ type Statfs = (path: string) => { readonly bavail: number; readonly blocks: numb
 export function freeDiskBytes(directory: string, statfs: Statfs = statfsSync): number | null {
   try {
     const { bavail, blocks, bsize } = statfs(directory)
-    // A file system without a fixed size, such as ramfs or many on FUSE, reports zeros. That does not mean that it is full.
+    // Zeros mean an unknown size, not a full disk: ramfs and many FUSE file systems have no fixed size.
     return blocks === 0 || bsize === 0 ? null : bavail * bsize
   } catch {
     return null

@@ -14,7 +14,6 @@ export interface FileCalls {
   open(path: string, flags: number, mode: number): Promise<number>
   close(descriptor: number): Promise<void>
   fstat(descriptor: number): Promise<FileStatus>
-  /** Resolves to the number of bytes read. */
   read(descriptor: number, into: Uint8Array, position: number): Promise<number>
   ftruncate(descriptor: number, size: number): Promise<void>
   fsync(descriptor: number): Promise<void>
@@ -53,7 +52,7 @@ export const POOL_CALLS: FileCalls = {
   unlink: promisify(fs.unlink),
 }
 
-/** For `--permission`, under which Node.js syncs a file only through the FileHandle that it was opened with. */
+/** Returns the calls to use under `--permission`, where Node.js can fsync a file only through its FileHandle. */
 export function handleCalls(): FileCalls {
   const handles = new Map<number, fs.promises.FileHandle>()
   const handleOf = (descriptor: number): fs.promises.FileHandle => {

@@ -12,6 +12,6 @@ it('reads the code of an error from another VM context', () => {
   expect(codeOf(foreign(28))).toBe(28)
 })
 
-it.each(['datasync', 'sync directory'])('ENOSPC from %s is not reported as a full disk, which would be retried', (operation) => {
+it.each(['datasync', 'sync directory'])('ENOSPC from %s becomes IO_ERROR, because callers would retry DISK_FULL', (operation) => {
   expect(fileError(operation, 'file', { code: 'ENOSPC' })).toMatchObject({ code: 'IO_ERROR', message: `${operation} file: ENOSPC` })
 })

@@ -38,7 +38,7 @@ describe('NodeFileSystem on its own threads conforms to FileSystem', () => {
     })
 })
 
-it('starts no thread unless a directory is open, and ends its threads with the last one', async () => {
+it('starts no thread unless a data directory is open, and stops its threads when the last one closes', async () => {
   const [threads, workers] = [new FileThreads(), watchWorkers()]
   await (await syncedFile(threads, await newDirectory())).close()
   expect(workers).toEqual([])
@@ -50,7 +50,7 @@ it('starts no thread unless a directory is open, and ends its threads with the l
   expect(new Set(workers.map(({ threadId }) => threadId))).toEqual(new Set([-1]))
 })
 
-it('leaves open files alone when its threads end', async () => {
+it('keeps files open when the file threads stop', async () => {
   const threads = new FileThreads()
   const release = threads.hold()
   await (await syncedFile(threads, await newDirectory())).close()
@@ -65,7 +65,7 @@ it('closes a file only after its queued calls, so that they cannot hit a reused 
   onTestFinished(threads.hold())
   const handle = await fileSystemOn({ calls: threads.calls }).open(join(directory, 'file'), 'create')
   handle.write(0, Buffer.from('abc'))
-  // The fsync starts the first thread, so all three wait.
+  // All three calls are queued, because the fsync has to start the first thread.
   const calls = Promise.allSettled([
     handle.datasync(),
     handle.read(0, 1).then((bytes) => Buffer.from(bytes).toString()),
@@ -92,7 +92,7 @@ it("uses Node's pool if no thread can start", async () => {
   expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('abc')
 })
 
-it('fails an fsync whose thread ends, instead of repeating it', async () => {
+it('rejects an fsync whose thread exits, instead of retrying it', async () => {
   const threads = new FileThreads(
     `const { parentPort, workerData } = require('node:worker_threads'); parentPort.postMessage(null); Atomics.wait(workerData, 0, 0)`,
   )

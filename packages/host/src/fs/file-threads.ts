@@ -10,11 +10,11 @@ import { Worker } from 'node:worker_threads'
 import { isRestricted } from '../runtime/permissions.js'
 import { type FileCalls, POOL_CALLS } from './file-calls.js'
 
-/** The size of Node's own pool. The log's fsync must not wait for those of a checkpoint. */
+/** The same size as Node's own pool. Several threads keep the log's fsync from waiting behind a checkpoint's fsyncs. */
 const MAX_THREADS = 4
 const GROW_AFTER_MS = 5
 
-/** No flags and no environment, so that the application's preloads do not run. */
+/** File threads inherit no flags or environment, so that the application's preloaded modules do not run in them. */
 const WORKER_OPTIONS = {
   eval: true,
   name: 'balsa-files',
@@ -23,7 +23,7 @@ const WORKER_OPTIONS = {
   resourceLimits: { maxYoungGenerationSizeMb: 1 },
 }
 
-/** A thread sleeps on the first number of a shared cell. The hot call, fdatasync, needs no message: the second number is its descriptor. */
+/** The requests in `cell[0]`, on which a thread sleeps. The frequent fdatasync needs no message: its descriptor is in `cell[1]`. */
 const Request = { none: 0, message: 1, fdatasync: 2 } as const
 
 const THREAD_SOURCE = `
@@ -77,12 +77,12 @@ export class FileThreads {
   #cannotStart = false
   #growth: ReturnType<typeof setTimeout> | null = null
 
-  /** `source` is for tests. */
+  /** Tests can replace the threads' code through `source`. */
   constructor(source = THREAD_SOURCE) {
     this.#source = source
   }
 
-  /** Allows threads until the returned function is called. */
+  /** Lets file threads run until the returned function is called. They stop when no holder is left. */
   hold(): () => Promise<void> {
     this.#holders++
     let isHeld = true
@@ -100,11 +100,11 @@ export class FileThreads {
         this.#call([name, ...args], () => Reflect.apply(POOL_CALLS[name], undefined, args) as Promise<never>)
     return {
       allowsBlockingSync: true,
-      // Never in a file thread: at its exit a worker closes every descriptor that it has opened and not closed itself, even if another
-      // thread has closed it and the number is in use again. `trackUnmanagedFds` cannot turn that off in a worker's worker.
+      // Never open a file in a file thread. On exit, a worker closes each descriptor that it opened and did not close itself, even if the
+      // number was reused after another thread closed it. `trackUnmanagedFds` cannot turn that off in a nested worker.
       open: async (path, flags, mode) => (this.#threads.size > 0 ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
       close: async (descriptor) => {
-        // A queued call could otherwise hit the next file that reuses this descriptor.
+        // Wait for pending calls, which could otherwise hit the next file that reuses this descriptor.
         await Promise.allSettled(this.#callsOn(descriptor))
         return this.#threads.size > 0 ? closeSync(descriptor) : POOL_CALLS.close(descriptor)
       },
@@ -171,7 +171,7 @@ export class FileThreads {
     try {
       const cell = new Int32Array(new SharedArrayBuffer(8))
       const options = { ...WORKER_OPTIONS, workerData: cell }
-      // For `new Worker(variable)`, Turbopack compiles every file in this folder as a possible worker.
+      // Avoid `new Worker(variable)`, for which Turbopack compiles every file in this folder as a possible worker.
       const thread: Thread = { worker: Reflect.construct(Worker, [this.#source, options]) as Worker, cell, job: 'starting' }
       this.#threads.add(thread)
       thread.worker.on('message', (response: Response) => this.#finish(thread, response))
@@ -194,7 +194,7 @@ export class FileThreads {
     if (this.#holders === 0) void this.#stopIfUnused()
   }
 
-  /** A call in flight is not repeated: it may have been an fsync that failed. */
+  /** Handles a thread's exit. Its call in flight is rejected, not retried, because it may have been an fsync that failed. */
   #lose(thread: Thread): void {
     if (!this.#threads.delete(thread)) return
     this.#cannotStart = true
@@ -224,7 +224,7 @@ function give(thread: Thread, job: Job): void {
   worker.ref()
 }
 
-/** Null where the threads could not use this thread's descriptors, or could not fsync. */
+/** Returns the shared file threads, or null (--permission, Bun, Deno) where they could not fsync or use our descriptors. */
 export const fileThreads = (): FileThreads | null =>
   isRestricted() || 'bun' in process.versions || 'deno' in process.versions ? null : (shared ??= new FileThreads())
 

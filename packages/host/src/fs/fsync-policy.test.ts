@@ -26,7 +26,7 @@ it('uses a thread for a large fsync, and does not count it as evidence of a fast
   expect(policy.shouldBlock(SMALL)).toBe(false)
 })
 
-it('returns to a thread after one slow fsync, until several fast ones follow', () => {
+it('stops blocking after one slow fsync, until several fast ones follow', () => {
   for (const bytes of [SMALL, LARGE]) {
     const policy = fastDisk()
     policy.took(bytes, 30)
@@ -37,7 +37,7 @@ it('returns to a thread after one slow fsync, until several fast ones follow', (
   }
 })
 
-it('calls mayWait before every fsync', () => {
+it('blocks only if mayWait allows it at that fsync', () => {
   let mayWait = false
   const policy = fastDisk(() => mayWait)
   expect(policy.shouldBlock(SMALL)).toBe(false)

@@ -27,13 +27,13 @@ const MAX_SOCKET_PATH_BYTES = 103
 const MAX_PID_DIGITS = 10
 const NO_SOCKETS = new Set(['ENOTSUP', 'EOPNOTSUPP', 'EAFNOSUPPORT', 'ENOSYS', 'EPERM', 'EACCES', 'EINVAL', 'EIO'])
 
-/** `unknown`: the owner ran in another container, and the two processes have no kind of lock in common. */
+/** Whether a claim's owner still runs. `unknown`: it ran in another container, with no kind of lock that this process can test. */
 export type Liveness = 'alive' | 'dead' | 'unknown'
 
 interface ClaimRecord {
   readonly hasSystemLock: boolean
   readonly bootId: string | null
-  /** The network namespace in which the abstract socket can be reached. Null without that socket. */
+  /** The network namespace of the owner's abstract socket, or null if it has no such socket. */
   readonly network: string | null
 }
 
@@ -52,12 +52,12 @@ export function listen(path: string, writableAll = false): Promise<Release> {
   })
 }
 
-/** The claims in one directory. */
+/** Creates, lists and tests the lock files (claims) of one directory. */
 export class Claims {
   readonly #directory: string
   /** A path to the directory that is short enough for a socket address. */
   readonly #alias: string
-  /** Frees the alias. */
+  /** Frees the descriptor or symbolic link behind `#alias`. */
   readonly close: Release
 
   private constructor(directory: string, alias: string, close: Release) {
@@ -74,7 +74,7 @@ export class Claims {
       const handle = await fs.open(directory, 'r')
       return new Claims(directory, `/proc/self/fd/${handle.fd}`, () => handle.close())
     }
-    // Not os.tmpdir(): on macOS that alone takes half of a socket address.
+    // Use /tmp, because on macOS os.tmpdir() alone takes half of a socket address.
     const alias = `/tmp/balsa-${randomBytes(12).toString('hex')}`
     await fs.symlink(directory, alias)
     return new Claims(directory, alias, () => fs.unlink(alias).catch(() => undefined))
@@ -88,7 +88,7 @@ export class Claims {
     return join(this.#directory, name)
   }
 
-  /** The claim lasts until it is released or the process exits. */
+  /** Creates this process's claim, which lasts until it is released or the process exits. */
   async make(name: string, lock: SystemLock): Promise<Release> {
     const path = this.pathOf(name)
     const stopListening = await this.#create(name, lock).catch(async (error: unknown) => {
@@ -103,7 +103,7 @@ export class Claims {
     }
   }
 
-  /** Ignores failures: a sticky directory may protect another user's dead claim, which is harmless. */
+  /** Deletes a claim and ignores failures: a sticky directory may protect another user's dead claim, which is harmless. */
   remove(name: string): Promise<void> {
     return fs.unlink(this.pathOf(name)).catch(() => undefined)
   }
@@ -120,9 +120,9 @@ export class Claims {
       return lock.state !== 'held' && (await hasRunSince(pidOf(name), stats.mtimeMs)) ? 'alive' : 'dead'
     }
     const outcome = await tryConnect(join(this.#alias, name))
-    // ENOENT alone proves nothing: the alias may be broken.
+    // Check that the file is really gone, because ENOENT may only mean that the alias path is broken.
     if (outcome !== 'ECONNREFUSED') return (await this.#stat(name)) === null ? 'dead' : 'alive'
-    // A refusal may also mean that the queue of a paused owner is full.
+    // Look for the owner another way, because a paused owner with a full accept queue also refuses connections.
     const isAlive = process.platform === 'linux' ? await isBound(name) : await hasRunSince(pidOf(name), stats.mtimeMs)
     return isAlive ? 'alive' : 'dead'
   }
@@ -135,19 +135,19 @@ export class Claims {
   }
 
   async #create(name: string, lock: SystemLock): Promise<Release | null> {
-    // Without the helper, a file would keep earlier releases out after every crash.
+    // Use a regular file only if the helper process deletes it after a crash. Otherwise it would lock out earlier releases.
     if (process.platform !== 'linux' && lock.state === 'held' && lock.removesClaim) {
       await this.#write(name, '')
       if ((await tryConnect(join(this.#alias, name))) === 'ENOTSOCK') return null
       await this.remove(name)
     }
     try {
-      // After a crash, the next user of a shared volume needs write permission on the socket to find out that it is dead.
+      // On a shared volume, let all users write to the socket: after a crash, the next user needs that to see that it is dead.
       const isShared = (await fs.stat(this.#directory)).uid !== process.geteuid?.()
       return await listen(join(this.#alias, name), isShared)
     } catch (error) {
       if (!NO_SOCKETS.has(String(codeOf(error)))) throw error
-      // Some file systems create an entry before they fail.
+      // Remove the entry that some file systems create although the listen fails.
       await this.remove(name)
       return this.#createWithoutSocket(name, lock)
     }
@@ -165,7 +165,7 @@ export class Claims {
     return stopListening
   }
 
-  /** Readable by all, like a socket's name: the next user of a shared volume must be able to judge it. */
+  /** Writes a claim file that all users can read, so that the next user of a shared volume can test whether its owner is alive. */
   #write(name: string, content: string): Promise<void> {
     return fs.writeFile(this.pathOf(name), content, { flag: 'wx', mode: 0o644 })
   }
@@ -175,7 +175,7 @@ export class Claims {
     try {
       record = { ...(JSON.parse(await fs.readFile(this.pathOf(name), 'utf8')) as object) }
     } catch (error) {
-      // An owner writes its record before it lists the claims, so one without a record does not hold the directory.
+      // An incomplete claim counts as dead: an owner writes its record before it lists the claims, so it cannot hold the lock yet.
       return error instanceof SyntaxError || codeOf(error) === 'ENOENT' ? 'dead' : 'unknown'
     }
     if (record.hasSystemLock === true && lock.state === 'held') return 'dead'
@@ -187,7 +187,7 @@ export class Claims {
   }
 }
 
-/** Fills the whole address, because some versions of Node.js pad a shorter one with zeros and others do not. */
+/** Returns a claim's abstract socket name, padded to full length because only some Node.js versions pad short names with zeros. */
 const abstractAddress = (claim: string): string => `\0balsa-${claim}`.padEnd(108, '-')
 
 const whereAmI = async (): Promise<Omit<ClaimRecord, 'hasSystemLock'>> => ({
@@ -222,7 +222,7 @@ async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
     const env = { LC_ALL: 'C', TZ: 'UTC' }
     const { stdout } = await promisify(execFile)('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)], { env })
     const [state = '', ...start] = stdout.trim().split(/\s+/)
-    // Some file systems round times down to two seconds.
+    // Allow two seconds, because some file systems round timestamps down by that much.
     return !state.startsWith('Z') && !(Date.parse(`${start.join(' ')} UTC`) > timeMs + 2000)
   } catch {
     return true
@@ -236,7 +236,7 @@ function removeClaims(): void {
     try {
       rmSync(path, { force: true })
     } catch {
-      // The next owner removes it.
+      // Ignore the error: the directory's next owner removes the claim.
     }
   }
 }

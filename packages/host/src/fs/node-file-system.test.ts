@@ -98,7 +98,7 @@ describe('NodeFileSystem', () => {
   })
 })
 
-/** Mounts a file system of 256 KiB at `tiny`; false where that is not allowed (it takes root). */
+/** Mounts a 256 KiB file system at `tiny`. Returns false if that is not allowed (it needs root). */
 function mountTiny(): boolean {
   const path = join(directory, 'tiny')
   fs.mkdirSync(path)
@@ -166,7 +166,7 @@ describe('DurableStorage on a real disk', () => {
     await again.close()
   })
 
-  it('names the missing segment and the corrupt byte', async () => {
+  it('names the segment file that is missing or corrupt, and the corrupt byte', async () => {
     const path = join(directory, 'data')
     const storage = await DurableStorage.open(optionsIn(path))
     await writeEntries(storage, 1, 500)

@@ -32,7 +32,7 @@ function systemCode(error: unknown): string {
 export function fileError(operation: string, path: string, cause: unknown): BalsaError {
   if (isDenial(cause)) return denialError(`${operation} ${path}`, cause)
   const code = systemCode(cause)
-  // Callers retry after DISK_FULL, and a failed fsync must never be retried.
+  // Never report DISK_FULL for an fsync: callers retry that error, and a failed fsync must never be retried.
   if (NO_SPACE.has(code) && !operation.includes('sync')) {
     return new BalsaError('DISK_FULL', `${operation} ${path}: no space left (${code})`, {
       cause,
@@ -59,7 +59,7 @@ async function attempt<Result>(operation: string, path: string, work: () => Prom
   }
 }
 
-/** What the files of one file system share. */
+/** The state that all open files of one NodeFileSystem share. */
 interface Shared {
   readonly calls: FileCalls
   readonly retries: Retries
@@ -98,7 +98,7 @@ class NodeFileHandle implements FileHandle {
     this.#open()
     const buffer = memory ?? new Uint8Array(length)
     let filled = 0
-    // The file may be closed between two attempts.
+    // Get the descriptor for each attempt, because the file may be closed in between.
     const once = (): Promise<number> => this.#calls.read(this.#open(), buffer.subarray(filled), position + filled)
     while (filled < length) {
       const count = await attempt('read', this.path, () => once().catch((error: unknown) => this.#retries.repeat(FAILED_READ, error, once)))
@@ -196,17 +196,17 @@ interface System {
   readonly clock?: RetryClock
 }
 
-/** Keyed by the constructor's options object, which keeps these parameters out of its public signature. */
+/** Passes a `System` to NodeFileSystem's constructor, keyed by its options object, without changing its public signature. */
 const systems = new WeakMap<object, System>()
 
-/** A NodeFileSystem with other system calls, or another clock for its retries. */
+/** Creates a NodeFileSystem with other system calls or another retry clock. */
 export function fileSystemOn(system: System, options: { readonly mayWait?: () => boolean } = {}): NodeFileSystem {
   const own = { ...options }
   systems.set(own, system)
   return new NodeFileSystem(own)
 }
 
-/** Files of the operating system. Files are for the owner only (0600), directories too (0700); symbolic links to files are refused. */
+/** The real file system. It creates private files (0600) and directories (0700), and refuses symbolic links to files. */
 export class NodeFileSystem implements FileSystem {
   readonly #shared: Shared
   readonly #calls: FileCalls
@@ -227,7 +227,7 @@ export class NodeFileSystem implements FileSystem {
     const once = (): Promise<number> => calls.open(path, OPEN_FLAGS[mode], FILE_MODE)
     const descriptor = await attempt('open', path, () => once().catch((error: unknown) => retries.repeat(REFUSED_OPEN, error, once)))
     try {
-      // A directory can be opened for reading, too.
+      // Check the type, because opening a directory for reading also succeeds.
       if (isFile(await attempt('stat', path, () => calls.fstat(descriptor)))) return new NodeFileHandle(path, descriptor, this.#shared)
       throw new BalsaError('IO_ERROR', `open ${path}: not a regular file`)
     } catch (error) {
@@ -252,7 +252,7 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
-  /** The new names are durable when it resolves. */
+  /** Creates a directory and its missing parents. They are durable when the promise resolves. */
   async makeDirectory(directory: string): Promise<void> {
     const first = await attempt('make directory', directory, () => makeMissing(this.#calls, directory))
     if (first === undefined) return
@@ -279,7 +279,7 @@ export class NodeFileSystem implements FileSystem {
       const { calls, retries } = this.#shared
       const mayPass = (): Promise<boolean> => calls.access(dirname(path), W_OK).then(async () => isFile(await calls.lstat(path)))
       if (!REFUSED_CHANGE.codes.includes(systemCode(error))) throw error
-      // On Windows, lstat can fail for a file that is in use.
+      // On Windows, retry even if these checks fail, because lstat can fail for a file that is in use.
       if (!(await mayPass().catch(() => process.platform === 'win32'))) throw error
       await retries.repeat(REFUSED_CHANGE, error, once)
     }

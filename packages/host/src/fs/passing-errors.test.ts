@@ -13,7 +13,7 @@ function virtualClock(): RetryClock {
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code })
 
-/** Real files, on which one call fails with `code` for `forMs` of virtual time. */
+/** Returns a real file system on which the call `name` fails with `code` for `forMs` of virtual time. */
 async function failing(name: Exclude<keyof FileCalls, 'allowsBlockingSync'>, code: string, forMs: number) {
   const clock = virtualClock()
   let attempts = 0
@@ -27,7 +27,7 @@ async function failing(name: Exclude<keyof FileCalls, 'allowsBlockingSync'>, cod
   return { fileSystem: fileSystemOn({ calls: { ...POOL_CALLS, [name]: call }, clock }), directory, path, attempts: () => attempts, clock }
 }
 
-it.each(['EPERM', 'EACCES', 'EBUSY'])('repeats a rename and a removal that are refused with %s for 8 s', async (code) => {
+it.each(['EPERM', 'EACCES', 'EBUSY'])('retries a rename and a removal that keep failing with %s for 8 s', async (code) => {
   const renaming = await failing('rename', code, 8000)
   await renaming.fileSystem.rename(renaming.path, `${renaming.path}2`)
   expect(fs.readdirSync(renaming.directory)).toEqual(['file2'])
@@ -36,13 +36,13 @@ it.each(['EPERM', 'EACCES', 'EBUSY'])('repeats a rename and a removal that are r
   expect(fs.readdirSync(removing.directory)).toEqual([])
 })
 
-it('gives up after 30 s, and names the likely cause', async () => {
+it('stops retrying a rename after 30 s, and names the likely cause', async () => {
   const { fileSystem, path, clock } = await failing('rename', 'EBUSY', Infinity)
   await expect(fileSystem.rename(path, `${path}2`)).rejects.toMatchObject({ code: 'IO_ERROR', hint: expect.stringContaining('virus') })
   expect(Math.floor(clock.now() / 1000)).toBe(30)
 })
 
-it('does not repeat the removal of a directory, or a rename with an unknown outcome', async () => {
+it('does not retry the removal of a directory, or a rename with an unknown outcome', async () => {
   const removing = await failing('unlink', 'EPERM', Infinity)
   await expect(removing.fileSystem.remove(removing.directory)).rejects.toMatchObject({ code: 'IO_ERROR' })
   const renaming = await failing('rename', 'EIO', 1)
@@ -60,7 +60,7 @@ it.each([
   await handle.close()
 })
 
-it('never repeats a failed fsync', async () => {
+it('never retries a failed fsync', async () => {
   const { fileSystem, path, attempts } = await failing('fdatasync', 'EIO', 1)
   const handle = await fileSystem.open(path, 'readwrite')
   await expect(handle.datasync()).rejects.toMatchObject({ code: 'IO_ERROR' })
@@ -68,7 +68,7 @@ it('never repeats a failed fsync', async () => {
   await handle.close()
 })
 
-it('blocks to retry a failing read, but only once for a run of bad sectors', () => {
+it('retries a synchronous read for 2 s in total, not per sector, when many sectors are bad', () => {
   const clock = virtualClock()
   const retries = new Retries(clock)
   const readUntil = (endMs: number) =>

@@ -17,7 +17,7 @@ import { codeOf } from '@balsa/raft/internal'
 
 export type Release = () => Promise<void>
 
-/** Runs `second` after `first`, even if that fails. */
+/** Returns a function that runs `first`, then `second` even if `first` fails. */
 export const inSequence =
   (first: Release, second: Release): Release =>
   async () => {
@@ -31,12 +31,12 @@ export const inSequence =
 export interface SystemLock {
   /** `unavailable`: this file system or runtime offers no such lock. */
   readonly state: 'held' | 'busy' | 'unavailable'
-  /** Whether a helper process deletes the claim if this process is killed. */
+  /** Whether a helper process deletes our lock file (claim) if this process is killed. */
   readonly removesClaim: boolean
   readonly release: Release
 }
 
-// Plain descriptors: garbage collection would close a FileHandle, and release its lock.
+// Use plain descriptors, because garbage collection would close a FileHandle and release its lock.
 const open = promisify(fs.open)
 const close = promisify(fs.close)
 
@@ -47,8 +47,8 @@ const UV_FS_O_TEMPORARY = 0x40
 const HAS_O_EXLOCK = new Set(['darwin', 'freebsd', 'openbsd', 'netbsd'])
 
 /**
- * Locks descriptor 3 if $2 is set, and prints flock's status and message. Then waits for the end of its input, which comes when its
- * parent ends, and deletes $1. Signals for the whole process tree must not end it first.
+ * The helper process's script. It locks descriptor 3 if $2 is set, and prints flock's status and message. When the parent exits, stdin
+ * closes and the script deletes the file $1. It ignores signals, so that a signal to the whole process tree cannot end it first.
  */
 const HELPER_SCRIPT = `trap '' HUP INT QUIT TERM
 if [ -n "$2" ]; then message=$(flock -n 3 2>&1); echo "$?$message"; exec 3<&-; else echo; fi
@@ -58,7 +58,7 @@ const nothing: Release = async () => undefined
 const UNAVAILABLE: SystemLock = { state: 'unavailable', removesClaim: false, release: nothing }
 const BUSY: SystemLock = { ...UNAVAILABLE, state: 'busy' }
 
-/** Tries once, without waiting. `claimPath` need not exist yet. */
+/** Tries once to lock the directory, without waiting. The file `claimPath` need not exist yet. */
 export async function lockOnUnix(directory: string, claimPath: string): Promise<SystemLock> {
   if (process.platform === 'linux') return lockByHelper(directory, claimPath)
   const { O_RDONLY, O_NONBLOCK } = fs.constants
@@ -67,7 +67,7 @@ export async function lockOnUnix(directory: string, claimPath: string): Promise<
   return helper === null ? lock : { ...lock, removesClaim: true, release: inSequence(helper.stop, lock.release) }
 }
 
-/** Tries once, without waiting. Windows deletes the file when it is closed. */
+/** Tries once to lock the directory, without waiting. Windows deletes the lock file when it is closed. */
 export const lockOnWindows = (directory: string): Promise<SystemLock> =>
   lockByOpening(join(directory, 'lock'), fs.constants.O_RDWR | fs.constants.O_CREAT | UV_FS_O_EXLOCK | UV_FS_O_TEMPORARY, 'EBUSY')
 
@@ -81,7 +81,7 @@ async function lockByOpening(path: string, flags: number, busyCode: string): Pro
     })
   const descriptor = await tryOpen()
   if (typeof descriptor !== 'number') return descriptor
-  // Some runtimes and file systems ignore the flag. It works only if a second attempt is refused.
+  // Check that a second open is refused, because some runtimes and file systems ignore the lock flag.
   const second = await tryOpen().catch(() => UNAVAILABLE)
   if (typeof second === 'number') await close(second)
   return { state: second === BUSY ? 'held' : 'unavailable', removesClaim: false, release: () => close(descriptor) }
@@ -91,7 +91,7 @@ async function lockByHelper(directory: string, claimPath: string): Promise<Syste
   const descriptor = await open(directory, 'r')
   const helper = await startHelper(claimPath, descriptor)
   const release = inSequence(helper?.stop ?? nothing, () => close(descriptor))
-  // BusyBox also exits with 1 after other errors, but then prints a message.
+  // Only status 1 without a message means busy: BusyBox's flock also exits with 1 after other errors, but prints a message.
   const state = helper?.output === '0' ? 'held' : helper?.output === '1' ? 'busy' : 'unavailable'
   return { state, removesClaim: helper !== null, release }
 }
@@ -101,7 +101,7 @@ interface Helper {
   readonly stop: Release
 }
 
-/** Null if there is no shell, or this process may not start one. */
+/** Starts HELPER_SCRIPT and waits for its output. Returns null if there is no shell, or this process may not start one. */
 async function startHelper(claimPath: string, descriptor: number | null): Promise<Helper | null> {
   try {
     const child = spawn('/bin/sh', ['-c', HELPER_SCRIPT, 'balsa-lock', claimPath, descriptor === null ? '' : 'lock'], {

@@ -12,7 +12,7 @@ test.each([
   ['UTF-8 with BOM and CRLF', Buffer.from(WINDOWS)],
   ['UTF-16LE', Buffer.from(WINDOWS, 'utf16le')],
   ['UTF-16BE', Buffer.from(WINDOWS, 'utf16le').swap16()],
-])('%s gives the clean text, however it is split into chunks', async (_name, bytes) => {
+])('decodes %s to the same text, however it is split into chunks', async (_name, bytes) => {
   expect(decodeText(bytes, 'f')).toBe(TEXT)
   expect(await readText(byteByByte(bytes), 'f')).toBe(TEXT)
   const lines = []
@@ -33,7 +33,7 @@ test.each([
   expect(() => decodeText(bytes, 'f')).toThrow(`cannot read f: ${message}`)
 })
 
-test('endless input stops at the limit', async () => {
+test('endless input fails with TOO_LARGE at the length limit', async () => {
   function* endless(): Generator<Uint8Array> {
     for (;;) yield Buffer.from('abc')
   }

@@ -23,7 +23,7 @@ function encodingOf([first, second]: Uint8Array): string {
 class ChunkDecoder {
   readonly #source: string
   #decoder: TextDecoder | undefined
-  /** The first byte, while it is too early to tell whether it starts a BOM. */
+  /** Holds the first byte until the second shows whether the input starts with a BOM. */
   #head: Uint8Array = new Uint8Array(0)
   #afterCr = false
   #line = 1
@@ -120,5 +120,4 @@ export async function* readLines(input: Chunks, source: string, maxLength = DEFA
 /** Reads a file, as {@link decodeText} does. File system errors such as ENOENT pass through unchanged. */
 export const readTextFile = (path: string, source = path): Promise<string> => readText(createReadStream(path), source)
 
-/** The synchronous form of {@link readTextFile}. */
 export const readTextFileSync = (path: string, source = path): string => decodeText(readFileSync(path), source)

@@ -20,7 +20,7 @@ async function digestAfterStart(disk: MemoryFileSystem): Promise<string> {
   return digest
 }
 
-/** The applied index or the error that an earlier release finds. */
+/** Returns the applied index that an earlier release would find on this disk, or the code of its error. */
 async function seenByOlderRelease(disk: MemoryFileSystem): Promise<number | string> {
   const name = Buffer.from(disk.contents(`${directory}/CURRENT`))
     .toString()
@@ -56,7 +56,7 @@ describe.each([
   { what: 'a change buffer', ...third },
   { what: 'an interrupted batch', ...second },
 ])('the conversion of a file with $what', ({ bytes, digest }) => {
-  it('reports progress, happens once, and leaves the file as it was', async () => {
+  it('reports progress, converts only once, and leaves the LMDB file unchanged', async () => {
     const fileSystem = await oldDisk(bytes)
     const fractions: number[] = []
     for (let starts = 0; starts < 2; starts++)
@@ -65,7 +65,7 @@ describe.each([
     expect(bytes.equals(fileSystem.contents(`${directory}/${OLD_FILE}`))).toBe(true)
   })
 
-  it('survives a crash at every file call, even with files left by an earlier upgrade', async () => {
+  it('survives a crash at any file call, even with files left by an earlier upgrade', async () => {
     const [fresh, rolledBack] = [await oldDisk(bytes), await oldDisk(first.bytes)]
     await digestAfterStart(rolledBack)
     await plant(rolledBack, directory, bytes)
@@ -73,7 +73,7 @@ describe.each([
       for (const crashed of await crashesDuring(disk, () => digestAfterStart(disk))) expect(await digestAfterStart(crashed)).toBe(digest)
   })
 
-  it('fails cleanly, or waits, when the disk fills at any call', async () => {
+  it('fails cleanly or retries when the disk fills at any call of the conversion', async () => {
     const fillingAt = async (call: number) => {
       const disk = await oldDisk(bytes)
       let calls = 0
@@ -137,7 +137,7 @@ it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
       await disk.syncDirectory(directory)
     },
   ],
-])('keeps a complete copy of %s in a second repair, despite a crash at any file call', async (_, prepare) => {
+])('a second quarantine keeps a complete copy of %s, despite a crash at any file call', async (_, prepare) => {
   const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
   await quarantineTables('/data', disk)
@@ -152,8 +152,8 @@ it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
   }
 })
 
-describe('a file from an older leader', () => {
-  it('can be adopted by this release and the older one, despite a crash at any file call', async () => {
+describe('an LMDB file from an older leader', () => {
+  it('lets both releases adopt a received LMDB file, despite a crash at any file call', async () => {
     const disk = await oldDisk(first.bytes)
     const backend = await start(disk)
     for (const crashed of await crashesDuring(disk, () => receive(backend, 3, third.bytes)))
@@ -168,7 +168,7 @@ describe('a file from an older leader', () => {
     expect([digestOf(backend), await oldFiles(disk)]).toEqual([third.digest, ['state-00000002.mdb']])
   })
 
-  it('is refused and removed if it is corrupt or has the wrong index', async () => {
+  it('refuses and removes a received LMDB file that is corrupt or has the wrong index', async () => {
     const disk = await oldDisk(first.bytes)
     const backend = await start(disk)
     const at = third.bytes.indexOf('large 1;')
@@ -178,8 +178,8 @@ describe('a file from an older leader', () => {
   })
 })
 
-describe('older releases are locked out', () => {
-  it('atomically, before a flush at cluster version 3 resolves', async () => {
+describe('locking out older releases', () => {
+  it('locks them out atomically, before a flush at cluster version 3 resolves', async () => {
     const disk = await oldDisk(third.bytes)
     const backend = await start(disk)
     const crashes = await crashesDuring(disk, () => (raiseVersion(backend), backend.flush()))
@@ -193,7 +193,7 @@ describe('older releases are locked out', () => {
     }
   })
 
-  it("before the engine's files are received", async () => {
+  it("locks them out before it receives a state transfer in the engine's format", async () => {
     const disk = await oldDisk(first.bytes)
     const shared = await (await start(await oldDisk(third.bytes))).transfer.share()
     expect(await receive(await start(disk), 3, await shared.read(0, shared.sizeBytes))).toBe(true)

@@ -1,7 +1,7 @@
 /**
- * Converts the LMDB file of an earlier release at start.
+ * Converts the LMDB file of an earlier release to the storage engine's format on startup.
  *
- * The LMDB file and the engine's files each hold a prefix of the committed log, so the one with the higher applied index counts. That
+ * The LMDB file and the engine's files each hold a prefix of the committed log, so whichever has the higher applied index is used. That
  * covers a first upgrade, an interrupted conversion, and a second upgrade after a rollback. A conversion never changes the LMDB file.
  */
 import { Engine, type EngineFiles, type EngineOptions, quarantineFiles, StoredState } from '@balsa/engine/internal'
@@ -10,7 +10,7 @@ import type { DiskBackendOptions } from '../storage/disk-options.js'
 import { LmdbDirectory } from './lmdb/lmdb-directory.js'
 import { LmdbReader } from './lmdb/lmdb-reader.js'
 
-/** Verification's share of the reported progress. */
+/** The fraction of the reported conversion progress that verification accounts for. */
 const VERIFY_SHARE = 0.25
 
 /**
@@ -25,7 +25,7 @@ export async function openUnconverted(files: EngineFiles): Promise<LmdbReader | 
     if (name === null) return null
     reader = await LmdbReader.open(files.fileSystem, directory.path(name))
   } catch (error) {
-    // Most likely the file was only kept for a rollback. If the log needs a newer state than the engine's, the replica reports that.
+    // Ignore a corrupt LMDB file, which was probably kept only for a rollback. The replica reports it if the engine's state is too old.
     if (isDamage(error) && (await engineIndex(files)) > 0) return null
     throw error
   }
@@ -69,7 +69,7 @@ export async function openConverted(
   }
 }
 
-/** Opens the engine with empty tables. Its files from before a rollback are obsolete, and must not use up space or fail the conversion. */
+/** Opens the engine and empties it. Engine files from before a rollback are obsolete, and must not take space or fail the conversion. */
 async function openEmptied(options: EngineOptions): Promise<Engine> {
   const engine = await Engine.open(options).catch(async (error: unknown) => {
     if (!isDamage(error)) throw error

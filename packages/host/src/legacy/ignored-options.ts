@@ -1,11 +1,11 @@
-/** Releases up to 0.2.0 reported this when they defragmented by themselves. */
+/** The argument of `onOvergrown`, which releases up to 0.2.0 called when they defragmented automatically. */
 export interface Overgrown {
   readonly sizeBytes: number
   readonly usedBytes: number
   readonly defragmented: Promise<void>
 }
 
-/** The tuning of LMDB in releases up to 0.2.0. It is accepted and has no effect. */
+/** The LMDB tuning options of releases up to 0.2.0. They are accepted and ignored. */
 export interface IgnoredOptions {
   readonly mapBytes?: number
   readonly largeUnitChanges?: number

@@ -1,4 +1,4 @@
-/** What an open engine does for releases 0.1.0 and 0.2.0: it accepts their data file from a leader, and locks them out in time. */
+/** Accepts an LMDB file from a leader of release 0.1.0 or 0.2.0, and locks those releases out once the cluster version rises. */
 import { type Engine, type EngineFiles, isEngineTransfer } from '@balsa/engine/internal'
 import type { BackendTransfer } from '@balsa/kv'
 import { recordedClusterVersion } from '@balsa/kv/internal'
@@ -36,7 +36,7 @@ export class OlderReleases {
   #startLockOut(): Promise<void> {
     if (this.#lockOut === null) {
       this.#lockOut = this.#retry(() => this.#directory.lockOutOlderReleases())
-      // The next check starts over.
+      // After a failure, let the next `checkVersion` try again.
       this.#lockOut.catch(() => (this.#lockOut = null))
     }
     return this.#lockOut
@@ -46,14 +46,14 @@ export class OlderReleases {
     await this.#incoming?.abort()
     this.#incoming = byFirstBytes(async (start) => {
       if (!isEngineTransfer(start)) return IncomingFile.create(this.#directory, index)
-      // A leader sends the engine's files only after the cluster version has risen.
+      // Lock out older releases now: a leader sends the engine's format only after the cluster version has risen.
       await this.#startLockOut()
       return this.#engine.transfer.receive(index)
     })
     return this.#incoming
   }
 
-  /** After a crash, the next start converts the file. */
+  /** Makes the received LMDB file current, and copies it into the engine. After a crash, the member converts it on startup. */
   async #adoptFile(index: number): Promise<boolean> {
     const name = await this.#directory.staged(index)
     if (name === null) return false
@@ -69,7 +69,7 @@ export class OlderReleases {
     }
   }
 
-  /** Never rejects: a later start repeats what has failed. */
+  /** Waits for pending work, and never rejects: the next startup retries whatever failed. */
   async close(): Promise<void> {
     await Promise.allSettled([this.#incoming?.abort(), this.#lockOut])
   }

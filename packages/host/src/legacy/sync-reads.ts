@@ -2,7 +2,7 @@ import { type FileHandle, type FileSystem, invariant } from '@balsa/raft'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { thenClose } from '../storage/then-close.js'
 
-/** A file system written for an earlier release has no `readSync`. LMDB required its paths to be real files, so we read those directly. */
+/** Adds `readSync` to a FileSystem written for an earlier release. It reads the real files directly, since LMDB required real paths. */
 export function withSyncReads(inner: FileSystem): FileSystem {
   return {
     async open(path, mode) {
@@ -12,7 +12,7 @@ export function withSyncReads(inner: FileSystem): FileSystem {
         return joinHandles(handle, await new NodeFileSystem().open(path, 'read'))
       } catch (error) {
         await handle.close()
-        // The caller may try again.
+        // Remove the new file, so that the caller can retry the creation.
         if (mode === 'create') await inner.remove(path)
         throw error
       }

@@ -28,7 +28,7 @@ it.each([
   ['LMDB', 'engine'],
   ['engine', 'LMDB'],
   ['engine', 'engine'],
-])('restores values in %s files from equal copies in %s files, and from no other version', async (format, peerFormat) => {
+])("repairs corrupt values in %s files from a peer's %s files, but never from a newer value", async (format, peerFormat) => {
   const [own, newer, same] = [await store(format), await store('newer'), await store(peerFormat)]
   expect(await new ValuePatcher(own).findDamage()).toBeNull()
   for (const text of ['value 151;', 'large 1;'.padEnd(500)]) await damage(`${own}/tables`, text)

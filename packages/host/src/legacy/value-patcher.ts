@@ -1,6 +1,6 @@
 /**
- * The StatePatcher of a data directory, converted or not. It uses the messages of release 0.2.0, so members of either release can repair
- * each other.
+ * Repairs corrupt values in a data directory (LMDB or engine format) with copies from peers. It uses the messages of release 0.2.0, so
+ * members of either release can repair each other.
  *
  *     request   per value: u8 table | string key
  *     response  per value that the peer has: bytes value with its checksum (lmdb/checksum.ts), which also identifies the key
@@ -33,7 +33,7 @@ export class ValuePatcher implements StatePatcher {
     this.#files = tablesIn(dataDir)
   }
 
-  /** `canPatch` tells whether `patch` would restore anything. */
+  /** The result's `canPatch` tells whether `patch` would restore anything. */
   async findDamage(): Promise<(StateDamage & { canPatch(answers: readonly Uint8Array[]): boolean }) | null> {
     const old = await this.#unconverted()
     if (old === null) {

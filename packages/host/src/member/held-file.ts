@@ -1,6 +1,6 @@
 /**
- * The descriptors with which a member watches its files. The calls are synchronous: like writes, they touch only what the kernel has
- * cached, and they must not wait behind the application in the thread pool.
+ * Keeps a member's files open, so that it can detect when they are deleted or replaced. The calls are synchronous: like writes, they touch
+ * only what the kernel has cached, and they must not wait behind the application in the thread pool.
  */
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs'
 import { codeOf, type HeldFile } from '@balsa/raft/internal'
@@ -15,7 +15,7 @@ function orNull<Result>(call: () => Result): Result | null {
 
 type Lstat = (path: string) => BigIntStats
 
-/** On Windows, `lstat` and `fstat` can report different devices for one file. */
+/** Compares inode and device. Windows skips the device, because `lstat` and `fstat` can report different ones for one file. */
 const isSameFile = (a: BigIntStats, b: BigIntStats): boolean => a.ino === b.ino && (a.dev === b.dev || process.platform === 'win32')
 
 function fileAt(path: string, lstat: Lstat): BigIntStats | null {
@@ -31,7 +31,7 @@ function fileAt(path: string, lstat: Lstat): BigIntStats | null {
 export function holdFile(path: string, lstat: Lstat = (at) => lstatSync(at, { bigint: true })): HeldFile | null {
   const descriptor = orNull(() => openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
   if (descriptor === null) return null
-  // If the inode numbers differ from the start, ignore them. Otherwise every file would look replaced, and the member would stop.
+  // Ignore inode numbers if lstat and fstat already disagree. Otherwise every file would look replaced, and the member would stop.
   const hasUnstableNumbers = orNull(() => !isSameFile(lstat(path), fstatSync(descriptor, { bigint: true }))) === true
   return {
     status: (at) =>

@@ -1,12 +1,12 @@
 /**
- * How a starting member asks its peers: `GET /members` on a peer port, or `GET /status` on a client port. Ids are hexadecimal.
+ * The probes with which a starting member queries its peers: `GET /members` on a peer port, or `GET /status` on a client port.
  *
  *   running    200 { clusterId, kind, established, yields, members: [{ id, name, address, clientAddress, role, met }] }
  *   undecided  200 { clusterId, members: [], undecided: true }
  *   starting   503 { starting: true, hasData }
  *
- * `/status` and release 0.2.0 omit `kind`, `established` and `met`. Only stores respond there. Releases up to 0.3.0 omit
- * `yields`, and the fields of a 503.
+ * IDs are hexadecimal. Only stores serve `/status`. `/status` and release 0.2.0 omit `kind`, `established` and `met`. Releases up to
+ * 0.3.0 omit `yields`, and the fields of a 503.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
@@ -19,7 +19,7 @@ const MAX_CONNECTIONS = 256
 
 export const OPENING_JSON = { starting: true, hasData: true } as const
 
-/** The response of a member with an empty directory. One that may only join must not count towards a bootstrap. */
+/** The probe response of a member without data. A member that may only join reports `starting`, so that no bootstrap counts it. */
 export const emptyJson = (clusterId: number, joins: boolean): object =>
   joins ? { starting: true, hasData: false } : { clusterId: formatId(clusterId), members: [], undecided: true }
 

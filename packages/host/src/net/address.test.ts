@@ -60,7 +60,7 @@ describe('parseAddress', () => {
     expect(() => parseAddress(`\u001b[31m${'x'.repeat(10_000)}`)).toThrowError(/^[\x20-\x7e«»]{0,200}$/)
   })
 
-  it('is undone by formatAddress', () => {
+  it('round-trips with formatAddress', () => {
     for (const text of ['127.0.0.1:2380', '[::1]:2380', 'host:1']) expect(formatAddress(parseAddress(text))).toBe(text)
   })
 })
@@ -75,7 +75,7 @@ describe('isLoopback', () => {
     ['::', false],
     ['0.0.0.0', false],
     ['localhost', false],
-  ])('for %s is %s', (host, expected) => {
+  ])('isLoopback(%s) is %s', (host, expected) => {
     expect(isLoopback(host)).toBe(expected)
   })
 })

@@ -11,7 +11,7 @@ export interface HostPort {
 export interface ListenAddress extends HostPort {
   /** A Unix socket, instead of host and port. */
   readonly path?: string
-  /** With a wildcard host: listen on both IPv4 and IPv6, as far as the system has them. */
+  /** With a wildcard host, listens on both IPv4 and IPv6 where the system supports them. */
   readonly dualStack?: boolean
 }
 
@@ -38,7 +38,6 @@ export function parseAddress(text: string): HostPort {
   return { host: parseHost(text, bare.slice(0, colon)), port }
 }
 
-/** `host:port`, with brackets around IPv6. */
 export function formatAddress({ host, port }: HostPort): string {
   return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`
 }
@@ -54,7 +53,7 @@ export const isLocalHost = (host: string): boolean => host.toLowerCase() === 'lo
 
 export const isLocalListener = ({ host, path }: ListenAddress): boolean => path !== undefined || isLocalHost(host)
 
-/** A member's addresses in an order that does not depend on how they were listed. Loopback counts only if there is nothing else. */
+/** Returns a member's addresses, sorted and without duplicates. Loopback addresses are omitted unless there are no others. */
 export function preferredAddresses(all: readonly ListenAddress[]): readonly string[] {
   const remote = all.filter((at) => !isLocalListener(at))
   return [...new Set((remote.length > 0 ? remote : all).map(formatAddress))].sort()
@@ -69,7 +68,7 @@ function parseHost(text: string, host: string): string {
   if (host.includes(':')) refuse(text, 'an IPv6 address needs brackets, as in [::1]:2380')
   if (host.length === 0) refuse(text, 'it has no host')
   if (host.length > MAX_HOST_LENGTH || !/^[\w.-]+$/.test(host)) refuse(text, 'the host name has invalid characters or is too long')
-  // An invalid dotted number would go to the resolver as a name, and old resolvers read 010 as octal.
+  // Refuse an invalid dotted number, which would go to the resolver as a name. Old resolvers read 010 as octal.
   if (/^[\d.]+$/.test(host) && isIP(host) !== 4) refuse(text, 'the host is neither an IPv4 address nor a name')
   return host
 }

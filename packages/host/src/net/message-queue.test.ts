@@ -49,7 +49,7 @@ describe('MessageQueue', () => {
     })
     queue.push(new Uint8Array(4))
     for (let length = 1; length <= 3; length++) expect(queue.shift()?.length).toBe(length)
-    // A WeakRef's target stays alive until the current job ends.
+    // Yield first, because a WeakRef's target stays alive until the current job ends.
     await new Promise((resolve) => setImmediate(resolve))
     setFlagsFromString('--expose-gc')
     runInNewContext('gc')()

@@ -1,6 +1,6 @@
 import { Fifo, FRAME_HEADER_BYTES } from '@balsa/raft'
 
-/** Header and type byte. */
+/** The bytes that framing adds to a message: the header and a type byte. */
 export const FRAME_OVERHEAD_BYTES = FRAME_HEADER_BYTES + 1
 
 /** A FIFO queue that tracks the total framed size of its messages. */
@@ -27,7 +27,7 @@ export class MessageQueue {
     return message
   }
 
-  /** Returns how many were dropped. */
+  /** Empties the queue, and returns how many messages were dropped. */
   clear(): number {
     const dropped = this.length
     this.#messages.clear()

@@ -30,7 +30,7 @@ it('evicts unauthenticated connections at the limit, but never members', () => {
   const [member, unauthenticated] = [dial('a', 1), dial('a', 2)]
   open.isMember('a:1')
   expect([dial('a', 3).isIn, dismissed]).toEqual([true, ['a:2']])
-  // An evicted connection is not subtracted again when it closes.
+  // Closing an evicted connection must not free its slot a second time.
   unauthenticated.socket.emit('close')
   expect([dial('b', 1).isIn, dial('c', 1).isIn, dismissed]).toEqual([true, true, ['a:2', 'a:3']])
   for (const remote of ['b:1', 'c:1']) open.isMember(remote)

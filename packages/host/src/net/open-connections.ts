@@ -27,9 +27,7 @@ export class OpenConnections {
     this.#limits = limits
   }
 
-  /**
-   * Returns false if members hold all the slots, and the caller must then close the socket. `onEvicted` reports an evicted connection.
-   */
+  /** Admits a connection, and reports any eviction to `onEvicted`. Returns false if members hold all slots; the caller then closes it. */
   admit(socket: Socket, onEvicted: (remote: string) => void): boolean {
     const address = socket.remoteAddress ?? 'unknown'
     const { maxConnections, maxConnectionsPerAddress } = this.#limits

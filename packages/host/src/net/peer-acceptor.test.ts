@@ -82,7 +82,7 @@ describe('an unauthenticated peer', () => {
       'a hello with trailing bytes',
       Buffer.concat([PEER_MAGIC, encodeFrame(Buffer.concat([encodeHello(goodHello), Uint8Array.of(0)]), crc32)]),
     ],
-  ])('is disconnected without a response for %s', async (_name, bytes) => {
+  ])('disconnects an unauthenticated peer without a response after %s', async (_name, bytes) => {
     const node = await victim()
     const client = dial(node).write(bytes)
     await until(() => client.closed, 'the end of the connection')
@@ -91,7 +91,7 @@ describe('an unauthenticated peer', () => {
     await expectStillServing(node)
   })
 
-  it('is disconnected if it does not complete the handshake in time', async () => {
+  it('disconnects a peer that does not complete the handshake in time', async () => {
     const node = await victim({ handshakeTimeoutMs: 20 })
     const silent = dial(node)
     const slow = dial(node).write(PEER_MAGIC.subarray(0, 5))
@@ -101,7 +101,7 @@ describe('an unauthenticated peer', () => {
     await expectStillServing(node)
   })
 
-  it('may disconnect in the middle of a frame', async () => {
+  it('keeps serving after a peer disconnects in the middle of a frame', async () => {
     const node = await victim()
     const client = dial(node).write(helloBytes(goodHello), message('x'.repeat(1000)).subarray(0, 500))
     await until(() => client.bytes.length > 0, 'the welcome')
@@ -111,7 +111,7 @@ describe('an unauthenticated peer', () => {
     await expectStillServing(node)
   })
 
-  it('cannot crash the node with random input', async () => {
+  it('keeps serving after random input', async () => {
     const node = await victim()
     const chunk = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
@@ -139,7 +139,7 @@ describe('a mismatched handshake', () => {
     ['an unknown member without an address', { memberId: asMemberId(9) }, 'UNAVAILABLE', /no such member/, /9/],
     ['newer versions only', { protocol: { min: 98, max: 99 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /98 to 99/],
     ['older versions only', { protocol: { min: 0, max: 0 } }, 'VERSION_MISMATCH', /versions 1 to \d+$/, /0 to 0/],
-  ])('%s is refused with the reason', async (_name, change, code, ours, theirs) => {
+  ])('refuses a hello, with the reason: %s', async (_name, change, code, ours, theirs) => {
     const node = await victim()
     const client = dial(node).write(helloBytes({ ...goodHello, ...change }), message('must not arrive'))
     await until(() => client.closed, 'the end of the connection')
@@ -152,7 +152,7 @@ describe('a mismatched handshake', () => {
     await expectStillServing(node)
   })
 
-  it('with another framing version gets VERSION_MISMATCH', async () => {
+  it('refuses another framing version with VERSION_MISMATCH', async () => {
     const node = await victim()
     const client = dial(node).write('BALSAP\0\x02')
     await until(() => client.closed, 'the end of the connection')
@@ -162,7 +162,7 @@ describe('a mismatched handshake', () => {
     })
   })
 
-  it('does not keep the transport from closing if the refused peer stays connected', async () => {
+  it('closes the transport although a refused peer stays connected', async () => {
     const node = await victim()
     const client = dial(node)
     client.socket.pause()
@@ -191,7 +191,7 @@ describe('an accepted peer', () => {
     ['a second hello', encodeFrame(encodeHello(goodHello), crc32)],
     ['an unknown type', encodeFrame(Uint8Array.of(99, 1), crc32)],
     ['a ping with a body', encodeFrame(Uint8Array.of(PeerFrame.ping, 1), crc32)],
-  ])('is disconnected for %s', async (_name, bytes) => {
+  ])('disconnects an accepted peer that sends %s', async (_name, bytes) => {
     const node = await victim({ maxFrameBytes: 1000 })
     const client = await admitted(node)
     client.write(message('before'), bytes, Uint8Array.of(4))
@@ -201,14 +201,14 @@ describe('an accepted peer', () => {
     await expectStillServing(node)
   })
 
-  it('may send a frame of exactly the limit', async () => {
+  it('accepts a frame of exactly maxFrameBytes', async () => {
     const node = await victim({ maxFrameBytes: 1000 })
     const client = await admitted(node)
     client.write(message('x'.repeat(1000 - 9)))
     await until(() => node.received.length === 1, 'the message')
   })
 
-  it('is replaced by its next connection in the same lane only', async () => {
+  it("closes a peer's old connection when it reconnects, but only in the same lane", async () => {
     const node = await victim()
     const first = await admitted(node)
     const control = await admitted(node, 'control')
@@ -220,7 +220,7 @@ describe('an accepted peer', () => {
     expect(node.states).toEqual(['2 up'])
   })
 
-  it('is disconnected when it is no longer a member', async () => {
+  it('disconnects a peer that is no longer a member', async () => {
     const node = await victim()
     const client = await admitted(node)
     node.transport.setPeers([member(one, node.address)])
@@ -228,7 +228,7 @@ describe('an accepted peer', () => {
     expect(node.states).toEqual(['2 up', '2 down'])
   })
 
-  it('gets a pong for its pings', async () => {
+  it('responds to a ping with a pong', async () => {
     const node = await victim()
     const client = await admitted(node)
     client.write(encodeFrame(Uint8Array.of(PeerFrame.ping), crc32))
@@ -238,7 +238,7 @@ describe('an accepted peer', () => {
 })
 
 describe('connections at the limit', () => {
-  it('are evicted oldest first if they have no handshake, so that members can still connect', async () => {
+  it('evicts the oldest connections without a handshake, so that members can still connect', async () => {
     const node = await victim({ maxConnections: 3 })
     const existing = dial(node).write(helloBytes(goodHello))
     await until(() => existing.bytes.length > 0, 'the welcome')
@@ -253,7 +253,7 @@ describe('connections at the limit', () => {
     await expectStillServing(node)
   })
 
-  it('are limited per address too', async () => {
+  it('limits the connections from one address too', async () => {
     const node = await victim({ maxConnectionsPerAddress: 2 })
     const clients = [dial(node), dial(node)]
     await until(() => clients.every(({ socket }) => !socket.connecting), 'two connections')

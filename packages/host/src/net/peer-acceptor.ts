@@ -27,7 +27,7 @@ const MAX_HELLO_BYTES = 1024
 const LINGER_MS = 1000
 const PROGRESS_PONG_INTERVAL_MS = 1000
 const NOTHING = new Uint8Array(0)
-/** A pong is a few bytes, so a peer that leaves this much unread is not reading them at all. */
+/** The most unsent bytes before a peer is disconnected. A pong is a few bytes, so such a peer is not reading its pongs at all. */
 const MAX_UNREAD_BYTES = 64 * 1024
 
 export interface AcceptorHandlers {
@@ -36,7 +36,7 @@ export interface AcceptorHandlers {
   /** Called when the hello is accepted, before any of the peer's messages. */
   onAccepted(connection: PeerAcceptor, hello: PeerHello): void
   onMessage(from: MemberId, message: Uint8Array): void
-  /** Called once, however it ended. */
+  /** Called once when the connection closes, for any reason. */
   onClosed(connection: PeerAcceptor): void
 }
 
@@ -67,12 +67,12 @@ export class PeerAcceptor {
     const { handshakeTimeoutMs } = context.limits
     this.#timer = context.clock.setTimer(handshakeTimeoutMs, () => this.#onSilence(handshakeTimeoutMs))
     socket.on('data', (data: Uint8Array) => this.#receive(data))
-    // Only the dialing side needs the reason. The 'close' event follows.
+    // Ignore errors: 'close' follows, and only the dialing side reports the reason.
     socket.on('error', () => undefined)
     socket.on('close', () => this.#onClose())
   }
 
-  /** Null until the handshake. */
+  /** The peer's member ID, or null until the handshake completes. */
   get peer(): MemberId | null {
     return this.#peer
   }
@@ -194,7 +194,7 @@ export class PeerAcceptor {
       return this.#refuse({ code: 'DISK_REPLACED', ours, theirs: text(hello.incarnation) }, hello.memberId)
     }
     const protocol = commonVersion(this.#context.versions, hello.protocol)
-    // The minimum may have risen while the incarnation was being written.
+    // Check the version again, because our minimum may have risen while the incarnation was being written.
     if (protocol === null) return this.#refuse(this.#versionRefusal(hello), hello.memberId)
     this.#version = hello.protocol.max
     this.#timer?.cancel()
@@ -219,7 +219,7 @@ export class PeerAcceptor {
     return this.#handlers.refusalOf(hello, (host) => this.#context.sockets.isFor(this.#socket, host))
   }
 
-  /** The advice is part of the text because release 0.1.0 prints nothing else. */
+  /** Builds a VERSION_MISMATCH refusal. The advice is in `theirs`, because release 0.1.0 prints only the refusal's texts. */
   #versionRefusal({ protocol }: PeerHello): PeerRefusal {
     const { min, max } = this.#context.versions
     const advice = 'upgrade the older member, or raise its maximum cluster version'

@@ -45,7 +45,7 @@ async function start(id: Member['id'], options: Parameters<TestBench['start']>[2
 }
 
 describe('a member with another data directory', () => {
-  it('is refused with both incarnations named, while the original is still accepted', async () => {
+  it('refuses a member with a new data directory, names both IDs, and still accepts the original', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([member(two, '127.0.0.1:1')])
     expect(await answered(dial(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
@@ -60,7 +60,7 @@ describe('a member with another data directory', () => {
     expect(await answered(dial(node, { incarnation: 0xa }))).toMatchObject({ type: 'welcome' })
   })
 
-  it('is also detected by the dialing side', async () => {
+  it("detects a peer's new data directory on outgoing connections too", async () => {
     const a = await bench.start(one)
     const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -72,7 +72,7 @@ describe('a member with another data directory', () => {
     )
   })
 
-  it('learns from its peer that it was refused', async () => {
+  it('tells a member with a new data directory that it was refused', async () => {
     const a = await start(one)
     const b = await start(two, { incarnation: 1 })
     a.transport.setPeers([member(two, b.address)])
@@ -89,7 +89,7 @@ describe('a member with another data directory', () => {
 })
 
 describe('a member with another data directory, whose log is empty', () => {
-  it('receives the refusal even if the peer that dialed it first has disconnected', async () => {
+  it('receives DISK_REPLACED even if the peer that dialed it first has disconnected', async () => {
     const asked: Socket[] = []
     const address = await bench.listen((socket) => socket.once('data', () => asked.push(socket)))
     const wiped = await bench.start(one)
@@ -106,7 +106,7 @@ describe('a member with another data directory, whose log is empty', () => {
 })
 
 describe('a member that is removed before its log has a configuration', () => {
-  it('learns of its removal from a peer that has disconnected it', async () => {
+  it('tells a removed member of its removal, even after disconnecting it', async () => {
     const a = await start(one)
     const b = await start(two)
     a.transport.setPeers([member(two, b.address)])
@@ -119,7 +119,7 @@ describe('a member that is removed before its log has a configuration', () => {
 })
 
 describe("a peer's first connection", () => {
-  it('is accepted only after its incarnation is durable', async () => {
+  it('accepts a new peer only after its incarnation (data directory ID) is durable', async () => {
     const writes: (() => void)[] = []
     const memory: PeerMemory = {
       meet: (_id, incarnation) => new Promise((resolve) => void writes.push(() => resolve(incarnation))),
@@ -136,7 +136,7 @@ describe("a peer's first connection", () => {
     await until(() => node.received.length === 1, 'the message that waited')
   })
 
-  it('is refused if its incarnation cannot be recorded', async () => {
+  it('refuses a new peer if its incarnation cannot be recorded', async () => {
     const memory: PeerMemory = { meet: () => Promise.reject(new Error('disk full')), setMembers: () => Promise.resolve() }
     const node = await bench.start(one, {}, { memory })
     node.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -145,7 +145,7 @@ describe("a peer's first connection", () => {
 })
 
 describe('a removed member', () => {
-  it('is disconnected, and then refused with MEMBER_REMOVED', async () => {
+  it('disconnects a removed member, and then refuses it with MEMBER_REMOVED', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([member(two, '127.0.0.1:1')])
     const client = dial(node)
@@ -158,7 +158,7 @@ describe('a removed member', () => {
 })
 
 describe('a peer that is not in the configuration', () => {
-  it('is dialed at its advertised address until it disconnects', async () => {
+  it('dials an unknown peer at its advertised address until it disconnects', async () => {
     const joiner = await start(one)
     const leader = await start(two)
     joiner.transport.setPeers([])
@@ -179,7 +179,7 @@ describe('a peer that is not in the configuration', () => {
     await until(() => joiner.transport.statistics.dropped === dropped + 1, 'the end of the last attempt to reach it')
   })
 
-  it('keeps its connection when it is added to the configuration', async () => {
+  it("keeps an unknown peer's connection when it is added to the configuration", async () => {
     const joiner = await start(one)
     const leader = await start(two)
     leader.transport.setPeers([member(one, joiner.address)])
@@ -190,7 +190,7 @@ describe('a peer that is not in the configuration', () => {
     expect(joiner.states).toEqual(['2 up'])
   })
 
-  it('is refused if 16 such peers are already connected', async () => {
+  it('refuses an unknown peer if 16 unknown peers are already connected', async () => {
     const node = await bench.start(one)
     node.transport.setPeers([])
     for (let id = 10; id < 26; id++) {
@@ -203,7 +203,7 @@ describe('a peer that is not in the configuration', () => {
 })
 
 describe('a member whose address has changed', () => {
-  it('is dialed at its advertised address until the configuration changes', async () => {
+  it('dials a moved member at its advertised address until the configuration changes', async () => {
     const a = await start(one)
     const b = await start(two)
     a.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -224,7 +224,7 @@ describe('a member whose address has changed', () => {
     await until(() => moved.accepted.size === 2 || a.events.some(({ type }) => type === 'refused'), 'the newer address')
   })
 
-  it('is found through address hints when the whole cluster has moved', async () => {
+  it('finds a member through address hints when the whole cluster has moved', async () => {
     const b = await bench.start(two)
     const a = await bench.start(one, {}, { addressHints: new Map([[two, b.address]]) })
     b.transport.setPeers([member(one, '127.0.0.1:1')])
@@ -238,7 +238,7 @@ describe('a member whose address has changed', () => {
 })
 
 describe('a member whose address was taken by another', () => {
-  it('is redialed as soon as it connects itself', async () => {
+  it('ends the backoff and redials a member as soon as that member connects to us', async () => {
     const a = await bench.start(one, {}, { clock: new ManualClock() })
     const welcome = encodeWelcome({ clusterId: CLUSTER, memberId: three, protocol: 1, incarnation: 33 })
     const other = await bench.fakePeer(Buffer.concat([PEER_MAGIC, encodeFrame(welcome, crc32)]))
@@ -250,7 +250,7 @@ describe('a member whose address was taken by another', () => {
 })
 
 describe('malformed handshake responses', () => {
-  it('lead to a long backoff after a few attempts', async () => {
+  it('backs off for a long time after a few malformed handshake responses', async () => {
     const a = await bench.start(one, { minBackoffMs: 1, maxBackoffMs: 1 })
     const peer = await bench.fakePeer(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))
     a.transport.setPeers([member(two, peer.address)])

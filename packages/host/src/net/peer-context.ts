@@ -3,13 +3,13 @@ import type { BalsaError, Clock, Crc32, Identity, IncarnationTable, Lane, Member
 import type { PeerSockets } from './peer-sockets.js'
 import type { Resolver } from './resolver.js'
 
-/** The limits of a TcpTransport. Sizes include frame headers. */
+/** All sizes include frame headers. */
 export interface TcpTransportLimits {
   /** Largest frame to accept or to send; larger messages are dropped by the sender. */
   readonly maxFrameBytes: number
   /** The send queue's limit per peer and lane. One frame can always be queued, even a larger one. */
   readonly maxQueuedBytes: number
-  /** Incoming connections, in total and from one IP address. Two or three per peer are normal. */
+  /** The limits on incoming connections, in total and from one IP address. Two or three per peer are normal. */
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
   /** The time limit from the start of a connection, including name resolution, to the end of its handshake. */
@@ -64,7 +64,6 @@ export type TransportEvent =
       readonly reason: string
       readonly retryInMs: number
     }
-  /** The listening socket failed. */
   | { readonly type: 'listenerFailed'; readonly error: BalsaError }
 
 export interface TransportStatistics {
@@ -72,7 +71,7 @@ export interface TransportStatistics {
   sentBytes: number
   received: number
   receivedBytes: number
-  /** Messages not sent because the peer is unknown, the queue is full, they exceed a frame or the connection broke. */
+  /** The number of messages dropped: the peer was unknown, the queue was full, they exceeded a frame, or the connection broke. */
   dropped: number
   /** Socket writes. `sent / writes` is the average number of messages coalesced into one. */
   writes: number
@@ -81,7 +80,6 @@ export interface TransportStatistics {
 /** Records the incarnation (data directory ID) with which each peer first connected. `IncarnationTable` makes it durable. */
 export type PeerMemory = Pick<IncarnationTable, 'meet' | 'setMembers'>
 
-/** What the parts of one TcpTransport share. */
 export interface PeerContext {
   readonly identity: Identity
   /** The ID of this member's data directory. */
@@ -89,7 +87,7 @@ export interface PeerContext {
   readonly memory: PeerMemory
   /** The cluster versions that this member accepts now. */
   versions: VersionRange
-  /** This member's advertised peer address, or empty if it has none. */
+  /** The advertised peer address, or '' if there is none. */
   readonly peerAddress: () => string
   /** This member's advertised client address, to which peers redirect clients. */
   readonly clientAddress: () => string

@@ -15,7 +15,7 @@ const refusals = ({ events }: Node) => events.filter((event) => event.type === '
 const retries = ({ events }: Node) => events.flatMap((event) => (event.type === 'disconnected' ? [event.retryInMs] : []))
 
 describe('a slow or dead peer', () => {
-  it('uses no more memory than the queue limit', async () => {
+  it('holds no more than maxQueuedBytes for a peer that does not read', async () => {
     const maxQueuedBytes = 1 << 20
     const a = await bench.start(one, { maxQueuedBytes, livenessTimeoutMs: 3_600_000 })
     const peer = await bench.fakePeer()
@@ -34,7 +34,7 @@ describe('a slow or dead peer', () => {
     expect((sent - (dropped - before) - written) * message.length).toBeLessThanOrEqual(maxQueuedBytes)
   })
 
-  it('still gets heartbeats while its append lane is full', async () => {
+  it('still sends heartbeats while the append lane is full', async () => {
     const a = await bench.start(one, { livenessTimeoutMs: 3_600_000 })
     const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -55,7 +55,7 @@ describe('a slow or dead peer', () => {
     await until(() => heard.some((body) => body[0] === PeerFrame.message && body[1] === 42), 'the heart-beat')
   })
 
-  it('is detected by the liveness timeout and redialed', async () => {
+  it('redials a silent peer after the liveness timeout', async () => {
     const a = await bench.start(one, { livenessTimeoutMs: 30 })
     const peer = await bench.fakePeer()
     a.transport.setPeers([member(two, peer.address)])
@@ -66,11 +66,11 @@ describe('a slow or dead peer', () => {
       'the silence to be noticed',
     )
     await until(() => peer.dials() === 3, 'another attempt')
-    // Nothing was sent in the control lane, so nothing was expected there.
+    // The control lane stays connected: nothing was sent on it, so no response was expected.
     expect(a.events.some((event) => event.type === 'disconnected' && event.lane === 'control')).toBe(false)
   })
 
-  it('is not redialed while it responds to pings', async () => {
+  it('does not redial a peer that responds to pings', async () => {
     const clock = new ManualClock()
     const a = await bench.start(one, {}, { clock })
     const b = await bench.start(two)
@@ -85,7 +85,7 @@ describe('a slow or dead peer', () => {
     expect(a.events).toEqual([])
   })
 
-  it('is dropped after the handshake timeout if it accepts but stays silent', async () => {
+  it('disconnects after the handshake timeout if the peer accepts but stays silent', async () => {
     const address = await bench.listen()
     const a = await bench.start(one, { handshakeTimeoutMs: 20 })
     a.transport.setPeers([member(two, address)])
@@ -108,7 +108,7 @@ describe('a bad handshake response', () => {
       answer(encodeWelcome({ clusterId: CLUSTER, memberId: two, protocol: 99, incarnation: 22 })),
       'VERSION_MISMATCH',
     ],
-  ])('is reported as a refusal, with a long backoff: %s', async (_name, bytes, code) => {
+  ])('reports a refusal and backs off for long if the handshake response is %s', async (_name, bytes, code) => {
     const a = await bench.start(one)
     const peer = await bench.fakePeer(bytes)
     a.transport.setPeers([member(two, peer.address)])
@@ -124,7 +124,7 @@ describe('a bad handshake response', () => {
     ['a hello', answer(Uint8Array.of(1))],
     ['a frame that is too large', Buffer.concat([PEER_MAGIC, Buffer.from('ffffffff00000000', 'hex')])],
     ['messages on a connection that only receives', Buffer.concat([goodWelcome, encodeFrame(Uint8Array.of(PeerFrame.message, 1), crc32)])],
-  ])('is reported as malformed, and retried: %s', async (_name, bytes) => {
+  ])('reports a malformed response and redials after %s', async (_name, bytes) => {
     const a = await bench.start(one)
     const peer = await bench.fakePeer(bytes)
     a.transport.setPeers([member(two, peer.address)])
@@ -133,7 +133,7 @@ describe('a bad handshake response', () => {
     expect(a.received).toEqual([])
   })
 
-  it("is an IDENTITY_MISMATCH if a member dials itself under another member's ID", async () => {
+  it("reports IDENTITY_MISMATCH if a member dials itself under another member's ID", async () => {
     const a = await bench.start(one)
     a.transport.setPeers([member(two, a.address)])
     await until(() => refusals(a).length === 2, 'the refusals')
@@ -162,7 +162,7 @@ describe('backoff', () => {
     }
   }
 
-  it('doubles from 50 ms to 2 s, with jitter', async () => {
+  it('doubles the reconnect delay from 50 ms to 2 s, with jitter', async () => {
     const { clock, transport, attempts } = unreachable()
     transport.setPeers([member(two, '127.0.0.1:1')])
     for (let turn = 1; turn <= 10; turn++) {

@@ -25,7 +25,7 @@ import { FRAME_OVERHEAD_BYTES, MessageQueue } from './message-queue.js'
 import type { PeerContext } from './peer-context.js'
 import { socketFailure } from './socket-failure.js'
 
-/** The accepting side sends only small frames: a welcome, a refusal with two short texts, and pongs. */
+/** The size limit for frames from the accepting side, which sends only a welcome, a refusal with two short texts, and pongs. */
 const MAX_ANSWER_BYTES = 2048
 /** Messages up to this size are copied into one buffer, which is cheaper to send than several. Larger ones are sent without a copy. */
 const COPY_LIMIT_BYTES = 32 * 1024
@@ -47,10 +47,10 @@ type Retry = 'soon' | 'late'
 /** After this many consecutive malformed responses, the listener is probably not a member, so the long backoff applies. */
 const MALFORMED_BEFORE_SLOW_RETRY = 3
 
-/** Shared by all links, because a batch is encoded synchronously. */
+/** One frame buffer for all links. Sharing is safe because a batch is encoded synchronously. */
 const writer = new ByteWriter()
 
-/** Empties the writer. A small copy comes from Node's buffer pool, so a heartbeat allocates no buffer. */
+/** Returns a copy of the writer's frames and empties it. A small copy comes from Node's buffer pool, so a heartbeat allocates nothing. */
 function takeFrames(): Buffer {
   const frames = Buffer.allocUnsafe(writer.length)
   frames.set(writer.view())
@@ -74,9 +74,9 @@ export class PeerLink {
   /** The handshake timeout while connecting, or the backoff timer while waiting. */
   #timer: Timer | null = null
   #watch: Timer | null = null
-  /** The version agreed in the last handshake. */
+  /** The cluster version agreed in the last handshake. */
   #version = 0
-  /** The highest version of any message queued since the last handshake. */
+  /** The highest cluster version that any message queued since the last handshake requires. */
   #queuedVersion = 0
   #attempt = 0
   #failures = 0
@@ -184,7 +184,7 @@ export class PeerLink {
     try {
       target = parseAddress(this.#address)
     } catch (error) {
-      // Addresses come from the replicated log, so a bad one must affect only its own link. Deferred, to keep out of send and setPeers.
+      // Fail only this link, because addresses come from the replicated log. Defer that, so that it does not run inside send or setPeers.
       clock.defer(() => attempt === this.#attempt && this.#fail(messageOf(error), 'late'))
       return
     }
@@ -235,7 +235,7 @@ export class PeerLink {
       for (let body = decoder.next(); body !== null; body = decoder.next()) {
         if (this.#state === 'open') this.#receivePong(body)
         else this.#receiveAnswer(body)
-        // The frame may have ended this connection.
+        // Stop if handling the frame has closed this connection.
         if (this.#decoder !== decoder) return
       }
     } catch (error) {
@@ -312,7 +312,7 @@ export class PeerLink {
     this.#state = 'open'
     this.#malformed = 0
     this.#openedAtMs = this.#context.clock.now()
-    // The peer may have been rolled back since these messages were queued.
+    // Drop the queue if it needs a newer version than the peer's: the peer may have been downgraded since the messages were queued.
     if (this.#queuedVersion > this.#version) this.#context.statistics.dropped += this.#queue.clear()
     this.#queuedVersion = 0
     this.#onUp(true)
@@ -402,7 +402,7 @@ export class PeerLink {
     statistics.writes += 1
     if (chunks.length > 1) socket.cork()
     for (const chunk of chunks) {
-      // A Buffer may be part of Node's pool, and must not be reused.
+      // Recycle a snapshot chunk's memory once it is written, but never a Buffer, which may be part of Node's pool.
       if (this.#lane === 'snapshot' && !Buffer.isBuffer(chunk)) socket.write(chunk, (error) => error ?? reuseMessage(chunk))
       else socket.write(chunk)
     }

@@ -14,7 +14,7 @@ class Listener {
 }
 
 describe('additional peer listeners', () => {
-  it('receive messages and respond to pings, whose round-trip time is reported', async () => {
+  it('an additional listener receives messages and responds to pings, whose round trip is reported', async () => {
     const second = new Listener()
     const trips: [number, boolean][] = []
     const a = await bench.start(one, {}, { onRoundTrip: (peer, ms) => trips.push([peer, Number.isFinite(ms)]) })
@@ -28,7 +28,7 @@ describe('additional peer listeners', () => {
     expect([b.received.length, trips, second.server?.listening]).toEqual([1, [[two, true]], false])
   })
 
-  it('all close when one cannot listen', async () => {
+  it('closes all listeners when one cannot listen', async () => {
     const second = new Listener()
     const taken = { at: parseAddress(await bench.listen()), sockets: PLAIN_SOCKETS }
     await expect(bench.start(one, {}, { alsoListen: [second, taken] })).rejects.toMatchObject({ code: 'CONFIG' })

@@ -24,7 +24,7 @@ export interface PeerPortOptions {
   /** Allows the fallback to plain TCP beyond loopback. */
   readonly insecure: boolean
   readonly clock: Clock
-  /** The body of `GET /members`. Null, or one with the field `starting`, is sent with status 503. */
+  /** Returns the body of `GET /members`. The status is 503 if it returns null or an object with the field `starting`. */
   readonly members?: () => object | null
 }
 
@@ -47,13 +47,13 @@ export class PeerPort {
     this.#http.maxRequestsPerSocket = 1
   }
 
-  /** For the transport: serves `listener`, and dials any peer. */
+  /** Returns sockets that serve `listener` and dial peers. */
   socketsFor(listener: Listener): PeerSockets {
     const { secure } = this.#options
     return {
       connect: this.#connect,
       createServer: (onPeer) => this.#createServer(listener, onPeer),
-      // An unencrypted socket can only have come from a plain listener.
+      // Skip the host check for an unencrypted socket, which can only have come from a plain listener.
       isFor: (socket, host) => secure === null || !('encrypted' in socket) || secure.isFor(socket, host),
     }
   }

@@ -42,7 +42,7 @@ const withCertificate: PeerSockets = {
 }
 
 describe('peer connections with a shared secret', () => {
-  it('are encrypted, with an ephemeral key exchange', async () => {
+  it('encrypts peer traffic, with an ephemeral key exchange', async () => {
     const { b, sent, answered } = await send(pskPeerSockets(SECRET), pskPeerSockets(Buffer.from(SECRET)))
     expect(b.received.map(({ message }) => Buffer.from(message).toString())).toEqual(['confidential'])
     expect(sent.includes('confidential')).toBe(false)
@@ -55,12 +55,12 @@ describe('peer connections with a shared secret', () => {
     ['a caller without TLS', PLAIN_SOCKETS, pskPeerSockets(SECRET)],
     ['a listener without TLS', pskPeerSockets(SECRET), PLAIN_SOCKETS],
     ['a listener with a certificate', pskPeerSockets(SECRET), withCertificate],
-  ])('fail with %s', async (_name, from, to) => {
+  ])('makes no connection with %s', async (_name, from, to) => {
     const { a, b } = await send(from, to)
     expect([a.states, b.states, b.received]).toEqual([[], [], []])
   })
 
-  it.each(['', SECRET.slice(1), new Uint8Array(31), 42 as never])('refuse a short or mistyped secret (%#)', (secret) => {
+  it.each(['', SECRET.slice(1), new Uint8Array(31), 42 as never])('refuses a short or mistyped secret (%#)', (secret) => {
     expect(() => pskPeerSockets(secret)).toThrow(/^secret (is too short|must be)/)
   })
 })

@@ -2,10 +2,10 @@
  * Peer connections authenticated and encrypted with a shared secret: TLS 1.3 with an external pre-shared key (RFC 8446, section 2.2).
  * OpenSSL combines the key with an ephemeral key exchange, so recorded traffic stays private if the secret leaks later.
  *
- * A handshake offers one key. To change the secret in rolling restarts, a key goes by one of two identities:
+ * A handshake offers one key. So that rolling restarts can change the secret, there are two PSK identities:
  *
- *     IDENTITY              the previous secret if there is one, else the secret; the only identity that 0.2.0 knows
- *     IDENTITY/fingerprint  the secret
+ *     IDENTITY              the previous secret if there is one, else the current secret; the only identity that 0.2.0 knows
+ *     IDENTITY/fingerprint  the current secret
  *
  * A listener accepts both. A dialer starts with the first, and switches whenever a handshake with that peer fails.
  */
@@ -16,9 +16,9 @@ import { DEFAULT_LIMITS } from './peer-context.js'
 import type { PeerSockets } from './peer-sockets.js'
 import { SOCKET_OPTIONS } from './sockets.js'
 
-/** A recorded handshake allows offline guessing, so a password is too weak. */
+/** The minimum secret length. A password is too weak, because a recorded handshake allows offline guessing. */
 const MIN_SECRET_BYTES = 32
-/** Sent in plain text, and also the label of the key derivation. Part of the protocol. */
+/** The PSK identity, which is sent in plain text and also labels the key derivation. It is part of the protocol. */
 const IDENTITY = 'balsa-peer-1'
 /** Node's PSK callbacks work only with the SHA-256 suites. */
 const TLS_OPTIONS = {
@@ -50,7 +50,7 @@ function keyOf(secret: string | Uint8Array, label = IDENTITY): Buffer {
   return Buffer.from(hkdfSync('sha256', secret, '', label, 32))
 }
 
-/** Any holder of the secret, or of `previous` if given, can act as any member. Throws as {@link requireSecret}. */
+/** Returns sockets secured by the secret. Any holder of it, or of `previous`, can act as any member. Throws as {@link requireSecret}. */
 export function pskPeerSockets(secret: string | Uint8Array, previous: string | Uint8Array = secret): PeerSockets {
   const usual = { identity: IDENTITY, psk: keyOf(previous) }
   const named = { identity: `${IDENTITY}/${keyOf(secret, 'fingerprint').toString('hex', 0, 8)}`, psk: keyOf(secret) }
@@ -60,7 +60,7 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
       const peer = path ?? `${host} ${port}`
       const offer = offers.get(peer) ?? usual
       const switchOffer = (): void => void offers.set(peer, offer === usual ? named : usual)
-      // A server may ignore the key and present a certificate. No authority is trusted, and `usedKey` does not depend on that.
+      // Trust no CA, because a server may ignore the key and present a certificate. `usedKey` is a second, independent check.
       const rejectCertificates = { ca: [], rejectUnauthorized: true }
       const socket = connect({ host, port, path, ...TLS_OPTIONS, ...rejectCertificates, pskCallback: () => offer }, () => {
         socket.off('error', switchOffer)
@@ -84,5 +84,5 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
   }
 }
 
-/** TLS 1.3 reports a PSK handshake as a resumed session, and these sockets resume no other. */
+/** Whether the handshake used the shared key. TLS 1.3 reports that as a resumed session, and these sockets resume no other sessions. */
 const usedKey = (socket: TLSSocket): boolean => socket.isSessionReused()

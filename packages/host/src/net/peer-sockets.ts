@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { type Connect, connectPlain, SOCKET_OPTIONS } from './sockets.js'
 
-/** Creates the sockets between members: plain TCP here, or TLS in other implementations. */
+/** Creates the sockets between members, with or without TLS. */
 export interface PeerSockets {
   readonly connect: Connect
   /** Creates a server that is not listening yet. `onConnection` is called when a connection is ready for data. */

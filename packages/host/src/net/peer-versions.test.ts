@@ -12,7 +12,7 @@ async function pair(maxOfSecond: number) {
 }
 
 describe('versions on the peer link', () => {
-  it('knows a version only while the peer is connected', async () => {
+  it("knows a peer's cluster version only while the peer is connected", async () => {
     const { a, b } = await pair(4)
     expect(a.transport.peerVersion(two)).toBeNull()
     await until(() => a.transport.peerVersion(two) === 4, 'the announcement')
@@ -20,7 +20,7 @@ describe('versions on the peer link', () => {
     await until(() => a.transport.peerVersion(two) === null, 'the announcement to lapse')
   })
 
-  it('sends an older peer no newer message, even one queued before the handshake', async () => {
+  it('drops messages that are too new for the peer, even those queued before the handshake', async () => {
     const { a, b } = await pair(1)
     a.transport.send(two, 'control', Uint8Array.of(1), 2)
     await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 4, 'the announcements')
@@ -30,7 +30,7 @@ describe('versions on the peer link', () => {
     expect(b.received.map(({ message }) => message[0])).toEqual([3])
   })
 
-  it('disconnects an older peer when the minimum rises, and tells it why', async () => {
+  it('disconnects an older peer when the minimum version rises, and tells it why', async () => {
     const { a, b } = await pair(1)
     await until(() => a.transport.peerVersion(two) === 1 && b.transport.peerVersion(one) === 4, 'the announcements')
     a.transport.setVersions({ min: 2, max: 2 })

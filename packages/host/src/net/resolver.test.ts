@@ -34,7 +34,7 @@ describe('Resolver', () => {
     expect(asked[2]?.host).toBe('dead2')
   })
 
-  it('runs two lookups at a time, and shares those for the same name', () => {
+  it('runs two lookups at a time, and shares one lookup among callers of the same name', () => {
     const { asked, results, resolve } = setup()
     for (const host of ['a', 'b', 'a', 'c']) resolve(host)
     expect(asked.map(({ host }) => host)).toEqual(['a', 'b'])

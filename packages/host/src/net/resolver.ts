@@ -3,7 +3,6 @@ import { isIP } from 'node:net'
 import type { Clock, Timer } from '@balsa/raft'
 
 export type LookupResult = { readonly addresses: readonly string[] } | { readonly failure: string }
-/** One lookup with the system's resolver. */
 export type Lookup = (host: string, answer: (result: LookupResult) => void) => void
 
 const systemLookup: Lookup = (host, answer) => {
@@ -19,13 +18,13 @@ interface Waiting {
   readonly timer: Timer | null
 }
 
-/** Long enough that a burst of reconnects needs one lookup, and short enough to find a member that has moved. */
+/** How long results are cached: long enough for a burst of reconnects, and short enough to find a member that has moved. */
 const CACHE_MS = 5000
 const MAX_CACHED_NAMES = 256
 /** After this long, callers get the last known addresses. The system takes many seconds to give up on a silent DNS server. */
 const LAST_KNOWN_AFTER_MS = 1000
 
-/** libuv gives lookups at most half of its four threads, so more would only wait in its queue, where no name can overtake another. */
+/** The limit on concurrent lookups. libuv runs at most two (half of its threads), and in its queue no name could be prioritized. */
 const MAX_LOOKUPS = 2
 
 /**

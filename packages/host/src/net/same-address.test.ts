@@ -9,4 +9,4 @@ it.each([
   ['[::1]:1', '[::1]:10', false],
   ['[fe80::1%eth0]:1', '[fe80::1%eth1]:1', false],
   ['', 'a:1', false],
-])('compares %s and %s as equal: %s', (a, b, expected) => expect(sameAddress(a, b)).toBe(expected))
+])('sameAddress(%s, %s) is %s', (a, b, expected) => expect(sameAddress(a, b)).toBe(expected))

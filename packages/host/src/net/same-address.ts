@@ -1,7 +1,7 @@
 /** Compares addresses by value. Their text is never rewritten, because cluster ids are derived from it. */
 import { isIP, SocketAddress } from 'node:net'
 
-/** Lower case for names, the shortest form for IPv6, and plain IPv4 for an IPv4-mapped address. */
+/** Normalizes a host: lower case for names, the shortest form for IPv6, and plain IPv4 for an IPv4-mapped address. */
 export function canonicalHost(host: string): string {
   if (isIP(host) !== 6) return host.toLowerCase()
   const shortest = host.replace(/^[^%]+/, (address) => new SocketAddress({ address, family: 'ipv6' }).address)

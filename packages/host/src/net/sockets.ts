@@ -12,7 +12,7 @@ import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
 /** The options of every connection. TCP keep-alive detects a dead peer on an idle connection. With traffic, pings detect it sooner. */
 export const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }
 
-/** `host` is the IP address to connect to. */
+/** Where to connect. `host` is an IP address that is already resolved. */
 export interface ConnectTarget extends HostPort {
   /** The host as it is configured: a name that a certificate can be checked against. */
   readonly name: string
@@ -71,13 +71,13 @@ async function listen(server: Server, options: ListenOptions): Promise<void> {
   }
 }
 
-/** As in etcd. Where localhost resolves to ::1 first, clients of 127.0.0.1 would otherwise be refused. */
+/** Resolves a name, preferring IPv4 as etcd does. If localhost resolves to ::1 first, clients of 127.0.0.1 would otherwise be refused. */
 async function preferIpv4(name: string): Promise<string> {
   const found = await lookup(name, { all: true })
   return (found.find(({ family }) => family === 4) ?? found[0])?.address ?? name
 }
 
-/** Replaces the socket that a killed process left behind, but never a live socket or another kind of file. */
+/** Listens on a Unix socket. It replaces a socket that a killed process left behind, but never a live socket or another kind of file. */
 async function listenOnPath(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > MAX_SOCKET_PATH_BYTES) throw new Error(`the path is longer than ${MAX_SOCKET_PATH_BYTES} bytes`)
   const existing = await lstat(path).catch(() => null)

@@ -50,7 +50,7 @@ describe('TcpDialer', () => {
     expect(chunks).toEqual([1000])
   })
 
-  it('delivers what was written before close, then ends both sides once', async () => {
+  it('delivers what was written before close, closes both sides, and calls onClose once', async () => {
     let received = ''
     let ended = false
     const address = await bench.listen((socket) => socket.on('data', (data) => (received += data)).on('end', () => (ended = true)))

@@ -19,13 +19,13 @@ const LINGER_MS = 1000
 /** How long one of a name's addresses may stay silent before the next one is tried. */
 const ADDRESS_TIMEOUT_MS = 750
 
-/** Dials `host:port` or `http://host:port` for the client. */
+/** Dials `host:port` or `http://host:port`. */
 export class TcpDialer implements Dialer {
   readonly #clock: Clock
   readonly #connectTimeoutMs: number
   readonly #resolver: Resolver
   readonly #connect: Connect
-  /** For each name with several addresses, the one to try first. This keeps an address that drops packets from always going first. */
+  /** For each name, the index of the address to try first, so that an address that drops packets is not always tried first. */
   readonly #first = new Map<string, number>()
 
   constructor(options: TcpDialerOptions) {
@@ -63,7 +63,7 @@ export class TcpDialer implements Dialer {
     const socket = this.#connect({ host, port: target.port, name: target.host }, () => {
       beginAt(at)
       connection.skipAddress = () => {
-        // A newer connection may have moved on already.
+        // Skip the address only if a newer connection has not already done so.
         if (this.#first.get(formatAddress(target)) === at) beginAt(at + 1)
         return addresses.length > 1
       }
@@ -121,10 +121,7 @@ class TcpConnection implements Connection {
     this.#timer = this.#clock.setTimer(timeoutMs, () => this.fail(`no connection within ${timeoutMs} ms`))
   }
 
-  /**
-   * Calls `otherwise` if the TCP connection fails. A later failure, such as a refused handshake, is reported instead, as the more useful
-   * error.
-   */
+  /** Uses this socket. Calls `otherwise` if TCP fails to connect. A later failure, such as a refused handshake, is reported instead. */
   attach(socket: Socket, otherwise: (() => void) | null): void {
     this.#socket = socket
     let isReached = false
@@ -165,7 +162,7 @@ class TcpConnection implements Connection {
     this.#report(reason)
   }
 
-  /** Deferred, so that `onClose` never runs inside a call on this connection. */
+  /** Reports the close once. It is deferred, so that `onClose` never runs inside a call on this connection. */
   #report(reason: string): void {
     if (this.#reported) return
     this.#reported = true

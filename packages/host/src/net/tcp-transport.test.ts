@@ -73,7 +73,7 @@ describe('TcpTransport', () => {
     expect(a.transport.hasMoved(two)).toBe(false)
   })
 
-  it('reports a peer as moved if this member answers at its address, as after a swap', async () => {
+  it('reports a peer as moved if dialing its address reaches this member, as after an address swap', async () => {
     const a = await bench.start(one)
     a.transport.setPeers([member(two, a.address)])
     await until(() => a.transport.hasMoved(two), 'the connection to itself')
@@ -152,7 +152,7 @@ describe('TcpTransport', () => {
     })
   })
 
-  it('starts once, and not after close', async () => {
+  it('refuses a second start, and a start after close', async () => {
     const a = await bench.start(one)
     const handlers = { onMessage: () => undefined }
     await expect(a.transport.start(handlers)).rejects.toMatchObject({ code: 'INVALID' })
@@ -163,7 +163,7 @@ describe('TcpTransport', () => {
 })
 
 describe('close', () => {
-  it('ends sockets and timers in every state of a link', async () => {
+  it('close leaves no socket or timer behind, whatever state a link is in', async () => {
     const before = openSockets()
     const a = await bench.start(one, { handshakeTimeoutMs: 3_600_000, refusedBackoffMs: 3_600_000 })
     const silent = await bench.listen()

@@ -43,7 +43,6 @@ export interface TcpTransportOptions {
   readonly identity: Identity
   /** Where to listen. Default: any free port on 127.0.0.1. */
   readonly listen?: Partial<HostPort>
-  /** Further listeners, treated like the first. */
   readonly alsoListen?: readonly Listener[]
   /** Returns this member's client address, which is sent to peers in every handshake. Default: none. */
   readonly clientAddress?: () => string
@@ -61,9 +60,9 @@ export interface TcpTransportOptions {
   readonly limits?: Partial<TcpTransportLimits>
   readonly sockets?: PeerSockets
   readonly resolver?: Resolver
-  /** The time from a ping to its pong on the control lane, at most once a second for each peer. Must not throw. */
+  /** Receives the time from a ping to its pong on the control lane, at most once a second for each peer. Must not throw. */
   readonly onRoundTrip?: (peer: MemberId, ms: number) => void
-  /** Awaited by `start`, so that the port's current user can release it. */
+  /** `start` awaits this before it listens, so that the port's current user can release it. */
   readonly beforeListen?: () => Promise<void>
   /** Called when a member of another cluster is refused. Must not throw. */
   readonly onForeignHello?: (caller: Identity) => void
@@ -77,18 +76,16 @@ interface Peer {
   address: string | null
   /** The address that the peer advertised, if it differs from the configured one. */
   claimed: string | null
-  /** An address of this peer at which a different member responded, possibly this one. */
+  /** The last of this peer's addresses where another member (possibly the local member) responded instead. */
   replacedAt: string | null
-  /** Whether a disconnected guest has been dialed once more. It may have removed this member, which has no other way to find out. */
+  /** Whether this unconfigured peer was redialed after it disconnected. That is how this member learns that the peer has removed it. */
   wasRedialed: boolean
   /** The peer's newest incoming connection, while it is open. */
   lastAccepted: PeerAcceptor | null
   readonly links: ReadonlyMap<Lane, PeerLink>
 }
 
-/**
- * The limit on peers outside the configuration. More than a cluster could add while this member was down indicates an error or an attack.
- */
+/** The limit on peers outside the configuration. No cluster adds this many while a member is down, so more is an error or attack. */
 const MAX_UNLISTED_PEERS = 16
 const LARGEST_INCARNATION = 2 ** 48
 
@@ -105,7 +102,7 @@ export class TcpTransport implements Transport {
   readonly #accepted = new Set<PeerAcceptor>()
   readonly #sockets = new Set<Socket>()
   readonly #connections: OpenConnections
-  /** Open connections per peer, both directions, for onPeerState. */
+  /** The number of open connections per peer, in both directions. `onPeerState` fires when it reaches or leaves 0. */
   readonly #openByPeer = new Map<MemberId, number>()
   readonly #clientAddresses = new Map<MemberId, string>()
   readonly #hints: ReadonlyMap<MemberId, string | readonly string[]>
@@ -188,7 +185,7 @@ export class TcpTransport implements Transport {
   async #listen({ at, sockets }: Listener): Promise<void> {
     const server = sockets.createServer((socket) => this.#accept(socket))
     this.#servers.push(server)
-    // Runs before the server's own listeners, so that a connection above the limit costs no TLS handshake.
+    // Prepend this listener, so that a connection above the limit is dropped before its TLS handshake.
     server.prependListener('connection', (socket: Socket) => this.#admit(socket))
     onHandshakeFailure(server, (reason, _socket, { remoteAddress, remotePort }) =>
       this.#context.report({ type: 'rejected', remote: `${remoteAddress}:${remotePort}`, reason: `TLS: ${reason}` }),
@@ -206,7 +203,7 @@ export class TcpTransport implements Transport {
     if (this.#closing !== null) return
     this.#removed = new Set(removed)
     const wanted = new Map(members.filter(({ id }) => id !== this.#context.identity.memberId).map((member) => [member.id, member]))
-    // A failure only leaves a stale entry in the file.
+    // Ignore a failure, which only leaves a stale entry in the peers' incarnation file.
     this.#context.memory.setMembers([...wanted.keys()], removed).catch(() => undefined)
     for (const peer of [...this.#peers.values()]) {
       const gone = peer.address === null ? this.#removed.has(peer.id) : !wanted.has(peer.id)
@@ -246,12 +243,12 @@ export class TcpTransport implements Transport {
     for (const { links } of [...this.#peers.values()]) for (const link of links.values()) link.enforceVersion()
   }
 
-  /** Requires the outgoing control connection, because only outgoing connections are checked for liveness. */
+  /** Returns null without an outgoing control connection, because only outgoing ones are checked for liveness. */
   peerVersion(id: MemberId): number | null {
     const peer = this.#peers.get(id)
     const agreed = peer?.links.get('control')?.version ?? null
     if (peer === undefined || agreed === null) return null
-    // A welcome never names more than this member's own maximum; the peer's hello does.
+    // Prefer the version in the peer's hello, because the agreed version is capped at this member's own maximum.
     const announced = peer.lastAccepted?.version ?? agreed
     return agreed < this.#context.versions.max ? Math.min(agreed, announced) : announced
   }
@@ -335,7 +332,7 @@ export class TcpTransport implements Transport {
     const known = this.#peers.get(memberId)
     if (known === undefined && peerAddress === '')
       return { code: 'UNAVAILABLE', ours: 'no such member, and no address to answer to', theirs }
-    // The certificate must match this member's known address. Otherwise any certificate from the cluster's CA could impersonate any member.
+    // The certificate must match the peer's known address. Otherwise any certificate from the cluster's CA could impersonate any member.
     const places = [known?.address ?? peerAddress, this.#hints.get(memberId)].flat().filter((address) => address !== undefined)
     if (!places.some((address) => isFor(hostOf(address))))
       return {
@@ -357,7 +354,7 @@ export class TcpTransport implements Transport {
     this.#dropUnlisted(id)
   }
 
-  /** Drops a guest that has neither an incoming connection nor a dial in progress. It is dialed one last time to learn why it left. */
+  /** Drops an unconfigured peer that has no incoming connection and no dial in progress, after one last dial to learn why it left. */
   #dropUnlisted(id: MemberId): void {
     const peer = this.#peers.get(id)
     if (peer === undefined || peer.address !== null) return
@@ -395,7 +392,7 @@ export class TcpTransport implements Transport {
     this.#dialAdvertised(peer, peerAddress)
     const known = this.#peers.get(peer)
     if (known !== undefined) known.lastAccepted = connection
-    // A peer redials only after abandoning its previous connection, which this side may not have noticed yet.
+    // Close the peer's older connection in this lane. The peer has abandoned it, although this side may not have noticed yet.
     for (const other of this.#accepted) if (other !== connection && other.peer === peer && other.lane === lane) other.destroy()
     this.#count(peer, true)
     for (const link of this.#peers.get(peer)?.links.values() ?? []) link.wake()
@@ -420,7 +417,7 @@ export function expelledBy(event: TransportEvent): BalsaError | null {
   return new BalsaError('REMOVED', 'this member was removed from the cluster', { cause: error, hint })
 }
 
-/** Returns '' for an invalid address, which no certificate matches. */
+/** Returns an address's host, or '' for an invalid address, so that no certificate matches it. */
 function hostOf(address: string): string {
   try {
     return parseAddress(address).host

@@ -60,7 +60,7 @@ export class CountingClock implements Clock {
   }
 }
 
-/** Resolves when the condition holds. The limit only ends a broken test; nothing depends on its length. */
+/** Resolves when the condition holds. The timeout only ends a broken test; no test depends on its length. */
 export async function until(condition: () => boolean, what: string, limitMs = 20_000): Promise<void> {
   const endMs = performance.now() + limitMs
   while (!condition()) {
@@ -166,7 +166,7 @@ const listenOnFreePort = (server: Server): Promise<string> =>
     }),
   )
 
-/** TCP sockets and servers that this process has open. */
+/** Counts the TCP sockets and servers that this process has open. */
 export const openSockets = (): number => process.getActiveResourcesInfo().filter((name) => name.startsWith('TCP')).length
 
 export const goodWelcome: Uint8Array = Buffer.concat([

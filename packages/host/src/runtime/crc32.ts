@@ -3,7 +3,7 @@ import { requireHere } from './require-here.js'
 
 type Checksum = (data: Uint8Array | string, previous?: number) => number
 
-/** Below this size the call overhead dominates, and both implementations are equally fast. */
+/** Inputs of this size or more use the native CRC library. Below it, call overhead dominates and zlib is as fast. */
 const LARGE_BYTES = 768
 
 /**

@@ -44,7 +44,7 @@ class Loop {
 }
 
 describe('deferred work', () => {
-  it('runs in the next iteration, in order', () => {
+  it('runs tasks in order, in the next event-loop iteration', () => {
     const loop = new Loop()
     loop.push('a', 1)
     loop.push('b', 1, () => loop.push('c', 1))
@@ -57,7 +57,7 @@ describe('deferred work', () => {
     ])
   })
 
-  it('carries work over the budget to the next iteration, ahead of newer work', () => {
+  it('postpones tasks that exceed the time budget to the next iteration, ahead of newer tasks', () => {
     const loop = new Loop()
     loop.push('a', 1.5, () => loop.push('d', 1))
     loop.push('b', 1.5)

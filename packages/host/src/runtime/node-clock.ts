@@ -6,7 +6,7 @@ import { defer } from './deferred-work.js'
 /** The longest delay that setTimeout supports. A longer one would fire at once. */
 const MAX_DELAY_MS = 0x7fff_ffff
 
-/** Node.js counts whole milliseconds, so a timer can fire up to 2 ms early, and its owner must then sleep and wake once more. */
+/** Fractional delays from this length are rounded up. Node.js can fire a timer 2 ms early, which would cost a second wake-up. */
 const ROUND_UP_FROM_MS = 20
 
 /** Monotonic time and timers of the process. Timers keep the process alive until they are cancelled. */
@@ -23,7 +23,7 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    // A fraction marks a delay that was computed from a deadline.
+    // Round up only fractional delays, which were computed from a deadline.
     const wholeMs = delayMs < ROUND_UP_FROM_MS || Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1
     const timeout = setTimeout(callback, Math.min(Math.max(0, wholeMs), MAX_DELAY_MS))
     return { cancel: () => clearTimeout(timeout) }
@@ -33,7 +33,7 @@ export class NodeClock implements Clock {
     defer(callback)
   }
 
-  /** Unlike `defer`, does not wait behind deferred work, which may span many iterations. */
+  /** Calls `setImmediate`. Unlike `defer`, it does not wait behind deferred work. */
   afterIteration(callback: () => void): void {
     setImmediate(callback)
   }

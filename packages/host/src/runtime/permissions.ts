@@ -1,4 +1,4 @@
-/** Node's permission model (`--permission`). What it denies is a matter of configuration, so errors name the missing flag. */
+/** Support for Node's permission model (`--permission`). A denial becomes a CONFIG error that names the missing flag. */
 import { BalsaError } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
 
@@ -13,20 +13,20 @@ export const isRestricted = (): boolean => (process.permission as unknown) !== u
 
 export const isDenial = (error: unknown): boolean => codeOf(error) === 'ERR_ACCESS_DENIED'
 
-/** Versions before Node.js 25 do not restrict the network. */
+/** Whether this process may use the network. Versions before Node.js 25 do not restrict it. */
 export const mayUseNetwork = (): boolean =>
   !isRestricted() || !process.allowedNodeEnvironmentFlags.has('--allow-net') || process.permission.has('net')
 
 export const mayStartWorkers = (): boolean => !isRestricted() || process.permission.has('worker')
 
-/** `action` completes "does not allow Balsa to". */
+/** Returns the CONFIG error "--permission does not allow Balsa to <action>: add <flags>". */
 export const notPermitted = (action: string, flags: string, cause?: unknown): BalsaError =>
   new BalsaError('CONFIG', `--permission does not allow Balsa to ${action}: add ${flags}`, {
     hint: 'See docs/access.md, "Node\'s permission model".',
     ...(cause === undefined ? {} : { cause }),
   })
 
-/** The CONFIG error for an error that passes `isDenial`. */
+/** Converts a permission-model denial (see `isDenial`) to a CONFIG error. */
 export function denialError(action: string, cause: unknown): BalsaError {
   const { permission = '', resource = '' } = cause as { readonly permission?: string; readonly resource?: string }
   const flag = FLAGS[permission]

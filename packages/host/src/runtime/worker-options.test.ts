@@ -21,6 +21,6 @@ it('passes the permission flags on, from the command line and from NODE_OPTIONS'
   })
 })
 
-it('lets a worker inherit everything if no flag explains the restriction', () => {
+it('lets a worker inherit all options if permissions are restricted without a --permission flag', () => {
   expect(withoutPreloads({}, { execArgv: ['--experimental-default-config-file'], restricted: true })).toEqual({})
 })

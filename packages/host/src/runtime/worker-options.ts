@@ -1,7 +1,7 @@
 import type { WorkerOptions } from 'node:worker_threads'
 import { isRestricted } from './permissions.js'
 
-/** Yarn's Plug'n'Play hooks. Without them a worker cannot load any package. */
+/** Matches the flags that load Yarn's Plug'n'Play hooks, without which a worker cannot load any package. */
 const RESOLVER =
   /(?<=^|\s)(?:-r|--require|--(?:experimental-)?loader)[ =](?:"[^"]*\.pnp\.(?:c?js|loader\.mjs)"|\S*\.pnp\.(?:c?js|loader\.mjs)(?=\s|$))/g
 
@@ -27,7 +27,7 @@ export function withoutPreloads(
 ): Pick<WorkerOptions, 'execArgv' | 'env'> {
   const given = env['NODE_OPTIONS'] ?? ''
   const [flags, inEnv] = restricted ? [permissionFlagsIn(execArgv), permissionFlagsIn(given.match(WORD) ?? [])] : [[], []]
-  // The restriction has another source, such as a configuration file. Only inheriting everything keeps it.
+  // The restriction comes from elsewhere, such as a configuration file, so the worker must inherit all options to stay restricted.
   if (restricted && ![...flags, ...inEnv].some((word) => PERMISSION_SWITCH.test(unquoted(word)))) return {}
   return { execArgv: flags, env: { ...env, NODE_OPTIONS: [...(given.match(RESOLVER) ?? []), ...inEnv].join(' ') } }
 }

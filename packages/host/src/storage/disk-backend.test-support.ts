@@ -38,9 +38,7 @@ export async function damage(directory: string, text: string): Promise<void> {
   expect(files).toBeGreaterThan(0)
 }
 
-/**
- * An LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), with the `digestOf` its contents as that release read them.
- */
+/** Returns an LMDB file that release 0.2.0 wrote (tests/release/record-fixtures.mjs), and the digest of what that release read from it. */
 export function fixture(name: string): { readonly bytes: Buffer; readonly digest: string } {
   const read = (ending: string): Buffer => readFileSync(new URL(`../legacy/testdata/${name}.${ending}`, import.meta.url))
   return { bytes: brotliDecompressSync(read('mdb.br')), digest: read('txt').toString().trim() }
@@ -56,7 +54,7 @@ export function digestOf(backend: Backend): string {
 
 export const OLD_FILE = 'state-00000001.mdb'
 
-/** Makes `bytes` the data file of an earlier release in `directory`. */
+/** Installs `bytes` in `directory` as the current LMDB file of an earlier release. */
 export async function plant(fileSystem: FileSystem, directory: string, bytes: Uint8Array): Promise<void> {
   await fileSystem.makeDirectory(directory)
   for (const [name, content] of Object.entries({ [OLD_FILE]: bytes, CURRENT: Buffer.from(`${OLD_FILE}\n`) })) {
@@ -69,7 +67,7 @@ export async function plant(fileSystem: FileSystem, directory: string, bytes: Ui
   await fileSystem.syncDirectory(directory)
 }
 
-/** Returns an in-memory disk with that data file in `/data/tables`. */
+/** Returns an in-memory disk with `bytes` as the LMDB file in `/data/tables`. */
 export async function oldDisk(bytes: Uint8Array): Promise<MemoryFileSystem> {
   const disk = new MemoryFileSystem()
   await plant(disk, '/data/tables', bytes)

@@ -51,7 +51,7 @@ describe.each([
   { what: 'key', key: 'balance: 100', value: 'v' },
   { what: 'small value', key: 'k', value: 'balance: 100' },
   { what: 'large value', key: 'k', value: `${'x'.repeat(100_000)}balance: 100` },
-])('a $what that is corrupted under an open backend', ({ key, value }) => {
+])('a $what that is corrupted on disk while the backend is open', ({ key, value }) => {
   const CORRUPT = expect.objectContaining({ code: 'CORRUPT' })
   const reads: Record<string, (backend: DiskBackend) => unknown> = {
     get: (backend) => backend.get('current', key),
@@ -61,7 +61,7 @@ describe.each([
     'state transfer': (backend) => backend.transfer.share(),
   }
 
-  it.each(Object.entries(reads))('fails a %s and the backend', async (_, read) => {
+  it.each(Object.entries(reads))('fails a %s of the corrupt data, and the whole backend, with CORRUPT', async (_, read) => {
     const directory = await newDirectory()
     const first = await open(directory)
     first.write(1, (batch) => batch.put('current', key, Buffer.from(value)))

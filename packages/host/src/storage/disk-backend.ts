@@ -140,6 +140,6 @@ export class DiskBackend extends ReadThrough implements Backend {
   }
 }
 
-/** The engine's trees store their counts, so this reads a few nodes. */
+/** Counts the entries of all tables. This reads only a few nodes, because the engine's trees store their counts. */
 const countEntries = (tables: TableReader): number =>
   TABLES.reduce((sum, table) => sum + countOf(tables, table, { from: '', to: null }, Number.MAX_SAFE_INTEGER), 0)

@@ -11,7 +11,7 @@ const ROUNDS = 12
 const text = new TextEncoder()
 const keyOf = (at: number): Uint8Array => text.encode(`k${String(at).padStart(6, '0')}`)
 
-/** Builds a log in rounds. Each round puts many keys, deletes most of them with one stamped command, and puts one more. */
+/** Builds a log in rounds. Each round puts many keys, deletes most of them in one session's command, and puts one more. */
 function logOf(): readonly AppliedCommand[] {
   const commands: Command[] = [{ type: 'openSession', ttlMs: 1_000_000, clientNonce: new Uint8Array(16) }]
   for (let round = 1; round <= ROUNDS; round++) {
@@ -30,7 +30,7 @@ function logOf(): readonly AppliedCommand[] {
   return commands.map((command, at) => ({ index: asIndex(at + 1), term: asTerm(1), timeMs: at, command: encodeCommand(command) }))
 }
 
-/** When a run is interrupted, and whether it flushes before or as it closes. */
+/** At which yield the replay is interrupted, and whether the backend flushes before or while it closes. */
 interface End {
   readonly atTurn: number
   readonly flush: boolean
@@ -40,7 +40,7 @@ interface End {
 class Member {
   readonly backend: DiskBackend
   readonly machine: KvStateMachine
-  /** The number of times that a command has yielded in this run. */
+  /** How often commands have yielded since this member was opened. */
   turns = 0
   #onTurn: () => void = () => undefined
 
@@ -82,7 +82,7 @@ class Member {
 }
 
 describe('commands that span several time slices, on disk', () => {
-  it('are durable entirely or not at all at any interruption, and a replay reaches the same state', async () => {
+  it('a long command is durable entirely or not at all when interrupted, and a replay reaches the same state', async () => {
     const log = logOf()
     const hashes = new Map<number, string>([[0, new KvStateMachine().stateHash]])
     const reference = new KvStateMachine()

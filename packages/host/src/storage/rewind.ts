@@ -1,4 +1,4 @@
-/** Returns a stopped member's tables to an intact checkpoint that its log continues. No write is lost: the start replays the rest. */
+/** Rewinds a stopped member's tables to an intact checkpoint. No write is lost, because the member replays its log on startup. */
 import { Engine, type EngineFiles, firstIntact, listCheckpoints, type Manifest, rewindTo } from '@balsa/engine/internal'
 import { KvStateMachine } from '@balsa/kv'
 import { asIndex, type AppliedCommand, type FileSystem, type StoreOptions, surveyStore } from '@balsa/raft'
@@ -9,25 +9,25 @@ import { thenClose } from './then-close.js'
 
 export interface Rewind {
   readonly checkpoint: Manifest
-  /** A start needs a state at this index or later. */
+  /** The index of the log's snapshot. To start, the member needs tables at this index or later. */
   readonly snapshotIndex: number
 }
 
-/** Null unless the log is intact and reaches back to an intact checkpoint. Changes nothing. */
+/** Finds an intact checkpoint from which the log can be replayed. Returns null if there is none or the log is corrupt. Changes nothing. */
 export async function planRewind(files: EngineFiles, log: StoreOptions): Promise<Rewind | null> {
   const unconverted = await openUnconverted(files).catch(nullIfDamaged)
-  // The start would convert that file, whichever checkpoint is current.
+  // A rewind is useless with a newer LMDB file, which the member would convert on startup whichever checkpoint is current.
   if (unconverted !== null) return unconverted.close().then(() => null)
   const survey = await surveyStore(log).catch(nullIfDamaged)
   const checkpoints = await listCheckpoints(files)
-  // A state that is ahead of the log holds the only copy of its last writes.
+  // Never rewind tables that are ahead of the log, because they hold the only copy of their last writes.
   if (survey === null || !survey.holdsData || checkpoints.some(({ appliedIndex }) => appliedIndex > survey.lastIndex)) return null
   const continued = checkpoints.filter(({ appliedIndex }) => appliedIndex >= (survey.baseIndex ?? survey.snapshotIndex))
   const checkpoint = await firstIntact(files, continued)
   return checkpoint === null ? null : { checkpoint, snapshotIndex: survey.snapshotIndex }
 }
 
-/** Returns whether it can, or did. */
+/** Rewinds the tables to an intact checkpoint. Returns whether it did or, with `dryRun`, whether it could. */
 export async function rewindTables(
   dataDir: string,
   { fileSystem, dryRun = false }: { readonly fileSystem?: FileSystem; readonly dryRun?: boolean } = {},
@@ -45,7 +45,7 @@ export async function rewindTables(
   return true
 }
 
-/** Entries up to a snapshot are committed. */
+/** Applies the log up to `snapshotIndex`. That is safe, because entries up to a snapshot are committed. */
 async function replay(engine: Engine, commands: AsyncIterable<AppliedCommand>, snapshotIndex: number): Promise<void> {
   const machine = new KvStateMachine({ backend: engine })
   for await (const command of commands) {

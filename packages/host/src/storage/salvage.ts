@@ -1,4 +1,4 @@
-/** Salvage on the files of a stopped member. The rules are in kv/salvage. */
+/** Recovers what is still readable from a stopped member's corrupt tables. The rules are in kv/salvage. */
 import { Engine, type EngineFiles, listCheckpoints, StoredState } from '@balsa/engine/internal'
 import { Salvage } from '@balsa/kv/internal'
 import { type FileSystem, isDamage } from '@balsa/raft'
@@ -17,7 +17,7 @@ async function survey<Result>(tables: Parameters<typeof Salvage.survey>[0], use:
   return use(await Salvage.survey(tables, () => (slice.isOver ? slice.next() : null)))
 }
 
-/** Surveys the current tables and keeps them open for `use`. Null if there are none. @throws CORRUPT if the manifest is lost. */
+/** Scans the current tables for losses, and passes the result to `use`. Null without tables. @throws CORRUPT if the manifest is lost. */
 async function withCurrent<Result>(files: EngineFiles, use: Use<Result>): Promise<Result | null> {
   const old = await openUnconverted(files)
   const tables = old ?? (await StoredState.open(files))
@@ -32,8 +32,8 @@ async function withCurrent<Result>(files: EngineFiles, use: Use<Result>): Promis
 }
 
 /**
- * Calls `use` once, with the checkpoint that saves the most: the current one if it is whole, else an intact one that the log continues,
- * else the newest. Null if there are no tables. @throws CORRUPT if no manifest is left.
+ * Calls `use` once, with the checkpoint that loses the least data: the current one if it is intact, else an intact one from which the log
+ * can be replayed, else the newest. Returns null if there are no tables. @throws CORRUPT if no manifest is left.
  */
 export async function withSalvage<Result>(dataDir: string, use: Use<Result>, fileSystem?: FileSystem): Promise<Result | null> {
   const files = tablesIn(dataDir, fileSystem)
@@ -56,15 +56,15 @@ export async function withSalvage<Result>(dataDir: string, use: Use<Result>, fil
   }
 }
 
-/** Whether verification fails although all entries are readable, because a file is truncated or a branch survives only as a spare. */
+/** Whether verification fails although all entries are readable: a file is truncated, or a tree node survives only as a spare. */
 async function hasLostGarbage(files: EngineFiles): Promise<boolean> {
   const stored = await StoredState.open(files)
   return stored !== null && (await thenClose(stored.verify(), stored).catch(nullIfDamaged)) === null
 }
 
 /**
- * If only old revisions are damaged, rewrites the tables without them. Returns the revision to which that compacts the history, or null.
- * Only for the sole member of a cluster, because its state then differs from that of any peer.
+ * If only old revisions are corrupt, rewrites the tables without them and returns the new compacted revision; otherwise returns null. Use
+ * it only on a single-member cluster, because the state would differ from that of any peer.
  */
 export async function dropDamagedHistory(
   dataDir: string,

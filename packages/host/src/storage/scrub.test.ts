@@ -23,7 +23,7 @@ async function written(): Promise<string> {
   return directory
 }
 
-/** Damages an open store that no client reads, and returns its failure. */
+/** Corrupts an open store that no client reads, and returns the message with which the scrub fails it. */
 async function scrubbed(directory: string, text: string): Promise<string> {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const backend = await open(directory)
@@ -34,7 +34,7 @@ async function scrubbed(directory: string, text: string): Promise<string> {
   return message
 }
 
-it('passes a healthy file, and stops when the backend closes', async () => {
+it('verifies healthy files without an error, and stops when the backend closes', async () => {
   const directory = await written()
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const occasions: string[] = []
@@ -54,7 +54,7 @@ it.each([
   [1, 60_000],
   [1000, 500_000],
   [HOUR_MS, 24 * HOUR_MS],
-])('after a pass of %d ms pauses for %d ms, and repeats a pass that could not finish', async (passMs, pauseMs) => {
+])('a scrub that fails to finish after %d ms is retried %d ms later', async (passMs, pauseMs) => {
   vi.useFakeTimers()
   const verify = vi.fn(() => new Promise((_, reject) => setTimeout(reject, passMs, new BalsaError('IO_ERROR', 'EMFILE'))))
   const scrub = new Scrub(verify)

@@ -1,6 +1,6 @@
 import { BalsaError } from '@balsa/raft'
 
-/** A start reads only metadata, so the first pass follows soon. */
+/** The delay before the first scrub. It is short, because startup reads only metadata. */
 const FIRST_PAUSE_MS = 1000
 const MIN_INTERVAL_MS = 60_000
 const MAX_INTERVAL_MS: number = 24 * 3_600_000
@@ -13,7 +13,7 @@ export class Scrub {
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
 
-  /** `verify` reports corruption itself. Keeps no process alive while it waits. */
+  /** `verify` must report corruption itself. The scrub's timer does not keep the process alive. */
   constructor(verify: () => Promise<unknown>) {
     this.#verify = verify
     this.#schedule(FIRST_PAUSE_MS)
@@ -33,7 +33,7 @@ export class Scrub {
     try {
       await this.#verify()
     } catch (error) {
-      // A pass that could not finish, for lack of descriptors or disk space, is repeated.
+      // Stop after corruption. Any other failure, such as a lack of descriptors or disk space, is retried at the next scrub.
       if (error instanceof BalsaError && error.code === 'CORRUPT') return
     }
     this.#schedule(Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startMs))))

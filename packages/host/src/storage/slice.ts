@@ -8,7 +8,6 @@ const SHARE = 0.3
 const SHORTEST_MS = 2
 const LONGEST_MS = 4
 
-/** Resolves in a later event-loop iteration. */
 const yieldToEventLoop = (): Promise<void> => new Promise((resolve) => defer(resolve))
 
 /** Divides long work into time slices, so that it does not block the event loop. */

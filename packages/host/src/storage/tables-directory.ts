@@ -13,7 +13,7 @@ import { thenClose } from './then-close.js'
 export interface VerifyOptions {
   /** Called every few milliseconds. Throwing from it cancels the verification. */
   readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined
-  /** Default: that of the operating system. */
+  /** Default: NodeFileSystem. */
   readonly fileSystem?: FileSystem | undefined
 }
 
@@ -73,19 +73,19 @@ export async function verifyTables(dataDir: string, { onProgress, fileSystem }: 
   }
 }
 
-/** Renames the data files to `*.damaged`, in place of those of an earlier repair. It can be repeated after a crash. */
+/** Renames the data files to `*.damaged`, replacing the copies from an earlier repair. It is safe to retry after a crash. */
 export async function quarantineTables(dataDir: string, fileSystem: FileSystem): Promise<void> {
   const files = tablesIn(dataDir, fileSystem)
   if (!(await fileSystem.exists(files.directory))) return
   const names = await fileSystem.list(files.directory)
   const hasData = names.some((name) => /(?:[1-9]\d*\.mdb|\.seg)$/.test(name))
-  // The first part of an interrupted quarantine must stay. It never includes the manifest, nor a name that is still in use.
+  // Delete an earlier repair's copies, but not those of an interrupted quarantine, which never include the manifest or a name in use.
   const hasEarlierCopy = ['MANIFEST', ...names].some((name) => names.includes(`${name}.damaged`))
   if (hasData && hasEarlierCopy) {
     await removeQuarantined(fileSystem, files.directory)
     await fileSystem.syncDirectory(files.directory)
   }
-  // The LMDB file goes first, because a start without the engine's files would convert it.
+  // Quarantine the LMDB file first: if only the engine's files were gone, the member would convert it on startup.
   await new LmdbDirectory(files).quarantine()
   await quarantineFiles(files)
 }

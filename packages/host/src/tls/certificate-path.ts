@@ -20,13 +20,13 @@ export interface PathSearch {
   readonly nowMs: number
   /** Whether a certificate may be on the path. The leaf has depth 0. */
   readonly allows: (certificate: X509Certificate, depth: number) => boolean
-  /** Continue from a trusted certificate to its trusted issuers, if it has any. */
+  /** Whether to extend the path from a trusted certificate to its trusted issuers, if it has any. */
   readonly pastAnchor?: boolean
 }
 
 /**
- * Returns the path, leaf first, or null. Every issuer on it is valid now and has signed the certificate before it. As in OpenSSL, a trusted
- * issuer rules out the sent ones.
+ * Returns the path, leaf first, or null. Every issuer on it is valid now and has signed the certificate before it. As in OpenSSL, if a
+ * certificate has a trusted issuer, the issuers that the other side sent are not tried.
  */
 export function findPath(
   leaf: X509Certificate,

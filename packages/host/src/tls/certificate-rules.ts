@@ -1,5 +1,5 @@
 /**
- * Where etcd (Go's crypto/x509) accepts a certificate that OpenSSL does not:
+ * Accepts the certificates that etcd (Go's crypto/x509) accepts and OpenSSL does not. In etcd:
  *
  * - Every certificate in the CA file is a trust anchor. OpenSSL wants a self-signed root.
  * - The key usage and Netscape type of the last certificate do not matter, and anyExtendedKeyUsage allows every purpose.
@@ -12,7 +12,7 @@ import { findPath, isSignedBy, isValidAt } from './certificate-path.js'
 import { DER, derContent, type DerElement, derElements, derSequence } from './der.js'
 import { normalizePem } from './pem.js'
 
-/** RFC 5280, section 4.2.1.12. */
+/** The extended key usage OIDs of RFC 5280, section 4.2.1.12. */
 const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
 const ANY_PURPOSE = '2.5.29.37.0'
 /** OpenSSL's trust settings "trusted for client authentication", as `openssl x509 -addtrust clientAuth` appends them. */
@@ -25,7 +25,7 @@ const NAME_CONSTRAINTS = '551d1e'
 const MAY_BE_CRITICAL = new Set([BASIC_CONSTRAINTS, '551d0f', '551d11', '551d25'])
 const EXTENSIONS_TAG = 0xa3
 
-/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+/** Matches the OIDs of accepted signature algorithms: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
 const STRONG_SIGNATURE = /^(?:2a864886f70d01010[bcd]|2a8648ce3d04030[234]|2b6570)$/
 const STRONG_CURVES = new Set(['prime256v1', 'secp384r1', 'secp521r1'])
 const MIN_RSA_BITS = 2048
@@ -58,9 +58,9 @@ export function coversHost(certificate: X509Certificate, host: string): boolean 
 
 /** What a listener trusts for client certificates. */
 export class ClientAnchors {
-  /** For OpenSSL's store, in front of the CA file. A TLS server of Node.js ignores `allowPartialTrustChain`. */
+  /** The CA file's intermediates, marked as trusted for OpenSSL, because a Node.js TLS server ignores `allowPartialTrustChain`. */
   readonly intermediatesPem: string
-  /** OpenSSL does not check the dates of a trusted intermediate, so the store must be rebuilt after this time. */
+  /** When `intermediatesPem` must be rebuilt, because OpenSSL does not check the dates of a trusted intermediate. */
   readonly validUntilMs: number
   readonly #listed: readonly X509Certificate[]
 
@@ -99,7 +99,7 @@ export const overrulesForServer = (
 interface Verification {
   readonly purpose: keyof typeof PURPOSES
   readonly nowMs: number
-  /** OpenSSL checks the strength of keys and signatures after the purpose, but before the signatures themselves. */
+  /** Whether to check key and signature strength too. OpenSSL checks it after the purpose, but before it verifies the signatures. */
   readonly checksStrength: boolean
 }
 
@@ -117,7 +117,7 @@ function verifies(chain: readonly X509Certificate[], trusted: readonly X509Certi
     extensionsAllow(certificate, depth)
   try {
     const path = leaf === undefined ? null : findPath(leaf, { trusted, sent, nowMs, allows })
-    // An anchor's own signature proves nothing.
+    // Skip the last certificate's signature, because a trust anchor's own signature proves nothing.
     return path !== null && (!checksStrength || (path.every(hasStrongKey) && path.slice(0, -1).every(hasStrongSignature)))
   } catch {
     return false
@@ -134,7 +134,7 @@ function hasStrongSignature({ raw }: X509Certificate): boolean {
 
 const unwrap = (bytes: Buffer): DerElement[] => [...derSequence([...derElements(bytes)][0])]
 
-/** `depth` is 0 for the leaf. Throws for an encoding that it cannot read. */
+/** Whether the certificate's extensions allow it at this depth of a path (0 is the leaf). Throws for an unreadable encoding. */
 function extensionsAllow({ raw }: X509Certificate, depth: number): boolean {
   const extensions = [...derSequence(unwrap(raw)[0])].find(({ tag }) => tag === EXTENSIONS_TAG)
   return (extensions === undefined ? [] : unwrap(extensions.content)).every((extension) => {

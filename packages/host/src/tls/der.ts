@@ -1,4 +1,4 @@
-/** Walks DER (ITU-T X.690) without building a tree. The X.509 library parses a whole file in one blocking call, up to 10,000 nodes. */
+/** Reads DER (ITU-T X.690) incrementally. The X.509 library would parse a whole file in one blocking call, and only up to 10,000 nodes. */
 
 export const DER = {
   boolean: 0x01,

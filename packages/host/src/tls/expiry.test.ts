@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { expiryNotice, watchExpiry } from './expiry.js'
 import { pem } from './tls.test-support.js'
 
-it('warns once, as soon as a tenth of the lifetime is left', () => {
+it("warns once, as soon as only a tenth of a certificate's lifetime is left", () => {
   const [clock, notices] = [new ManualClock(), [] as string[]]
   const startMs = Date.parse('2120-01-01') - (Date.parse('2120-01-01') - Date.parse('2020-01-01')) / 10 - 3000 - clock.now()
   const source = { current: { cert: pem('server.pem'), key: pem('server.key') }, onChange: () => undefined }

@@ -1,4 +1,4 @@
-/** Warns before certificates expire. Open connections outlive them, so the first sign would otherwise be a failed restart. */
+/** Warns before certificates expire. Open connections keep working, so the first symptom would otherwise be a failed restart. */
 import type { X509Certificate } from 'node:crypto'
 import type { Clock, Timer } from '@balsa/raft'
 import { certificatesIn } from './certificate-rules.js'
@@ -8,11 +8,11 @@ import type { TlsOptions } from './tls-options.js'
 type Certificates = TlsOptions & Pick<TlsSource['current'], 'outgoing'>
 
 interface Expiry {
-  /** How a notice names the certificate: `it` for this side's own. */
+  /** The words that name the certificate in a warning: `it` for this side's own certificate. */
   readonly subject: string
   readonly date: string
   readonly endMs: number
-  /** From here on, less than a tenth of the lifetime is left. */
+  /** The time from which less than a tenth of the lifetime is left. */
   readonly warnMs: number
 }
 
@@ -24,8 +24,8 @@ function expiryOf({ validFrom, validTo: date }: X509Certificate, subject: string
 }
 
 /**
- * Returns the expiries of this side's certificates and of one CA. A CA file may keep old certificates, so only the longest-lived counts,
- * chosen among this side's issuers if the file has any.
+ * Returns the expiries of this side's certificates and of one CA. A CA file may keep old certificates, so only the CA that expires last
+ * counts. If the file has issuers of this side's certificates, the CA is chosen among them.
  */
 function expiriesOf({ cert = '', ca = '', outgoing }: Certificates): readonly Expiry[] {
   const [own, trusted] = [[...certificatesIn(cert), ...certificatesIn(outgoing?.cert ?? '')], certificatesIn(ca)]
@@ -45,7 +45,7 @@ function noticeOf(expiries: readonly Expiry[], nowMs: number): string | null {
 /** Says which certificate has expired or soon will. Null if there is none. */
 export const expiryNotice = (certificates: Certificates, nowMs: number): string | null => noticeOf(expiriesOf(certificates), nowMs)
 
-/** Calls `warn` once with each new notice. Returns a function that stops it. */
+/** Checks for expiring certificates periodically, and calls `warn` once per new warning. Returns a function that stops the checks. */
 export function watchExpiry(source: TlsSource, clock: Clock, warn: (notice: string) => void, today: () => number = Date.now): () => void {
   let expiries = expiriesOf(source.current)
   let reported: string | null = null

@@ -27,7 +27,7 @@ interface Issued {
 
 let lastSerial = 0x10
 
-/** `sameKeyAs` makes a renewal. `startDays` counts from now; a certificate lasts two days. */
+/** Issues a certificate that is valid for two days, starting `startDays` from now. `sameKeyAs` reuses a key, as a renewal does. */
 async function issue(
   name: string,
   by: Issued | null,
@@ -102,7 +102,7 @@ const client = (port: number, sent: readonly Issued[], more: ConnectionOptions =
   connect({ host: HOST, port, ca: root.pem, ...showing(leaf, sent), ...more })
 const server = (sent: readonly Issued[]): Promise<number> => portOf(createServer(showing(leaf, sent), greet))
 
-/** Each resolves to whether Balsa accepts the other side, which sends `leaf` and then `sent`. */
+/** Balsa's roles in a connection. Each resolves to whether Balsa accepts the other side, which sends `leaf` and then `sent`. */
 const ROLES: Record<string, (source: TlsSource, sent: readonly Issued[]) => Promise<boolean>> = {
   'a listener': async (source, sent) => isGreeted(client(await listener(source), sent)),
   'a listener with TLS 1.2': async (source, sent) => isGreeted(client(await listener(source), sent, { maxVersion: 'TLSv1.2' })),
@@ -147,7 +147,7 @@ describe.each(Object.entries(ROLES))('%s', (_, accepts) => {
   })
 })
 
-it('closes an open connection when a new list revokes an intermediate that was sent behind another', async () => {
+it('closes an open connection when a new revocation list names the second intermediate that was sent', async () => {
   const source = sourceOf([root], [])
   const socket = client(await listener(source), [expired, issuing])
   expect(await isGreeted(socket)).toBe(true)
@@ -161,7 +161,7 @@ it.each(['TLSv1.2', 'TLSv1.3'] as const)('does not resume a %s session from befo
   const first = client(port, [issuing], { maxVersion })
   expect(await isGreeted(first)).toBe(true)
   const session = first.getSession()
-  // Without a reload, which would also replace the keys of the session tickets.
+  // Revoke without a reload, because a reload would also replace the keys of the session tickets.
   Object.assign(source.current, { revokedSerials: new Set([issuing.serial]) })
   expect(await isGreeted(client(port, [issuing], { maxVersion, session }))).toBe(false)
 })
@@ -181,16 +181,16 @@ it.each([
   [[expired, issuing], 'cannot be checked'],
   [[future, issuing], 'cannot be checked'],
   [[renewed], null],
-])('requires a valid path once it has stopped listing all sent certificates (%#)', async (sent, reason) => {
+])('requires a valid, unrevoked path when the leak limit prevents reading the sent certificates (%#)', async (sent, reason) => {
   expect(checkPathOnly(await verifiedSocket(sent))).toEqual(reason === null ? expect.any(Array) : expect.stringContaining(reason))
 })
 
 it.each([
   ['is not a CA', () => issue('application', root)],
   ['is a CA for servers only', () => issue('server CA', root, { onlyForServers: true })],
-])('finds no way around a revoked intermediate through a certificate that %s', async (_, issueSigner) => {
+])('refuses a path that bypasses a revoked intermediate through a certificate that %s', async (_, issueSigner) => {
   const signer = await issueSigner()
-  // OpenSSL skips the twin, which becomes valid while the other side delays the end of the handshake.
+  // The twin is not valid yet, so OpenSSL skips it. It becomes valid while the other side delays the end of the handshake.
   const twin = await issue('issuing CA', signer, { sameKeyAs: issuing, startDays: 0.25 })
   const socket = await verifiedSocket([twin, signer, issuing])
   const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + DAY_MS / 2)
@@ -202,6 +202,6 @@ it.each([
   ['-01', 'FF'],
   ['-80', '80'],
   ['-81', 'FF7F'],
-])('finds the negative serial number %s in a list as %s', (shown, listed) => {
+])('matches the negative serial number %s with its revocation list form %s', (shown, listed) => {
   expect(canonicalSerial(shown)).toBe(canonicalSerial(listed))
 })

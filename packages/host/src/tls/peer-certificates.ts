@@ -15,10 +15,10 @@ export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
   return [...chain].map(({ raw }) => new X509Certificate(raw))
 }
 
-/** The limit on DER bytes that `#sentIssuers` may leak. Parsed, they take about ten times as much. */
+/** How many DER bytes Node.js may leak through `#sentIssuers` before it is skipped. Parsed, they take about ten times as much memory. */
 const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
 
-/** Checks the connections of one listener or dialer. */
+/** Checks the connections of one listener or dialer against a revocation list. */
 export class RevocationCheck {
   readonly #otherSide: 'client' | 'server'
   #leakBytesLeft: number
@@ -42,11 +42,11 @@ export class RevocationCheck {
     const [leaf] = chain
     if (leaf === undefined) return 'no certificate'
     const shown = [...chain]
-    // A leaf that is revoked itself gets no chance to use up the limit.
+    // Skip this for a revoked leaf, so that its holder cannot use up LEAK_LIMIT_BYTES.
     if (revocationAmong(shown, serials) === null) shown.push(...this.#sentIssuers(socket))
     let rejection = revocationAmong(shown, serials)
     if (rejection !== null || trusted === null) return rejection ?? shown
-    // OpenSSL may have verified another path, so this one must not lead through a certificate that has no right to issue.
+    // Check that each issuer may issue certificates, because OpenSSL may have verified a different path than the one found here.
     const mayIssue = (certificate: X509Certificate): boolean =>
       trusted.some(({ raw }) => raw.equals(certificate.raw))
         ? certificate.ca || isRoot(certificate)

@@ -12,7 +12,7 @@ export function normalizePem(given: string | Uint8Array): string {
   return lines.join('\n').replace(/-----\ufeff?-----BEGIN/g, '-----\n-----BEGIN')
 }
 
-/** PEM itself is ASCII. The comments between blocks, such as the names in a CA bundle, may be in any encoding. */
+/** Decodes a PEM file, falling back to Latin-1: PEM is ASCII, but the comments between blocks may be in any encoding. */
 export function decodePem(bytes: Uint8Array): string {
   try {
     return decodeText(bytes, 'PEM')
@@ -21,7 +21,7 @@ export function decodePem(bytes: Uint8Array): string {
   }
 }
 
-/** Why normalized text is not usable as `kind`, as a phrase that follows its name. Null if it is usable. */
+/** Returns why normalized PEM is not a usable `kind`, as a phrase to append to the file's name, or null if it is usable. */
 export function pemFault(text: string, kind: PemKind): string | null {
   const blocks = text.split(/(?=-----BEGIN )/).filter((block) => new RegExp(`^-----BEGIN [A-Z0-9 ]*${kind}-----`).test(block))
   if (blocks.length === 0) return `holds no ${kind.toLowerCase()} in PEM`
@@ -38,13 +38,13 @@ export function pemFault(text: string, kind: PemKind): string | null {
   }
 }
 
-/** Throws CONFIG, naming the file. */
+/** Reads a file. Throws CONFIG, naming the file. */
 export const readTlsFile = (file: string): Promise<Buffer> =>
   readFile(file).catch((cause: unknown) => {
     throw new BalsaError('CONFIG', `${file} cannot be read: ${messageOf(cause)}`, { cause })
   })
 
-/** Throws CONFIG, naming the file and the cause. */
+/** Reads and validates a PEM file. Throws CONFIG with its name and the cause. */
 export async function readPemFile(file: string, kind: PemKind): Promise<string> {
   const text = normalizePem(await readTlsFile(file))
   const fault = pemFault(text, kind)

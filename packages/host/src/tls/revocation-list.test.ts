@@ -25,7 +25,7 @@ function listOf(count: number, first = 0x10_0000) {
 
 const asPem = (der: Buffer) => `-----BEGIN X509 CRL-----\r\n${der.toString('base64').replace(/.{64}/g, '$&\r\n  ')}\n-----END X509 CRL-----`
 
-it('reads long, empty and concatenated lists', async () => {
+it('reads long, empty and concatenated revocation lists', async () => {
   const lists = [listOf(20_000), listOf(0), listOf(1, 0x7a_bcde)]
   for (const content of [Buffer.concat([...lists, Buffer.from('\n')]), lists.map(asPem).join('')]) {
     const serials = await readRevokedSerials(write('crl', content))
@@ -39,7 +39,7 @@ it('refuses a partly written file or a certificate instead of reading a shorter 
     await expect(readRevokedSerials(write('crl', content))).rejects.toThrow('is not a certificate revocation list')
 })
 
-it('reloads the list and the certificate independently', async () => {
+it('reloads the revocation list and the certificate independently', async () => {
   const names = { cert: write('cert', pem('server.pem')), key: write('key', pem('server.key')), ca: null, crl: write('crl', listOf(1)) }
   const files = await TlsFiles.read(names)
   const seen: unknown[] = []

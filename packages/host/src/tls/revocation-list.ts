@@ -7,7 +7,7 @@ import { decodePem, readTlsFile } from './pem.js'
 /** Yield to the event loop after this many entries, so that heartbeats still go out. */
 const SLICE_ENTRIES = 1000
 
-/** Node.js shows a negative serial number with a sign; a list holds its two's complement. */
+/** Normalizes a hex serial number for comparison. Node.js shows a negative one with a sign; a revocation list has its two's complement. */
 export function canonicalSerial(hex: string): string {
   if (!hex.startsWith('-')) return hex.toUpperCase().replace(/^0+/, '')
   const value = -BigInt(`0x${hex.slice(1)}`)
@@ -17,8 +17,8 @@ export function canonicalSerial(hex: string): string {
 }
 
 /**
- * The serial numbers in a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own check
- * would reject every client once a list is past its next update, or when one CA has no list. Throws CONFIG.
+ * Reads the serial numbers from a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own
+ * check would reject every client once a list is past its next update, or when one CA has no list. Throws CONFIG.
  */
 export async function readRevokedSerials(file: string): Promise<ReadonlySet<string>> {
   const bytes = await readTlsFile(file)
@@ -38,7 +38,7 @@ export async function readRevokedSerials(file: string): Promise<ReadonlySet<stri
   return serials
 }
 
-/** Ignores trailing bytes that do not start another list, such as a newline. */
+/** Yields the revocation lists in a DER file, ignoring trailing bytes that do not start another list, such as a newline. */
 function* listsInDer(bytes: Buffer): Generator<DerElement> {
   if (bytes.length === 0) throw new Error('it is empty')
   for (const list of derElements(bytes)) {
@@ -53,7 +53,7 @@ function listsInPem(bytes: Buffer): readonly DerElement[] {
   return blocks.flatMap((block) => [...listsInDer(Buffer.from(block.split('-----', 1)[0] ?? '', 'base64'))])
 }
 
-/** The entries are the only sequence after the date of issue. An empty list has none. */
+/** Returns a list's revoked entries, which are the only sequence after the date of issue. An empty list omits that sequence. */
 function entriesOf(list: DerElement): Iterable<DerElement> {
   const [signed] = derSequence(list)
   const fields = [...derSequence(signed)]

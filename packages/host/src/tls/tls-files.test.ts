@@ -42,7 +42,7 @@ describe('TlsFiles', () => {
     })
   })
 
-  it('notices a copy that keeps the size and the modification time', async () => {
+  it('reloads a changed file that keeps its size and modification time', async () => {
     const write = async (text: string) => {
       await writeFile(at('ca.pem'), `# ${text}\n${pem('ca.pem')}`)
       await utimes(at('ca.pem'), 1e9, 1e9)
@@ -50,7 +50,7 @@ describe('TlsFiles', () => {
     }
     const before = await write('old')
     const files = await TlsFiles.read(names())
-    // File times advance in steps.
+    // Write until the ctime changes, because file timestamps are coarse.
     await vi.waitUntil(async () => (await write('new')) !== before, { timeout: 60_000 })
     expect([await files.refresh(), files.current.ca]).toEqual([true, expect.stringContaining('# new')])
   })
@@ -86,7 +86,7 @@ describe('TlsFiles', () => {
     files.watch(clock, (failure: BalsaError | null) => reported.push(failure?.message ?? null))
     const poll = async (): Promise<void> => {
       clock.advance(10_000)
-      // Joins the refresh that the timer has started.
+      // Wait for the refresh that the timer has started; concurrent calls share it.
       await files.refresh().catch(() => undefined)
     }
     await poll()

@@ -5,14 +5,13 @@ import { readPemFile } from './pem.js'
 import { readRevokedSerials } from './revocation-list.js'
 import { secureContextOptions, type TlsOptions } from './tls-options.js'
 
-/** The paths of PEM files. */
 export interface TlsFileNames {
   readonly cert: string
   readonly key: string
   readonly ca: string | null
   /** A certificate revocation list, in PEM or DER. */
   readonly crl?: string
-  /** For outgoing connections. Default: `cert` and `key`. */
+  /** The certificate and key for outgoing connections. Default: `cert` and `key`. */
   readonly outgoing?: KeyPair
 }
 
@@ -46,14 +45,14 @@ export interface TlsSource {
   readonly current: Required<Pick<TlsOptions, 'cert' | 'key'>> &
     TlsOptions & { readonly outgoing?: KeyPair; readonly revokedSerials?: ReadonlySet<string> }
   readonly policy?: TlsPolicy
-  /** Called after each replacement. */
+  /** Calls `listener` whenever `current` is replaced. */
   onChange(listener: () => void): void
 }
 
 /** Throws CONFIG if this PEM certificate must not be used. */
 type Check = (cert: string) => void
 
-/** Files that are reloaded together. An unusable part must not hold back the others, least of all a revocation. */
+/** A group of files that are reloaded together. Groups are independent, so that an unusable file cannot delay a revocation. */
 interface Part {
   readonly files: readonly string[]
   load(): Promise<Partial<TlsSource['current']>>
@@ -131,7 +130,7 @@ export class TlsFiles implements TlsSource {
       const stamp = await stampOf(part)
       if (stamp === part.stamp) continue
       try {
-        // Retried every time: the permissions may have been corrected, or the certificate has become valid.
+        // Retry an unusable part at every poll: its permissions may have been corrected, or its certificate may have become valid.
         Object.assign(changes, await part.load())
         part.stamp = stamp
         part.refusedStamp = undefined

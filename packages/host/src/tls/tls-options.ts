@@ -15,8 +15,8 @@ export interface TlsOptions {
 }
 
 /**
- * Matches a host by etcd's rule, or else by that of Node.js, which earlier releases used and which also accepts a common name or a partial
- * wildcard.
+ * Checks a certificate's host name. It passes under etcd's rule or under Node's rule, which earlier releases used and which also accepts a
+ * common name or a partial wildcard.
  */
 export const checkHost = (host: string, certificate: PeerCertificate): Error | undefined =>
   certificate.raw !== undefined && coversHost(new X509Certificate(certificate.raw), host)

@@ -30,7 +30,7 @@ async function pair(a: Parameters<TestBench['start']>[2], b: Parameters<TestBenc
 }
 
 describe('members with certificates from one CA', () => {
-  it('reach each other', async () => {
+  it('members with certificates from one CA exchange messages', async () => {
     const [a, b] = await pair({ sockets: socketsAs('server') }, { sockets: socketsAs('client') })
     await until(() => a.states.includes('2 up') && b.states.includes('1 up'), 'connections')
     b.transport.send(one, 'append', Uint8Array.of(8))
@@ -38,7 +38,7 @@ describe('members with certificates from one CA', () => {
     expect(a.received[0]?.from).toBe(two)
   })
 
-  it('are refused if their certificate is for another host', async () => {
+  it('refuses a member whose certificate is for another host', async () => {
     const [a, b] = await pair({ sockets: socketsAs('server') }, { sockets: socketsAs('elsewhere') })
     await until(() => refusals(a).length > 0 && refusals(b).length > 0, 'a refusal on both sides')
     expect(refusals(a)[0]).toMatch(
@@ -50,7 +50,7 @@ describe('members with certificates from one CA', () => {
     expect(a.states).toEqual([])
   })
 
-  it('pick up new certificates without a restart', async () => {
+  it('picks up new certificates without a restart', async () => {
     const listeners: (() => void)[] = []
     const as = (name: string) => ({ ca: pem('ca.pem'), cert: pem(`${name}.pem`), key: pem(`${name}.key`) })
     const source = { current: as('elsewhere'), onChange: (listener: () => void) => listeners.push(listener) }

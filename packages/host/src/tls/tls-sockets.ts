@@ -19,7 +19,7 @@ import { allCertificatesIn, ClientAnchors, coversHost, overrulesForServer } from
 import { checkHost, secureContextOptions, type TlsOptions } from './tls-options.js'
 import { reportedChain, revocationAmong, RevocationCheck } from './peer-certificates.js'
 
-/** Node's default is two minutes. */
+/** The TLS handshake timeout, much shorter than Node's default of two minutes. */
 const HANDSHAKE_TIMEOUT_MS = 5000
 
 interface Dialing {
@@ -31,7 +31,7 @@ interface Dialing {
 const withoutLogin = new WeakSet<Socket>()
 
 function protocolOptions({ ciphers, minVersion = 'TLSv1.2', maxVersion }: TlsPolicy = {}): SecureContextOptions {
-  // A list without TLS 1.3 suites restricts TLS 1.2 only, as in etcd.
+  // Add the default TLS 1.3 suites to a cipher list that has none, so that it restricts only TLS 1.2, as in etcd.
   const modern = ciphers?.includes('TLS_') === true ? [] : DEFAULT_CIPHERS.split(':').filter((name) => name.startsWith('TLS_'))
   return { minVersion, maxVersion, ciphers: ciphers === undefined ? undefined : [...modern, ciphers].join(':') }
 }
@@ -40,7 +40,7 @@ function protocolOptions({ ciphers, minVersion = 'TLSv1.2', maxVersion }: TlsPol
 const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => ({
   ...secureContextOptions({ ...current, ...current.outgoing }),
   ...protocolOptions(policy),
-  // A renegotiation (TLS 1.2) could replace the certificate after it was checked.
+  // Forbid renegotiation (TLS 1.2), which could replace the certificate after it was checked.
   ...(current.revokedSerials === undefined ? {} : { secureOptions: constants.SSL_OP_NO_RENEGOTIATION }),
   ...(policy?.trustAnyServer === true ? { rejectUnauthorized: false } : {}),
 })
@@ -55,7 +55,7 @@ export function acceptSameNameCas(socket: Socket, { ca }: TlsOptions): void {
     const handle = Reflect.get(socket, '_handle') as { verifyError?: () => NodeJS.ErrnoException | null } | null | undefined
     const error = handle?.verifyError?.()?.code ?? ''
     if (handle && overrulesForServer(error, () => reportedChain(socket as TLSSocket), ca, Date.now())) {
-      // For this handshake only: a renegotiation is verified again.
+      // Hide the error only once, so that a renegotiation is verified again.
       handle.verifyError = () => (delete handle.verifyError, null)
     }
   })
@@ -66,7 +66,7 @@ function trustErrorOf(socket: TLSSocket, anchors: ClientAnchors): string | null 
   if (socket.authorized) return null
   const [error, chain] = [String(socket.authorizationError), reportedChain(socket)]
   const authorized = anchors.overrules(error, chain, Date.now())
-  // `onHandshakeFailure` reports the reason that is returned here instead.
+  // Clear OpenSSL's error, so that `onHandshakeFailure` reports the reason that this function returns.
   Object.assign(socket, { authorized, authorizationError: null })
   if (authorized) return null
   const expired = chain.find(({ validTo }) => Date.parse(validTo) < Date.now())
@@ -75,7 +75,7 @@ function trustErrorOf(socket: TLSSocket, anchors: ClientAnchors): string | null 
     : `${error}: the certificate ${JSON.stringify(commonNameOf(expired) ?? '')} expired on ${expired.validTo}`
 }
 
-/** Returns an array if the certificate has several common names. */
+/** Returns the certificate's common name, or an array if it has several. */
 const commonNameOf = (certificate: X509Certificate): unknown => certificate.toLegacyObject().subject?.CN
 
 /** Why the allow lists reject a certificate, or null. */
@@ -89,10 +89,10 @@ function policyRejection(leaf: X509Certificate, { allowedNames, allowedHosts }: 
   return allowedHosts?.some(covers) === false ? `certificate for ${leaf.subjectAltName ?? 'no host'} matches no allowed host name` : null
 }
 
-/** Why a connection whose certificate is from a trusted CA is rejected nevertheless, or null. */
+/** Checks a connection whose certificate is from a trusted CA. Returns the reason to reject it, or null. */
 type Gate = (socket: TLSSocket) => string | null
 
-/** Connections that pass are closed later if a reloaded list revokes one of their certificates. */
+/** Returns a check of the revocation list and allow lists. It also closes an accepted connection if its certificate is revoked later. */
 function certificateGate(
   otherSide: 'client' | 'server',
   source: Dialing & Partial<Pick<TlsSource, 'onChange'>>,
@@ -154,11 +154,11 @@ export interface TlsServerOptions {
   readonly protocols?: readonly string[]
 }
 
-/** A server that is not listening yet. Follows changes of `source`. */
+/** Creates a TLS server, not yet listening, that follows certificate changes in `source`. */
 export function createTlsServer(source: TlsSource, options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { demandCertificate, protocols } = options
-  // A resumed session shows no certificate, so an expired one would be admitted for hours more. A renegotiation (TLS 1.2) could replace the
-  // certificate after it was checked.
+  // Disable tickets, because a resumed session shows no certificate, so an expired one would be admitted for hours more. Disable
+  // renegotiation (TLS 1.2), which could replace the certificate after it was checked.
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION | (demandCertificate ? constants.SSL_OP_NO_TICKET : 0)
   let anchors: ClientAnchors
   const context = () => {
@@ -191,8 +191,8 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
   server.prependListener('connection', () => {
     if (Date.now() > anchors.validUntilMs) server.setSecureContext(context())
   })
-  // Node.js has no verification callback, and without `rejectUnauthorized` it would not send the alert "certificate required". `keylog`
-  // is the only event that exposes a socket during its handshake. A runtime without it, or without the field, keeps OpenSSL's verdict.
+  // Turn off Node's rejection mid-handshake and verify here: Node.js has no verification callback, and needs `rejectUnauthorized` at first
+  // for the alert "certificate required". Only `keylog` exposes the socket that early. Without it or the field, OpenSSL's verdict stands.
   if (demandCertificate) server.on('keylog', (_line, socket) => verifiedHere.add(Object.assign(socket, { _rejectUnauthorized: false })))
   return server
 }
@@ -231,7 +231,7 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
     isFor: (socket, host) => {
       if (anonymousPeers || skipPeerHostCheck) return true
       const certificate = (socket as TLSSocket).getPeerCertificate()
-      // A client-only certificate names no host; the operator has vouched for its common name.
+      // Accept a client-only certificate, which names no host, because the operator has allowed its common name.
       if (allowedNames !== undefined && certificate.subjectaltname === undefined) return true
       return checkHost(host, certificate) === undefined
     },
@@ -241,7 +241,7 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
 /** Creates a dialer for members' client ports. A null `tls` means plain TCP. */
 export function dialerFor(clock: Clock, tls: Dialing | null): TcpDialer {
   if (tls === null) return new TcpDialer({ clock })
-  // The allow lists of a client listener are about its clients, not about other servers.
+  // Pass no policy, because the allow lists of a client listener apply to its clients, not to other servers.
   const gate = certificateGate('server', tls, () => undefined)
   return new TcpDialer({ clock, connect: (target, onReady) => connectTls(target, tls, gate, onReady) })
 }

@@ -32,7 +32,7 @@ export async function ensureSelfSigned(file: string, hosts: readonly string[], y
     extensions: [new SubjectAlternativeNameExtension(names)],
   })
   const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString()
-  // One file, replaced atomically: a crash cannot leave a certificate with the wrong key.
+  // Write both to one file and replace it atomically, so that a crash cannot leave a certificate with the wrong key.
   const temporary = `${file}.new`
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o700 })

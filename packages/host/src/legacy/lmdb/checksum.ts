@@ -10,7 +10,7 @@ import type { ByteString } from '@balsa/kv'
 
 export const CHECKSUM_BYTES = 4
 
-/** The key's part of a checksum. */
+/** Hashes a key for its checksum. */
 export function fnv1a(key: ByteString): number {
   let hash = 0x811c_9dc5 | 0
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x0100_0193)
@@ -32,7 +32,7 @@ function mixWord(hash: number, word: number): number {
   return ((rotated << 2) + rotated + (0xe654_6b64 | 0)) | 0
 }
 
-/** The value's part of a checksum. */
+/** Hashes a value for its checksum. */
 export function murmur3(bytes: DataView, from: number, to: number): number {
   let hash = 0
   let at = from
@@ -51,7 +51,7 @@ export function murmur3(bytes: DataView, from: number, to: number): number {
   return hash ^ (hash >>> 16)
 }
 
-/** The most recent input. Callers reuse their buffers, and creating a DataView costs as much as a checksum. */
+/** Caches the last buffer and its DataView, because callers reuse buffers and a new DataView costs as much as a checksum. */
 let lastBytes: Uint8Array = new Uint8Array(0)
 let memory: ArrayBufferLike = lastBytes.buffer
 let words = new DataView(memory)

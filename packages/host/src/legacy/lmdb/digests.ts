@@ -5,20 +5,20 @@
  *     u32le file format | u64le unit number | u32le entries in the change buffer | i32le digest per database | checksum
  *
  * Balsa 0.1.0 ignores this record and leaves it stale when it writes. Each of its transactions either raises the unit number or merges
- * part of the change buffer, so the two middle fields tell stale digests from corruption.
+ * part of the change buffer, so the two middle fields distinguish stale digests from corruption.
  */
 import { CHECKSUM_BYTES } from './checksum.js'
 import { DATABASES } from './schema.js'
 
 export const DIGESTS_KEY = 'digests'
-/** Covers the encoding of every database in the file. A later format must keep this field and the record's checksum. */
+/** The format version of all databases in the file. A later format must keep this field and the record's checksum. */
 export const FILE_FORMAT = 1
 const HEAD_BYTES = 16
 
 export interface Digests {
   readonly unit: number
   readonly bufferEntries: number
-  /** In the order of DATABASES. */
+  /** One digest per database, in the order of DATABASES. */
   readonly sums: Int32Array
 }
 
@@ -36,7 +36,7 @@ export function addTo(sums: Int32Array, database: number, difference: number): v
 
 export const formatOf = (value: Uint8Array): number => Buffer.from(value).readUInt32LE(0)
 
-/** Takes the value without its checksum. Without a record, returns the digests of an empty file. */
+/** Decodes the digests record, given without its checksum. Returns the digests of an empty file if there is no record. */
 export function decodeDigests(value: Uint8Array | undefined): Digests {
   const bytes = value === undefined ? Buffer.alloc(HEAD_BYTES + 4 * DATABASES.length) : Buffer.from(value)
   return {

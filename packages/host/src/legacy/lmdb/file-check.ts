@@ -9,23 +9,23 @@ import { NodeKind, type RawPage, readTree, TREE_BYTES, type Tree, viewOf } from 
 import type { RawFile } from './raw-file.js'
 import { entriesWithPrefix, TreeWalk } from './tree-walk.js'
 
-/** The library prefixes each value of `state` with a version number, and flags that database. */
+/** The LMDB library prefixes each value in `state` with a version number of this size, and sets HAS_VERSIONS on that database. */
 const VERSION_BYTES = 8
 const HAS_VERSIONS = 0x100
 
 export interface FileContents {
   readonly appliedIndex: number
-  /** The entries of all databases, including history and sessions. */
+  /** The number of entries in all databases, including history and sessions. */
   readonly entries: number
   /** The size without free space. */
   readonly bytes: number
-  /** Freshly computed digests of an unconverted file that Balsa 0.1.0 wrote last; otherwise null. */
+  /** Recomputed digests if the stored ones are stale because Balsa 0.1.0 wrote the file last; otherwise null. */
   readonly rebuiltDigests: Digests | null
 }
 
 type Steps<Result = void> = Generator<void, Result>
 
-/** One pass over all tables of a data file. Throws CORRUPT or NEWER_VERSION. */
+/** Verifies all tables of an LMDB file in one pass. Throws CORRUPT or NEWER_VERSION. */
 export class FileCheck {
   totalBytes = 0
   readonly state: FileState
@@ -33,7 +33,7 @@ export class FileCheck {
   readonly #file: RawFile
   readonly #trees = new Map<string, Tree>()
   readonly #sums = new Int32Array(DATABASES.length)
-  /** The number of long-key values that no marker has led to yet. */
+  /** The number of entries in the long-keys table that no marker in another table has referenced yet. */
   #unreached = 0
   #toleratesBadValues = false
 
@@ -48,12 +48,12 @@ export class FileCheck {
     this.state = decodeState(records.get(STATE_KEY))
   }
 
-  /** Yields after each page or large value. With `toleratesBadValues`, the caller checks the entries of the store's tables. */
+  /** Runs the check, yielding after each page or large value. `toleratesBadValues` leaves the store's value checksums to the caller. */
   *run(toleratesBadValues: boolean): Steps<FileContents> {
     this.#toleratesBadValues = toleratesBadValues
     const entries = DATABASES.reduce((sum, name) => sum + this.tree(name).entries, 0)
     if (this.#trees.size > DATABASES.length + 1) throw newerFormat(this.#file.path, 'unknown tables')
-    // Long keys first: the other tables' markers lead into that tree.
+    // Check the long-keys table first, because markers in the other tables refer to it.
     for (const name of [LONG_KEYS, STAGED, CHANGE_BUFFER, ...TABLES]) yield* this.#checkDatabase(name)
     if (this.#unreached !== 0) this.#file.fail(`${this.#unreached} long keys cannot be reached`)
     const { appliedIndex, unit } = this.state
@@ -82,7 +82,7 @@ export class FileCheck {
       newest = Math.max(newest, leaf.transaction)
       for (let at = 0; at < leaf.count; at++) {
         const { key, view, keyEnd, valueBytes } = leaf.select(at)
-        // Names end in a zero byte.
+        // Drop the zero byte that ends each name.
         const tree = readTree(key.slice(0, -1), view, keyEnd)
         if (valueBytes !== TREE_BYTES || tree.flags !== (tree.name === STATE ? HAS_VERSIONS : 0))
           this.#file.fail(`page ${leaf.number} has an invalid table description`)
@@ -90,7 +90,7 @@ export class FileCheck {
         this.totalBytes += pageBytes * (tree.branchPages + tree.leafPages + tree.overflowPages)
       }
     }
-    // Every commit rewrites the catalog.
+    // Every commit rewrites the catalog, so its newest page must be from the meta page's transaction.
     if (newest !== transaction || main.flags !== 0) this.#file.fail('the table catalog does not match the meta page')
   }
 
@@ -122,11 +122,11 @@ export class FileCheck {
     }
   }
 
-  /** Returns the checksum of the selected entry. */
+  /** Verifies the selected entry, and returns its checksum. */
   #checkEntry(name: string, leaf: RawPage): number {
     if (leaf.valueBytes < CHECKSUM_BYTES) this.#failChecksum(name, leaf)
     if (name === LONG_KEYS) {
-      // The checksum covers the whole key, which is known only when the entry is reached from its marker.
+      // Verify this entry later, from its marker: the checksum covers the whole key, which is not known here.
       this.#unreached += 1
       return checksumOf(this.#file.value(leaf))
     }
@@ -154,7 +154,7 @@ export class FileCheck {
     }
   }
 
-  /** Returns false if the stored digests are stale: see digests.ts. */
+  /** Throws CORRUPT if the digests differ. Returns false if the stored digests are merely stale: see digests.ts. */
   #compare(stored: Digests, found: Digests): boolean {
     if (stored.unit !== found.unit) return false
     const wasMerged = found.bufferEntries < stored.bufferEntries
@@ -165,7 +165,7 @@ export class FileCheck {
     return !wasMerged
   }
 
-  /** Never names the key: the message reaches logs, and clients that may not read it. */
+  /** Throws CORRUPT without naming the key, because the message reaches logs and clients that may not read that key. */
   #failChecksum(name: string, leaf: RawPage): never {
     return this.#file.fail(`an entry of table "${name}" in page ${leaf.number} does not match its checksum`)
   }

@@ -1,4 +1,4 @@
-/** Restores damaged values of an LMDB file in place, so that it can be converted. The next verification finds a torn write. */
+/** Repairs corrupt values of an LMDB file in place, so that it can be converted. The next verification detects a torn repair. */
 import { type ByteString, type Table, TABLES } from '@balsa/kv'
 import { type FileSystem, isDamage } from '@balsa/raft'
 import { Slice } from '../../storage/slice.js'
@@ -8,7 +8,7 @@ import { NodeKind, PAGE_HEAD, type RawPage, u64 } from './page-format.js'
 import type { RawFile } from './raw-file.js'
 import { entriesWithPrefix, TreeWalk } from './tree-walk.js'
 
-/** The limit for one repair round. Further corruption is found by the next verification. */
+/** The most values that one repair round handles. The next verification finds the rest. */
 const MAX_VALUES = 256
 
 interface StoredValue {
@@ -52,7 +52,7 @@ function* damagedValues(file: RawFile, table: Table, leaf: RawPage): Generator<S
   }
 }
 
-/** The unverified bytes with their checksum, valid until the next read. */
+/** Returns a key's unverified value with its checksum, valid until the next read. */
 export function storedValue({ file, check }: LmdbReader, table: Table, key: ByteString): Uint8Array | undefined {
   try {
     const { root, depth } = check.tree(table)
@@ -63,7 +63,7 @@ export function storedValue({ file, check }: LmdbReader, table: Table, key: Byte
   }
 }
 
-/** The damaged values that have a matching copy, with that copy as `stored`. */
+/** Returns the corrupt values for which `copies` has the original, with `stored` set to that original. */
 export function restoredValues(damaged: readonly StoredValue[], copies: readonly Uint8Array[]): StoredValue[] {
   return damaged.flatMap((value) => {
     const stored = copies.find((copy) => isOriginal(value, copy))

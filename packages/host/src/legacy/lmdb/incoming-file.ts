@@ -3,12 +3,10 @@ import type { LmdbDirectory } from './lmdb-directory.js'
 import { LmdbReader } from './lmdb-reader.js'
 import { thenClose } from '../../storage/then-close.js'
 
-/** A larger sync would delay those of the log. */
+/** The file is synced after this many bytes, because a larger fsync would delay the log's fsyncs. */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024
 
-/**
- * Receives the data file that a leader of release 0.1.0 or 0.2.0 sends. It is staged as those releases do it, so that a rollback finds it.
- */
+/** Receives the LMDB file that a leader of release 0.1.0 or 0.2.0 sends, and stages it where those releases look after a rollback. */
 export class IncomingFile implements IncomingState {
   readonly #directory: LmdbDirectory
   readonly #name: string

@@ -20,7 +20,7 @@ const DATA_FILE = /^state-(\d{8})\.mdb(?:-lock)?$/
 const LINE = /^(state-\d{8}\.mdb)(?: (\d+))?\n$/
 const MAX_LINE_BYTES = 256
 
-/** Every change can be repeated after a crash or an error. */
+/** Manages the LMDB files in `tables/`. Every operation is safe to retry after a crash or an error. */
 export class LmdbDirectory {
   readonly fileSystem: FileSystem
   readonly #directory: string
@@ -48,7 +48,7 @@ export class LmdbDirectory {
     return staged?.index === index && (await this.fileSystem.exists(this.path(staged.name))) ? staged.name : null
   }
 
-  /** Removes what earlier transfers have left, and returns an unused name. */
+  /** Removes files left by earlier transfers, and returns an unused data file name. */
   async nextName(): Promise<string> {
     const numbers = (await this.fileSystem.list(this.#directory)).map((name) => Number(DATA_FILE.exec(name)?.[1] ?? 0))
     await this.#removeUnnamed()
@@ -69,14 +69,14 @@ export class LmdbDirectory {
     await this.#removeUnnamed()
   }
 
-  /** Replaces the data files by the guard. Needs no free space if that has been done before. */
+  /** Replaces the data files with the guard file, which older releases refuse. Repeating this needs no free disk space. */
   async lockOutOlderReleases(): Promise<void> {
     const page = bareMetaPage(GUARD_PAGE_BYTES, DATA_VERSION + 1)
     if (!(await this.fileSystem.exists(this.path(GUARD)))) await this.#replace(GUARD, Buffer.concat([page, page]))
     await this.makeCurrent(GUARD)
   }
 
-  /** Renames all but the guard to `*.damaged`. */
+  /** Renames the LMDB files to `*.damaged`, unless CURRENT names the guard file. */
   async quarantine(): Promise<void> {
     if ((await this.#nameIn(CURRENT)) === GUARD) return
     await quarantine(this.fileSystem, this.#directory, (name) => name.endsWith('.mdb'))
@@ -102,13 +102,13 @@ export class LmdbDirectory {
     } finally {
       await handle.close()
     }
-    // The directory entry of a data file must be durable before a line names it.
+    // Sync the directory first: a data file's entry must be durable before CURRENT or STAGED names it.
     await this.fileSystem.syncDirectory(this.#directory)
     await this.fileSystem.rename(this.path(`${name}.new`), this.path(name))
     await this.fileSystem.syncDirectory(this.#directory)
   }
 
-  /** Returns undefined if the file is missing or its line is corrupt. */
+  /** Returns the data file that CURRENT or STAGED names, or undefined if `file` is missing or corrupt. */
   async #nameIn(file: string): Promise<string | undefined> {
     return LINE.exec((await this.#line(file)) ?? '')?.[1]
   }

@@ -32,7 +32,7 @@ export class LmdbReader {
     this.check = new FileCheck(this.file)
   }
 
-  /** Reads only a few pages. */
+  /** Opens the file without verifying its tables. */
   static async open(fileSystem: FileSystem, path: string): Promise<LmdbReader> {
     const handle = await fileSystem.open(path, 'read')
     try {
@@ -52,7 +52,7 @@ export class LmdbReader {
     onProgress?: Progress,
     { toleratesBadValues = false }: { readonly toleratesBadValues?: boolean } = {},
   ): Promise<FileContents> {
-    // An unreadable sector matters only if a table needs it.
+    // Ignore read-ahead errors, because an unreadable sector matters only if a table uses it.
     await this.#readAhead().catch(() => undefined)
     const [steps, slice, { totalBytes }] = [this.check.run(toleratesBadValues), new Slice(), this.check]
     try {
@@ -67,7 +67,7 @@ export class LmdbReader {
     }
   }
 
-  /** Large reads fill a cold page cache much faster than a walk through the trees. */
+  /** Loads the file into the page cache with large reads, which is much faster than walking the trees on a cold cache. */
   async #readAhead(): Promise<void> {
     const size = await this.#handle.size()
     if (size < READ_AHEAD_BYTES || size > process.availableMemory()) return
@@ -123,7 +123,7 @@ export class LmdbReader {
     if (state.isStaged) await this.#applyStaged(backend)
   }
 
-  /** Staged changes are unsorted and can exceed memory, so they cannot be merged into the replacement. */
+  /** Applies the staged changes after the copy. They are unsorted and can exceed memory, so they cannot be merged into it. */
   async #applyStaged(backend: Backend): Promise<void> {
     const slice = new Slice()
     for (const changes of stagedChanges(this.file, this.check.tree(STAGED))) {

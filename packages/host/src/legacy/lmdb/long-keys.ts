@@ -10,7 +10,7 @@
 import { createHash } from 'node:crypto'
 import type { ByteString, Table } from '@balsa/kv'
 
-/** LMDB's limit with pages of 4 KiB. */
+/** LMDB's maximum key length with pages of 4 KiB. */
 const ENGINE_KEY_BYTES = 1978
 /** Every key in the long-keys table starts with a tag of this size. */
 export const TAG_BYTES = 16
@@ -21,7 +21,7 @@ export const MARKER_END = '\0'
 /** Where the key parts of one nesting level are stored. */
 export interface KeySpace {
   readonly table: Table
-  /** '' for the table itself. Otherwise the parts are in the long-keys table, under this tag. */
+  /** '' if the key parts are in `table` itself. Otherwise they are in the long-keys table, under this tag. */
   readonly tag: ByteString
   /** The longest part that fits at this level without another split. */
   readonly room: number

@@ -34,7 +34,6 @@ export interface Tree extends Readonly<TreeCounts> {
   readonly name: string
   readonly flags: number
   readonly depth: number
-  /** Null for an empty tree. */
   readonly root: number | null
 }
 
@@ -61,7 +60,7 @@ export interface Meta {
   readonly transaction: number
 }
 
-/** Builds a meta page with only the fields that a reader checks up to the data version. */
+/** Builds a meta page with only the fields that a reader checks before it rejects an unknown data version. */
 export function bareMetaPage(pageBytes: number, version: number): Uint8Array {
   const page = Buffer.alloc(pageBytes)
   page.writeUInt16LE(PageKind.meta, 18)
@@ -144,7 +143,7 @@ export class RawPage {
     return this.valueBytes + this.nodeKind * 2 ** 32
   }
 
-  /** Nodes are padded to an even length. */
+  /** The offset after the selected node, which is padded to an even length. */
   get nodeEnd(): number {
     const valueBytes = this.nodeKind === NodeKind.overflow ? OVERFLOW_REFERENCE_BYTES : this.valueBytes
     const end = this.keyEnd + (this.kind === PageKind.leaf ? valueBytes : 0)

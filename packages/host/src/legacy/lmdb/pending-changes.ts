@@ -36,7 +36,7 @@ const Kind = { put: 0, deletion: 1 } as const
 const HEAD_BYTES = 8
 const CHUNK_NUMBER_BYTES = 8
 
-/** The newest change of each key, in key order. Holds one partition in memory, whose size its writer limited. */
+/** Yields each key's newest buffered change, in key order. It holds one partition in memory at a time; the writer limited their size. */
 export function* bufferedChanges(file: RawFile, tree: Tree): Generator<Change, undefined> {
   if (tree.entries === 0) return
   const { partitions } = JSON.parse(bufferRecord(file, tree, 'directory').toString()) as BufferDirectory
@@ -68,7 +68,7 @@ function* decodeBlock(block: Buffer): Generator<Change, void> {
   }
 }
 
-/** One chunk at a time, in the order in which the changes were made. */
+/** Yields the staged changes one chunk at a time, in the order in which they were made. */
 export function* stagedChanges(file: RawFile, { root, depth }: Tree): Generator<readonly Change[], void> {
   const parts: Uint8Array[] = []
   let chunk = ''

@@ -5,10 +5,10 @@ import { META_BYTES, META_PAGES, type Meta, NodeKind, PAGE_HEAD, PageKind, RawPa
 
 export const DATA_VERSION = 2
 const PAGE_SIZES = [512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536]
-/** The free list's flags share a field with the environment's. Of those that change how LMDB reads, only MDB_INTEGERKEY is set. */
+/** Selects the flags that change how LMDB reads the free list; the environment's flags share the field. Only MDB_INTEGERKEY may be set. */
 const FREE_FLAGS_MASK = 0x207f
 const INTEGER_KEYS = 0x08
-/** Pages allocated and freed in one transaction are never written, so a healthy file can end this far before its last page. */
+/** How many pages a healthy file may lack at its end. LMDB never writes pages that one transaction both allocates and frees. */
 const MAX_UNWRITTEN_PAGES = 262_144
 
 /** Bounds-checked access to the pages of one transaction. Every method may throw CORRUPT. */
@@ -18,7 +18,7 @@ export class RawFile {
   bytesRead = 0
   readonly #handle: FileHandle
   readonly #size: number
-  /** One bit per page. A page has at most one owner, which also rules out cycles. */
+  /** One bit per page, set once the page has been referenced. A second reference is corruption, which also rules out cycles. */
   readonly #claimed: Uint8Array
   #overflow = new RawPage(PAGE_HEAD)
 
@@ -44,7 +44,7 @@ export class RawFile {
     }
   }
 
-  /** Pages are copied on write from the leaf up, so none is newer than `maxTransaction`, that of its parent. */
+  /** Reads a page and checks its header. With copy-on-write, no page is newer than its parent's transaction, `maxTransaction`. */
   readPage(number: number, kind: number, maxTransaction: number, page: RawPage, length: number = this.meta.pageBytes): RawPage {
     const position = number * this.meta.pageBytes
     if (position + length > this.#size) this.#failTruncated()
@@ -59,13 +59,13 @@ export class RawFile {
     const [first, pages, length] = [u64(leaf.view, leaf.keyEnd), u64(leaf.view, leaf.keyEnd + 16), PAGE_HEAD + leaf.valueBytes]
     if (length > pages * this.meta.pageBytes) this.fail(`a value in page ${leaf.number} is longer than its overflow pages`)
     if (this.#overflow.bytes.length < length) this.#overflow = new RawPage(2 * length)
-    // Do not compare with the leaf's transaction: defragmentation resets that of leaves, but not of overflow pages.
+    // Use the meta page's transaction as the limit: defragmentation resets the transaction of leaves, but not of overflow pages.
     const page = this.readPage(first, PageKind.overflow, this.meta.transaction, this.#overflow, length)
     if (page.overflowPages !== pages) this.fail(`overflow page ${first} has the wrong length`)
     return page.bytes.subarray(PAGE_HEAD, length)
   }
 
-  /** LMDB alternates between two meta pages and opens the one with the higher transaction number. */
+  /** Validates the two meta pages and, like LMDB, returns the one with the higher transaction number. */
   #newestMeta(): Meta {
     const { pageBytes, hasMagic } = readMeta(viewOf(this.#readBytes(0, META_BYTES)))
     if (!hasMagic || !PAGE_SIZES.includes(pageBytes)) this.fail('page 0 is not a valid meta page')
@@ -81,7 +81,7 @@ export class RawFile {
     return even.transaction > odd.transaction ? even : odd
   }
 
-  /** Detects a corrupt transaction number that would select the previous transaction. */
+  /** Throws CORRUPT if a corrupt transaction number has made the older meta page look like the newer one. */
   checkOlderMeta(): void {
     const { pageBytes, transaction } = this.meta
     const { root } = readMeta(viewOf(this.#readBytes(((transaction + 1) % 2) * pageBytes, META_BYTES))).main

@@ -23,7 +23,7 @@ export interface FileState {
   readonly isStaged: boolean
 }
 
-/** Takes the value without its checksum. A new file has no record. */
+/** Decodes the state record, given without its checksum. `bytes` is undefined for a new file. */
 export function decodeState(bytes: Uint8Array | undefined): FileState {
   if (bytes === undefined) return { appliedIndex: 0, unit: 0, isStaged: false }
   const view = Buffer.from(bytes)

@@ -23,7 +23,7 @@ export class TreeWalk {
     this.#lastKey = new Uint8Array(file.meta.pageBytes)
   }
 
-  /** Yields the checked leaves in key order. Each is valid until the next. */
+  /** Yields the checked leaves in key order. Each leaf is valid until the next one is yielded. */
   *leaves(): Generator<RawPage, void> {
     const tree = this.#tree
     if (tree.depth > MAX_DEPTH || (tree.depth === 0) !== (tree.root === null)) this.#file.fail(`"${tree.name}" has an invalid root`)
@@ -68,7 +68,7 @@ export class TreeWalk {
     }
   }
 
-  /** Keys ascend strictly, except that a leaf's first key may equal the separator before it. So a lookup reaches every key. */
+  /** Checks that keys ascend strictly, so that lookups reach every key. A leaf's first key may equal the separator before it. */
   #checkOrder(page: RawPage, isSeparator: boolean): void {
     const { bytes, keyStart, keyEnd } = page
     const last = this.#lastKey
@@ -90,7 +90,7 @@ export class TreeWalk {
   }
 }
 
-/** LMDB keeps nodes packed at the end of the page, so their sizes add up exactly. */
+/** Whether the page's nodes lie within it and their sizes add up exactly, as they do when LMDB packs them at the page's end. */
 function isWellFormed(page: RawPage): boolean {
   const { count, nodesStart, bytes } = page
   if (count < 1 || !Number.isInteger(count) || PAGE_HEAD + 2 * count > nodesStart) return false
