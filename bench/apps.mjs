@@ -2,15 +2,15 @@
 /**
  * npm run bench -- apps [options]
  *
- * Balsa beside what a Node.js application would use instead. Each side has three application processes that send at once, on loopback
- * without TLS. The sides take alternating turns, and idle meanwhile.
+ * Compares Balsa with etcd and Valkey, as a Node.js application would use them. Each setup (a "side") has three application processes
+ * that send at once, on loopback without TLS. The sides are measured in rotation, and are idle in between.
  * Needs etcd on PATH or in ETCD_BIN, and valkey-server on PATH or in VALKEY_BIN. It installs their clients from npm.
  *
  *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process)
- *   --sides LIST   of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
+ *   --sides LIST   any of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
  *   --beside DIR   add the openStore of another built checkout as a side
- *   --rounds N     turns of 1.5 s for each workload and side (3)
- *   --warm-up N    seconds for each workload on Balsa's sides (7); the others, whose servers need no JIT compiler, get a third
+ *   --rounds N     measurements of 1.5 s for each workload and side (3)
+ *   --warm-up N    seconds of warm-up per workload for Balsa (7); etcd and Valkey, which have no JIT compiler, get a third of that
  */
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -61,13 +61,13 @@ if (names.some((name) => name !== 'openStore' && name !== 'connect')) {
   await mkdir(clients, { recursive: true })
   execFileSync('npm', ['install', '--prefix', clients, '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund', ...CLIENTS])
 }
-// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+// Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 /** @type {(() => Promise<unknown>)[]} */
 const closers = []
 const failed = new AbortController()
 
-/** Starts a side's servers, and describes its applications. @param {string} name @returns {Promise<Omit<App, 'number'>[]>} */
+/** Starts a setup's servers, and returns its applications' options. @param {string} name @returns {Promise<Omit<App, 'number'>[]>} */
 async function deploy(name) {
   if (name === 'openStore' || name === 'beside') {
     const members = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
@@ -104,7 +104,7 @@ async function start(name) {
   return side
 }
 
-/** Runs one turn of a load on all applications. Without a load, waits until they have started. @param {Side} side @param {Load} [load] */
+/** Measures a load on all applications at once. Without a load, waits until they have started. @param {Side} side @param {Load} [load] */
 async function turn({ apps }, load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))
@@ -112,10 +112,10 @@ async function turn({ apps }, load) {
   return { rate: sum('rate'), cpuUs: sum('cpuUs') / sum('calls') }
 }
 
-/** Prints a row, and returns the first side's rate divided by each other side's. @param {readonly Side[]} sides @param {string} workload */
+/** Prints a row, and returns the first setup's rate divided by each other's. @param {readonly Side[]} sides @param {string} workload */
 async function measure(sides, workload) {
   const [work = '', callers] = workload.split(':')
-  // etcd and Valkey have no mirror, so they run their fastest alternative: concurrent gets.
+  // etcd and Valkey have no equivalent of Balsa's in-process mirror, so they run their fastest alternative: concurrent gets.
   const loadOf = (/** @type {Side} */ { isBalsa }, /** @type {number} */ seconds) =>
     work === 'mirror' && !isBalsa ? { work: 'get', callers: 32, seconds } : { work, callers: Number(callers), seconds }
   for (const side of sides) await turn(side, loadOf(side, side.isBalsa && work !== 'mirror' ? warmUpSeconds : warmUpSeconds / 3))

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * `npm run bench -- bundle [--beside CHECKOUT] [--rounds N]`: CPU time of loading the built package and of serving from it, each in a new
- * process. With another built checkout, the two alternate and the ratio is printed.
+ * `npm run bench -- bundle [--beside CHECKOUT] [--rounds N]` measures the CPU time to load the built package and to serve puts, each in a
+ * new process. With `--beside`, it alternates between this checkout and another built one, and prints the ratio.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -17,7 +17,7 @@ const { values } = parseArgs({ options: { beside: { type: 'string' }, rounds: { 
 const checkouts = values.beside === undefined ? [root] : [root, resolve(values.beside)]
 const MEMBER = `id: 'a', members: { a: '127.0.0.1:${await pickPort()}' }`
 
-/** 50,000 puts, after as many to warm up. @param {string} options */
+/** Returns a program that measures 50,000 puts, after 50,000 warm-up puts. @param {string} options */
 const puts = (options) => `const store = await (await load('index')).openStore({ dataDir, ${options} })
 const writer = async (_, at) => { for (let n = 0; n < 500; n++) await store.put(at + '/' + n, 'value') }
 await Promise.all(Array.from({ length: 100 }, writer))

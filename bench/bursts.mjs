@@ -12,10 +12,10 @@ import { root } from '../scripts/processes.mjs'
 const KEYS = 200_000
 const PUTS_PER_TRANSACTION = 100
 const VALUE = new Uint8Array(100)
-/** Long enough that slow calls are measured instead of timing out. */
+/** The clients' deadline. It is long, so that slow calls are measured instead of timing out. */
 const DEADLINE_MS = 60_000
 const LEASE_MS = 3_600_000
-/** Keep measuring after a burst, because later commands remove the old revisions that it created. */
+/** How long to keep measuring after a burst. Later commands still have to remove the old revisions that the burst created. */
 const AFTER_BURST_MS = 500
 
 const keyOf = (/** @type {number} */ at) => `key/${String(at).padStart(9, '0')}`
@@ -72,7 +72,7 @@ async function measure(what, burst) {
   }
   const startMs = performance.now()
   const done = burst()
-  // Submitting the burst blocks this process. Yield first, so that this does not count as the member's delay.
+  // Yield before measuring, because submitting the burst blocks this process, and that must not count as the member's delay.
   await sleep(0)
   const waits = Promise.all([longestOf(() => other.get('other', { consistency: 'stale' })), longestOf(() => other.put('other', VALUE))])
   await done

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Three applications that embed the store, beside three that `connect` to three `balsad`. All three applications of a side send
- * the same load at once, and the sides alternate. Both use default settings on loopback without encryption.
+ * Compares three applications that embed the store with three that `connect` to three `balsad` processes. The two setups are measured
+ * alternately, and all three applications send the same load at once. Both use default settings on loopback without encryption.
  */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -24,7 +24,7 @@ const failed = new AbortController()
 const start = (/** @type {object} */ options) =>
   fork(join(root, 'bench/load/app.mjs'), [JSON.stringify(options)]).once('exit', () => failed.abort())
 
-/** The summed rate and the mean resident MiB. Without a load, waits for the start. @param {App[]} apps @param {object} [load] */
+/** Returns the total rate and mean resident MiB. Without a load, waits for startup. @param {App[]} apps @param {object} [load] */
 async function measure(apps, load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))
@@ -38,7 +38,7 @@ async function serverMiB(endpoints) {
   return Math.round(median(pages.map((page) => Number(/^process_resident_memory_bytes (\S+)/m.exec(page)?.[1]))) / 2 ** 20)
 }
 
-// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+// Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 const cluster = await LocalCluster.start({ directory })
 const ports = await Promise.all(IDS.map(() => pickPort()))

@@ -1,13 +1,13 @@
 // @ts-check
 /**
- * A micro-benchmark of etcd's API on three members, beside real etcd. etcd.mjs measures a realistic deployment instead.
+ * A micro-benchmark of etcd's API that compares three Balsa members with real etcd. etcd.mjs measures a realistic deployment instead.
  *
- * h2load (Debian nghttp2-client) sends 256-byte Puts and linearizable Ranges of one key to the leader. The clusters are measured in
- * alternating turns, and each ratio is the median over adjacent turns, because a shared machine's speed drifts. Without `etcd` (Debian
- * etcd-server) only Balsa is measured.
+ * h2load (Debian nghttp2-client) sends 256-byte Puts and linearizable Ranges of one key to the leader. The clusters are measured
+ * alternately, and each ratio is the median over pairs of consecutive measurements, because a shared machine's speed drifts. Without
+ * `etcd` (Debian etcd-server) only Balsa is measured.
  *
  *   BENCH_SECONDS   seconds per measurement (3)
- *   BENCH_ROUNDS    turns per measurement (3)
+ *   BENCH_ROUNDS    repetitions of each measurement (3)
  *   BENCH_WARM_UP   seconds of unmeasured load before each call type, for the JIT compiler (30)
  *   --keys N        store N keys and pick one at random per call; uses http2-load.mjs, because h2load sends one fixed message
  */
@@ -24,17 +24,17 @@ import { putAll } from './load/put-all.mjs'
 import { startEtcd } from './load/servers.mjs'
 
 const { values: flags } = parseArgs({ options: { keys: { type: 'string' } } })
-/** With one key, h2load generates the load. */
+/** The number of keys. h2load generates the load for one key, and http2-load.mjs for more. */
 const KEYS = Number(flags.keys ?? 1)
 
 const SECONDS = Number(process.env['BENCH_SECONDS'] ?? 3)
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3)
-/** Sequential calls get this many times the rounds, because disk and core wake-up latencies vary for seconds at a time. */
+/** Multiplies ROUNDS when only one call is in flight, because disk and CPU wake-up latencies vary for seconds at a time. */
 const SEQUENTIAL_ROUNDS = 3
 const WARM_UP_SECONDS = Number(process.env['BENCH_WARM_UP'] ?? 30)
-/** Connections x streams. */
+/** The concurrency levels to measure, as [connections, streams per connection]. */
 const SHAPES = /** @type {const} */ ([[1, 1], [10, 1], [10, 10], [100, 10]]) // biome-ignore format: pairs
-/** etcd's default timings. Automatic leadership transfer is off, because the load targets the leader. */
+/** Gives Balsa the same timings as etcd's defaults. Automatic leadership transfer is off, because the load targets the leader. */
 const FLAGS = ['--log-level', 'error', '--heartbeat-interval', '100', '--election-timeout', '1000', '--automatic-transfer=false']
 const CALLS = { put: '/etcdserverpb.KV/Put', range: '/etcdserverpb.KV/Range' }
 const VALUE = Buffer.alloc(256, 'v')
@@ -128,8 +128,8 @@ const middle = (rounds) => ({
 })
 
 /**
- * Returns the median ratio of adjacent turns, which cancels drift in the machine's speed.
- * @param {readonly Figures[]} own @param {readonly Figures[]} other the same turns @param {'rate' | 'p99'} figure
+ * Returns the median ratio over pairs of consecutive measurements, which cancels drift in the machine's speed.
+ * @param {readonly Figures[]} own @param {readonly Figures[]} other from the same rounds @param {'rate' | 'p99'} figure
  */
 const ratio = (own, other, figure) =>
   median(own.map((figures, round) => figures[figure] / (other[round]?.[figure] ?? Number.NaN))).toFixed(2)

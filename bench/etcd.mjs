@@ -2,14 +2,14 @@
 /**
  * npm run bench -- etcd [options]
  *
- * Balsa beside etcd as deployed: default settings, mutual TLS, a filled store, etcd's Go client balanced over all members, alternating
- * turns, with the other cluster paused. A workload's first 3 s are reported apart. Balsa then continues it up to 20 s, because V8
- * compiles for that long; etcd is compiled ahead of time.
+ * Compares Balsa with etcd in a realistic deployment: default settings, mutual TLS, a filled store, and etcd's Go client balanced over
+ * all members. One cluster is paused while the other is measured. A workload's first 3 s are reported separately. Balsa then warms up
+ * until 20 s have passed, because V8 compiles for that long; etcd is compiled ahead of time.
  * Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
  *
- *   --members N    of each cluster (3)
- *   --keys N       of 1 KiB, written first (100000)
- *   --rounds N     turns of 3 s for each workload and cluster (3)
+ *   --members N    members in each cluster (3)
+ *   --keys N       keys with 1 KiB values to write first (100000)
+ *   --rounds N     measurements of 3 s for each workload and cluster (3)
  *   --only LIST    workloads, such as put:1,batch:4 (name:callers)
  *   --beside FILE  compare with another build's balsad.js instead of etcd
  *   --chart FILE   write the ratios as SVG
@@ -48,7 +48,7 @@ const [size, keys, rounds] = [
 const workloads = flags.only.split(',')
 const unknown = workloads.find((workload) => !/^(put|get|update|list|lease|watched|batch|big):[1-9]\d*$/.test(workload))
 if (unknown !== undefined) refuse(`--only: ${unknown} is not a workload such as these: ${ALL}`)
-// etcd keeps all history by default, and would reach its default quota during the run.
+// Raise etcd's quota, because etcd keeps all history by default and would reach its default quota during the benchmark.
 const rival = flags.beside ? [process.execPath, resolve(flags.beside)] : [ETCD, '--quota-backend-bytes=8500000000']
 const [version] = execFileSync(rival[0] ?? '', [...rival.slice(1), '--version'], { encoding: 'utf8' }).split('\n')
 console.log(`Balsa / ${version}: ${size} members, ${keys} keys`)
@@ -68,10 +68,10 @@ async function measureIdle() {
   console.log(`idle cluster, % of a core: ${(await Promise.all(shares)).join(' / ')}`)
 }
 
-/** Runs `work` while only this cluster runs. @template T @param {typeof balsa} cluster @param {() => Promise<T>} work */
+/** Resumes the cluster, runs `work`, and pauses it again. @template T @param {typeof balsa} cluster @param {() => Promise<T>} work */
 async function alone(cluster, work) {
   cluster.resume()
-  // The pause may have caused an election.
+  // Wait until the cluster is healthy, because the pause may have caused an election.
   await cluster.ready()
   return work().finally(() => cluster.pause())
 }

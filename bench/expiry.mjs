@@ -1,8 +1,8 @@
 // @ts-check
 /**
- * Expiring keys and locks as a share of the rate of plain puts, from one application with 64 callers: with `connect` to three members,
- * embedded with three members, and on a single node. The calls alternate in short turns. `--keys 1000000` spreads the writes over a
- * million keys of each kind.
+ * Measures the rates of expiring puts, touches and locks relative to plain puts, from one application with 64 callers. It covers `connect`
+ * to three members, three embedded members, and a single node, and alternates between the call types. `--keys 1000000` spreads the writes
+ * over a million plain and a million expiring keys.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -50,7 +50,7 @@ async function fill(store, kind, expiry) {
   await Promise.all(Array.from({ length: 8 }, writer))
 }
 
-/** One turn of each call, in calls per second. @param {Store} store */
+/** Measures each type of call once, and returns the rates in calls per second. @param {Store} store */
 async function round(store) {
   const rates = []
   for (const call of Object.values(CALLS)) {
@@ -95,7 +95,7 @@ async function connected(directory) {
   }
 }
 
-/** Each member has its own thread. @param {string} directory */
+/** Measures three members embedded in this process, each on its own thread. @param {string} directory */
 async function embedded(directory) {
   const members = Object.fromEntries(await Promise.all(['a', 'b', 'c'].map(async (id) => [id, `127.0.0.1:${await pickPort()}`])))
   const open = (/** @type {string} */ id) => openStore({ dataDir: join(directory, id), id, members })
@@ -120,7 +120,7 @@ async function single(dataDir) {
 console.log(`expiry: ${keys} plain and ${keys} expiring keys, 256-byte values, median of ${rounds} turns of ${turnMs} ms`)
 for (const [name, run] of Object.entries({ connect: connected, embedded, single })) {
   if ((values.only ?? name) !== name) continue
-  // On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+  // Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
   const directory = await mkdtemp(join(root, '.bench-'))
   try {
     await run(directory)

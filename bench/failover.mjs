@@ -56,7 +56,7 @@ async function balsa(directory) {
       await store.put('failover', 'before')
       return async () => {
         await store.put('failover', 'after')
-        // Not awaited: closing the session takes another write, which must not be measured.
+        // Do not await this, because closing the session takes another write, which must not be measured.
         store.close().catch(() => undefined)
       }
     },
@@ -189,7 +189,7 @@ async function measure(subject, signal) {
 /** @param {readonly number[]} sorted @param {number} share */
 const at = (sorted, share) => (sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN).toFixed(0).padStart(6)
 
-// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+// Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 /** @type {Subject[]} */
 const subjects = []

@@ -1,5 +1,5 @@
 // @ts-check
-/** Sequential writes, with a member's own file threads and with Node's thread pool. The sides alternate in one process. */
+/** Compares sequential puts on a member that has its own file I/O threads with one that uses Node's thread pool, alternately. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'

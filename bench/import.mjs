@@ -1,5 +1,5 @@
 // @ts-check
-/** `npm run bench -- import`: CPU time of `import 'balsa'` and of `import 'fastify'`, each in a new process, alternating. */
+/** `npm run bench -- import` compares the CPU time of `import 'balsa'` and `import 'fastify'`, alternately, each in a new process. */
 import { execFileSync } from 'node:child_process'
 import { root } from '../scripts/processes.mjs'
 import { median } from './load/median.mjs'

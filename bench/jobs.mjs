@@ -1,10 +1,10 @@
 // @ts-check
 /**
- * npm run bench -- jobs: no-op jobs on a single node and on three embedded members, beside BullMQ on one Valkey with `appendfsync always`.
- * Needs valkey-server on PATH or in VALKEY_BIN. It installs BullMQ from npm.
+ * npm run bench -- jobs: compares no-op jobs on a single node, on three embedded members, and on BullMQ with one Valkey server
+ * (`appendfsync always`). Needs valkey-server on PATH or in VALKEY_BIN. It installs BullMQ from npm.
  *
- *   --rounds N    alternating turns of each side (default 3)
- *   --warm-up N   seconds for each side (default 4)
+ *   --rounds N    measurements of each setup (default 3)
+ *   --warm-up N   seconds of warm-up for each setup (default 4)
  */
 import { execFileSync, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -22,7 +22,7 @@ import { VALKEY } from './load/valkey.mjs'
 const PACKAGES = ['bullmq@6.9.0', 'ioredis@6.2.0']
 const TURN_MS = 1500
 const IDS = ['a', 'b', 'c']
-/** In the first two, each handler adds the next job. A backlog is added before the workers start, and only its draining is timed. */
+/** The workloads. In the first two, each handler adds the next job. The third adds all jobs first, and times only their processing. */
 const LOADS = [
   { name: 'one at a time', inFlight: 1, concurrency: 1 },
   { name: '64 in flight', inFlight: 64, concurrency: 64 },
@@ -42,7 +42,7 @@ if (!existsSync(join(from, 'node_modules/bullmq'))) {
   execFileSync('npm', ['install', '--prefix', from, '--ignore-scripts', '--loglevel=error', ...PACKAGES], { stdio: 'inherit' })
 }
 
-// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+// Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 const failed = new AbortController()
 const start = (/** @type {object} */ app) =>
@@ -50,7 +50,7 @@ const start = (/** @type {object} */ app) =>
 const reports = (/** @type {App[]} */ apps) =>
   Promise.all(apps.map(async (app) => Number((await once(app, 'message', { signal: failed.signal }))[0])))
 
-/** Returns jobs per second. A single job starts on another instance in each round. */
+/** Returns jobs per second. With only one job in flight, a different application adds the first job in each round. */
 async function measure(/** @type {App[]} */ apps, { inFlight = 1, concurrency = 1, steps = ['circulate'] }, ms = TURN_MS, round = 0) {
   let total = 0
   for (const step of steps) {

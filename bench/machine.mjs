@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Measures the machine's current speed without any Balsa code: memory latency and arithmetic throughput. Other tenants of a host take cache
- * and hyperthreads, which steal time does not show. `bench:store` prints this so that a slow machine can be told from a slow build.
+ * Measures the machine's current memory latency and arithmetic throughput, without any Balsa code. Other tenants of a host compete for
+ * cache and hyperthreads, which steal time does not show. `bench:store` prints this to distinguish a slow machine from a slow build.
  */
 import { median } from './load/median.mjs'
 
@@ -20,7 +20,7 @@ function timed(work, steps) {
   return median(times)
 }
 
-/** Each address depends on the previous read, so reads cannot overlap. @param {number} mib A power of two. */
+/** Returns the latency of a random read in a buffer. Each address depends on the previous read. @param {number} mib A power of two. */
 function memoryNs(mib) {
   const words = new Int32Array((mib * MIB) / 4).fill(1)
   const shift = Math.clz32(words.length) + 1

@@ -1,8 +1,8 @@
 // @ts-check
 /**
- * Measures server CPU time per call (Linux) with many keys and leases, beside etcd. CPU time is more stable than wall time on a shared
- * machine. Each side is one member, called through etcd's API by the same client. Finally it measures how late keys are deleted when many
- * leases expire together. Flags: `--keys 100000`, `--leases 20000`.
+ * Compares the server CPU time per call (Linux) of Balsa and etcd with many keys and leases. CPU time is more stable than wall time on a
+ * shared machine. Each server is one member, called through etcd's API by the same client. Finally it measures how late keys are deleted
+ * when many leases expire together. Flags: `--keys 100000`, `--leases 20000`.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -90,7 +90,7 @@ const WORKS = [
   },
 ]
 
-/** Lets leases with one key each expire within the same second. etcd's TTLs are whole seconds. @param {Store} store */
+/** Times the expiry of many one-key leases that all expire within one second (etcd's TTLs are whole seconds). @param {Store} store */
 async function endTogether(store) {
   const endMs = performance.now() + 5000 + LEASES
   await forEach(LEASES, AT_ONCE, async (at) => {

@@ -2,11 +2,11 @@
 /**
  * npm run bench -- overwrite [options]
  *
- * Overwrites random keys without a pause, so that checkpoints, compaction and reclamation are paid for. The cluster and the client are
- * those of `bench -- etcd`, with 30 s of history. Needs Linux, curl, and Debian's golang-go and golang-etcd-server-dev.
+ * Overwrites random keys continuously, so that the result includes the cost of checkpoints, compaction and space reclamation. It uses
+ * the setup of `bench -- etcd`, with 30 s of history. Needs Linux, curl, and Debian's golang-go and golang-etcd-server-dev.
  *
- *   --seconds N    of load (600)
- *   --keys N       of 1 KiB, written first (100000)
+ *   --seconds N    duration of the load (600)
+ *   --keys N       keys with 1 KiB values to write first (100000)
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,7 +1,8 @@
 // @ts-check
 /**
- * `replicate()` on three processes with default settings. `--only rates` alternates with release 0.2.0, `--only shift` compares commands on
- * large containers with a small one, and `--only snapshots` measures event-loop delays and elections with `--megabytes` of state.
+ * Measures `replicate()` on three processes with default settings. `--only rates` compares throughput with release 0.2.0.
+ * `--only shift` compares a small command with commands on 100,000 items. `--only snapshots` measures event-loop delays and
+ * elections while the members snapshot `--megabytes` of state.
  */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +24,7 @@ const IDS = ['a', 'b', 'c']
 /** @typedef {{ ask(task: object): Promise<any>, kill(): Promise<unknown>, again(): Promise<App> }} App */
 /** @type {App[]} */
 const started = []
-// On a real disk: the temporary folder may be in memory, where fsync costs nothing.
+// Keep the data in the checkout, because the system's temporary folder may be in memory, where fsync costs nothing.
 const directory = await mkdtemp(join(root, '.bench-'))
 
 /** @param {object} options @returns {Promise<App>} */

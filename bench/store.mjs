@@ -41,7 +41,7 @@ import { HOST, pickPorts } from '../scripts/ports.mjs'
 import { root, run } from '../scripts/processes.mjs'
 import { readFlags, refuse } from '../scripts/usage.mjs'
 
-// Name the source file, because in a bundle the first comment belongs to another module.
+// Pass the source file for the help text, because in a bundle the first comment belongs to another module.
 const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
   keys: { type: 'string' },
   seconds: { type: 'string' },
@@ -58,7 +58,7 @@ tuneHeap()
 const KEYS = Number(flags.keys ?? process.env.BENCH_STORE_KEYS ?? 1_000_000)
 const SECONDS = Number(flags.seconds ?? process.env.BENCH_STORE_SECONDS ?? 20)
 const VALUE_BYTES = 256
-/** Puts in flight. More do not raise throughput, and only add work for the garbage collector. */
+/** The number of concurrent puts. A higher number does not raise throughput, and only adds work for the garbage collector. */
 const IN_FLIGHT = 512
 const LOADING_COMMANDS_IN_FLIGHT = 40
 /** Puts offered per second; 0 saturates the member. */
@@ -78,13 +78,13 @@ const count = (/** @type {number} */ number) => Math.round(number).toLocaleStrin
 const key = new TextEncoder().encode('key/000000000000')
 const keyWords = new DataView(key.buffer)
 const FOUR_DIGITS = Int32Array.from({ length: 10_000 }, (_, number) => Buffer.from(String(number).padStart(4, '0')).readInt32BE())
-/** Returns a shared buffer that is valid until the next call. It avoids allocation, because the benchmark's own cost is measured too. */
+/** Returns the key in a shared buffer, valid until the next call. Allocating would add the benchmark's own cost to the result. */
 const keyOf = (/** @type {number} */ at) => {
   for (let place = key.length - 4, rest = at; place > 0; place -= 4, rest = (rest / 10_000) | 0)
     keyWords.setInt32(place, /** @type {number} */ (FOUR_DIGITS[rest % 10_000]))
   return key
 }
-/** Preallocated, because a buffer per put would dominate garbage collection. */
+/** The values to put. They are preallocated, because a buffer per put would dominate garbage collection. */
 const VALUES = Array.from({ length: 256 }, (_, seed) => new Uint8Array(VALUE_BYTES).fill(seed))
 const valueOf = (/** @type {number} */ seed) => /** @type {Uint8Array} */ (VALUES[seed & 0xff])
 /** The state of a linear congruential generator. */
@@ -115,8 +115,8 @@ function skewedKeys() {
 }
 
 /**
- * Proposes commands while `shouldContinue` is true, and returns how many were applied. `rate` paces them per second and catches up
- * after a stall; 0 is unlimited.
+ * Proposes commands while `shouldContinue` returns true, and returns how many were applied. `rate` is the target in commands per
+ * second, or 0 for no limit. Commands that a stall delayed are sent afterwards.
  * @param {Member} member @param {(sent: number) => Uint8Array} command @param {() => boolean} shouldContinue
  */
 async function keepProposing(member, command, shouldContinue, { rate = 0, inFlight = IN_FLIGHT } = {}) {
@@ -163,7 +163,7 @@ function waitsForCore() {
 }
 const waitedMs = waitsForCore()
 
-/** Records the intervals of a 1 ms timer minus the run-queue wait, which isolates the event loop's own work. */
+/** Measures event-loop delay without the time spent waiting for a CPU: the intervals of a 1 ms timer minus the run-queue wait. */
 function watchWork() {
   const work = createHistogram()
   let waited = 0
@@ -361,7 +361,7 @@ async function follow(member, directory, ports, alone) {
   if (member.replica.status().firstIndex <= 1)
     return console.log('  follower not measured: the log is not compacted, so no state would be sent. Raise --keys or --seconds.')
   const own = await pickPorts()
-  // A random ID, because IDs cannot be reused, even by a later run on the same data.
+  // Use a random member ID, because IDs cannot be reused, even by a later benchmark run on the same data.
   const id = asMemberId(2 + Math.floor(Math.random() * 2 ** 40))
   // Remove the leftovers of an interrupted run.
   rmSync(join(directory, 'follower'), { recursive: true, force: true })
@@ -467,9 +467,9 @@ async function main() {
     await warm(member, directory)
     if (parts.has('reads')) await read(member, 10)
     if (parts.has('popular')) await write(member, 'skewed keys (Zipf 0.99, as in YCSB)', skewedKeys())
-    // The follower is measured against this rate.
+    // The write rate without a follower, which is the baseline for the rate during the state transfer.
     const rate = parts.has('random') || parts.has('follower') ? await write(member, 'random keys', () => random(KEYS)) : 0
-    // Reads while the engine still reclaims space.
+    // Measure reads again, while the engine is still reclaiming space after the writes.
     if (parts.has('reads') && rate > 0) await read(member, 2)
     console.log(`  on disk  ${count(sizeOf(directory) / MIB)} MiB with the log`)
     if (parts.has('follower')) await follow(member, directory, ports, rate)

@@ -23,7 +23,7 @@ const LONG_KEYS = 6000
 const LONG_KEY_BYTES = 4000
 const DELIVERY_BYTES = 1024 * 1024
 const LEASE = 7n
-/** The maximum number of sessions, and of cached responses per session. */
+/** The number of sessions to open, and of cached responses in each. */
 const SESSIONS = 10_000
 const ANSWERS = 40
 const text = new TextEncoder()
@@ -143,7 +143,7 @@ class Store {
   }
 }
 
-/** Opens the sessions, and fills each with cached responses. @param {Store} store */
+/** Opens SESSIONS sessions, and fills each with cached responses. @param {Store} store */
 async function openSessions(store) {
   const first = store.index
   for (let at = 0; at < SESSIONS; at += BATCH)
@@ -273,7 +273,7 @@ async function measureLarge(valueBytes, backend) {
   })
   await store.probed('a watch from the first revision', () => watchAll(store, 2, count))
   await store.probed('a condition on all of them', () => store.apply([txnOf({ compares: [exists], success: [put(0)] })]))
-  // Replace no more than the history can retain.
+  // Limit the replaced values to REPLACED_BYTES, so that the history can retain them.
   const some = Array.from({ length: Math.min(BATCH, Math.floor(REPLACED_BYTES / valueBytes)) }, (_, at) => put(at, 0n, VALUE))
   const whole = machine.revision
   await store.probed(`a transaction that replaces ${some.length} with small ones`, () => store.apply([txnOf({ success: some })]))
@@ -318,7 +318,7 @@ async function withLmdb(run) {
   await rm(directory, { recursive: true })
 }
 
-// Large values come first: every 64 MiB of buffers triggers a full garbage collection, which the other cases' leftovers would slow.
+// Measure large values first: every 64 MiB of buffers triggers a full GC, and garbage from the other cases would slow it down.
 for (const valueBytes of LARGE_VALUES) await withLmdb((lmdb) => measureLarge(valueBytes, lmdb))
 await withLmdb(measureLong)
 await measure('memory', new MemoryBackend())

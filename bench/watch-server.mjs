@@ -26,7 +26,7 @@ const nowMs = () => Number(process.hrtime.bigint()) / 1e6
 const keyOf = (/** @type {number} */ at) => `watched/${String(at).padStart(5, '0')}`
 
 /** @typedef {'balsa' | 'etcd'} Protocol */
-/** Both rows measure Balsa. The label `etcd` alone would suggest a comparison with etcd. */
+/** The row labels. Both rows measure Balsa, so the label `etcd` alone would wrongly suggest a comparison with etcd. */
 const LABELS = { balsa: "Balsa's protocol", etcd: "etcd's protocol " }
 /** @param {readonly string[]} endpoints @param {Protocol} protocol */
 const open = (endpoints, protocol) => connect({ endpoints, deadlineMs: 60_000, ...(protocol === 'etcd' ? { protocol } : {}) })
@@ -131,7 +131,7 @@ async function measure(protocol, perKey) {
     await until(async () => (await ask(child, 'how far')).seen >= expected, { what: 'all events' })
     const memberMs = cpuMs() - startMs
     const { latencies, cpuMs: watcherMs } = await ask(child, 'end')
-    // Measure the baseline last. In the first ten seconds JIT compilation would inflate it.
+    // Measure the baseline without watchers last, because JIT compilation would inflate it in the first ten seconds.
     child.kill('SIGKILL')
     await puts(store, keys)
     const baseStart = cpuMs()
@@ -140,7 +140,7 @@ async function measure(protocol, perKey) {
     latencies.sort((/** @type {number} */ a, /** @type {number} */ b) => a - b)
     const at = (/** @type {number} */ share) =>
       (latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * share))] ?? 0).toFixed(1)
-    // Report both figures, not their difference, because the noise between runs exceeds the cost of an event.
+    // Report CPU time with and without watchers, not the difference, because the noise between runs exceeds the cost of an event.
     const perPut = (/** @type {number} */ ms) => ((ms * 1000) / (SECONDS * PUTS_PER_SECOND)).toFixed(0)
     console.log(
       `${LABELS[protocol]} ${expected / SECONDS} events/s: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, worst ${at(1)} ms ` +

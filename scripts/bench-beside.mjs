@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path'
 import { joinModules } from './join-modules.mjs'
 import { build, root, run, signalGroup } from './processes.mjs'
 
-/** Much longer than the disk writes that are still in flight when a turn ends. */
+/** How long each benchmark runs before the other resumes. It far exceeds the disk writes still in flight at a switch. */
 const TURN_MS = 500
 const DEADLINE_MS = 3_600_000
 const RATES = /** @type {const} */ ([
@@ -26,8 +26,8 @@ function fail(message, exitCode) {
 }
 
 /**
- * Builds a checkout, and returns the command that runs its benchmark in a new directory. @param {string} checkout @param {readonly
- * string[]} options
+ * Builds a checkout, and returns the command that runs its benchmark in a new directory.
+ * @param {string} checkout @param {readonly string[]} options
  */
 async function prepare(checkout, options) {
   await build([process.execPath, join(checkout, 'scripts', 'build.mjs')])
@@ -39,7 +39,7 @@ async function prepare(checkout, options) {
 }
 
 /**
- * Returns each command's output. A command that has ended keeps its turns, or the other would run twice as fast from then on.
+ * Runs the commands in alternating time slices and returns their outputs. A finished command keeps its slices, or the other's rate doubles.
  * @param {readonly string[][]} commands @param {string} parts
  */
 async function inTurns(commands, parts) {
@@ -63,7 +63,7 @@ if (given === undefined || !['bench/store.mjs', 'node_modules'].every((name) => 
   fail('Name a checkout in which `npm ci` has run: npm run bench:beside -- OTHER [--keys N] [--seconds S]', 2)
 
 const commands = [await prepare(root, options), await prepare(other, options)]
-// Loading is a separate step, so that both measurements start at about the same time.
+// Load the keys in a separate step, so that both measurements start at about the same time.
 console.log('Both load their keys.')
 await inTurns(commands, 'restart')
 console.log(`Both are measured, in turns of ${TURN_MS} ms.`)

@@ -9,16 +9,16 @@ import { join } from 'node:path'
 import { joinModules } from './join-modules.mjs'
 import { build, root, run } from './processes.mjs'
 
-/** These benchmarks run a member in their own process. They are bundled into one file like `balsad`, which V8 optimizes differently. */
+/** The benchmarks that run a member in-process. They are bundled into one file, as `balsad` is, because V8 optimizes that differently. */
 const JOINED = new Set(['store'])
-/** Skipped in a full run, because `store` already runs it and it takes minutes. */
+/** The benchmark that a full run skips, because `store` already runs it and it takes minutes. */
 const PART_OF_STORE = 'watch-server'
 
 /** @param {string} name */
 async function programOf(name) {
   const source = join(root, 'bench', `${name}.mjs`)
   if (!JOINED.has(name)) return source
-  // At the same depth as the sources, which find the repository by a relative path.
+  // Put the bundle at the same directory depth as the sources, which find the repository by a relative path.
   const joined = join(root, '.bench', `${name}.mjs`)
   await joinModules(source, joined)
   return joined

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** Relative to the checkout. `npm ci` removes it, because the tools may have changed. */
+/** The file that records the last build, relative to the checkout. `npm ci` deletes it, which forces a build with the new tools. */
 const STAMP = 'node_modules/.cache/balsa-build'
 
 /** @param {string} folder @returns {string[]} */
@@ -36,7 +36,7 @@ function digest(root, ofOutputs) {
  */
 export async function buildIfChanged(root, build) {
   const stamp = join(root, STAMP)
-  // Taken first, so that an edit during the build causes another.
+  // Hash the inputs before the build, so that an edit during the build triggers another build.
   const inputs = digest(root, false)
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === `${inputs} ${digest(root, true)}`) return true
   if (!(await build())) return false

@@ -5,11 +5,11 @@
  *
  *     NAME.js, NAME.cjs         each entry point as an ES module, and as CommonJS for loaders that cannot require one
  *     NAME.d.ts, NAME.d.cts     both re-export types/, so that a class has one type in both kinds of module
- *     types/                    declared as CommonJS, which either kind may import
+ *     types/                    the declarations, marked as CommonJS so that both kinds of module may import them
  *     NAME-HASH.js, .cjs        the code, which the entry points and balsactl share
- *     balsad.js                 one file, in which the engine makes faster code
- *     worker-source.cjs         a member's thread, likewise in one piece, as text that survives an application's bundler
- *     member.worker.js          runs that text
+ *     balsad.js                 the server in one file, which V8 optimizes better
+ *     worker-source.cjs         the code of a member's thread as one string, which survives an application's bundler
+ *     member.worker.js          runs that string
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
@@ -42,7 +42,7 @@ function publicDeclarations() {
   for (const file of found) {
     for (const [, name = ''] of readFileSync(file, 'utf8').matchAll(/(?:\bfrom |\bimport[ (])['"]([^'"]+)['"]/g)) {
       const imported = name.startsWith('.') ? join(dirname(file), name) : modules.get(name)
-      // An example in a comment may import a file that does not exist.
+      // Skip missing files, because the regular expression also matches imports in a comment's example.
       if (imported !== undefined && existsSync(declarationsOf(imported))) found.add(declarationsOf(imported))
     }
   }
@@ -71,7 +71,7 @@ function writeReexport(file, module) {
 const workspaces = () => manifestOf(root).workspaces.map((path) => join(root, path))
 const lowerPackages = () => workspaces().filter((folder) => folder !== BALSA)
 
-/** `@balsa/NAME` is exported as `balsa/NAME`. @returns {{ name: string, file: string, module?: string }[]} */
+/** Lists the entry points; `@balsa/NAME` becomes `balsa/NAME`. @returns {{ name: string, file: string, module?: string }[]} */
 export const entryPoints = () => [
   ...OWN_ENTRIES.map((name) => ({ name, file: join(BALSA, `dist/${name}.js`) })),
   ...lowerPackages().flatMap((folder) => {
@@ -87,15 +87,15 @@ export const entryPoints = () => [
 ]
 
 /**
- * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so they are the same as those
- * of a copy that is installed beside `balsa`.
+ * Ships the types of `@balsa/NAME` inside the bundle. TypeScript identifies a package by name and version, so it treats these types as
+ * identical to those of a separately installed copy.
  * @param {readonly string[]} files @param {string} folder
  */
 function includeTypes(files, folder) {
   const { name, version, exports } = manifestOf(folder)
   const types = join(TYPES, 'node_modules', name)
   copyDeclarations(files, folder, join(types, 'dist'))
-  // With `"module": "commonjs"`, TypeScript 5 ignores `exports`.
+  // Add `typesVersions`, because TypeScript 5 ignores `exports` with `"module": "commonjs"`.
   const subpaths = Object.entries(exports).flatMap(([path, target]) => (path === '.' ? [] : [[path.slice(2), [target.types]]]))
   const typesVersions = { '*': Object.fromEntries(subpaths) }
   writeFileSync(join(types, 'package.json'), JSON.stringify({ name, version, types: './dist/index.d.ts', typesVersions, exports }))

@@ -1,5 +1,5 @@
 // @ts-check
-/** `npm run check:package`: the tarball's size and scripts, publint and arethetypeswrong. Needs a build. */
+/** `npm run check:package` checks the tarball's size and install scripts, and runs publint and arethetypeswrong. Needs a build. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,11 +7,11 @@ import { gunzipSync } from 'node:zlib'
 import { root, run, tool } from './processes.mjs'
 import { packTarball } from './tarball.mjs'
 
-/** One of each shape that bundle.mjs generates, because each takes seconds. `npm run compat -- apps` compiles against all of them. */
+/** The entry points to check: only one of each kind, because each takes seconds. `npm run compat -- apps` compiles against all. */
 const ENTRIES = ['.', './keyv', './raft', './proto/grpc-code']
 
 const MAX_UNPACKED_BYTES = 15_000_000
-/** npm asks users to approve these. So `npm ci` and an install from git build in `postprepare`, which npm runs only in a checkout. */
+/** Forbidden scripts, which npm would ask users to approve. `npm ci` and git installs build in `postprepare`, run only in a checkout. */
 const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 
 /** Adds up the sizes in the tar headers, as `npm pack` does. @param {string} tarball */

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // @ts-check
 /**
- * `npm run codegen`: writes packages/proto/src/generated from the .proto files in packages/proto/proto, and the web console as the server
- * ships it.
+ * `npm run codegen` generates packages/proto/src/generated from the .proto files in packages/proto/proto, and compiles the web console into
+ * a module of the server.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -15,7 +15,7 @@ export const protoFolder = 'packages/proto/proto'
 export const generatedFolder = 'packages/proto/src/generated'
 export const consoleFile = 'packages/server/src/api/console/generated/parts.ts'
 
-/** Path relative to the folder -> text. @param {string} folder @param {string} ending @returns {Map<string, string>} */
+/** Reads a folder's files, keyed by relative path. @param {string} folder @param {string} ending @returns {Map<string, string>} */
 export function readFolder(folder, ending) {
   const names = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith(ending))
   return new Map(names.sort().map((name) => [name.replaceAll('\\', '/'), readFileSync(join(root, folder, name), 'utf8')]))

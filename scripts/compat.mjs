@@ -33,7 +33,7 @@ const SUITES = {
   console: () => import('./compat/console.mjs'),
 }
 
-/** etcd's defaults, which are long enough for a busy machine. */
+/** etcd's default Raft timings, which are long enough for a busy machine. */
 const TIMES = ['--heartbeat-interval', '100', '--election-timeout', '1000']
 
 const SIGNALS = /** @type {const} */ (['SIGINT', 'SIGTERM'])
@@ -69,7 +69,7 @@ async function runSuite(name) {
     for (const signal of SIGNALS) process.off(signal, interrupted)
     for (const program of Running.all) await program.end('SIGKILL')
     await cluster?.close()
-    // A browser's child processes may write to its profile for a moment after it exits.
+    // Retry the removal, because a browser's child processes may write to its profile for a moment after it exits.
     await rm(directory, { recursive: true, force: true, maxRetries: 20 })
   }
   return checks

@@ -21,7 +21,7 @@ const processors = ['arm64', 'arm', 'ia32', 'loong64', 'ppc64', 'riscv64', 's390
  * @property {Record<string, string>} [optionalDependencies]
  */
 
-/** Optional dependencies without an entry: path -> version and parent. @param {Record<string, Locked>} packages */
+/** Returns the version and parent of each optional dependency that has no entry, by path. @param {Record<string, Locked>} packages */
 export function missingOptional(packages) {
   /** @type {Map<string, { version: string, parent: Locked }>} */
   const missing = new Map()
@@ -58,7 +58,7 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const lock = JSON.parse(readFileSync(file, 'utf8'))
   const missing = missingOptional(lock.packages)
   for (const [path, { version, parent }] of missing) lock.packages[path] = foreignPackage(path, version, parent)
-  // npm's own order, so that the next `npm install` changes nothing.
+  // Sort as npm does, so that the next `npm install` changes nothing.
   lock.packages = Object.fromEntries(Object.entries(lock.packages).sort(([a], [b]) => a.localeCompare(b, 'en')))
   writeFileSync(file, `${JSON.stringify(lock, null, 2)}\n`)
   console.log(`added ${missing.size} packages of other platforms`)

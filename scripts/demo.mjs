@@ -14,7 +14,7 @@ import { DemoView } from './demo/view.mjs'
 import { build } from './processes.mjs'
 import { readFlags, wholeNumber } from './usage.mjs'
 
-/** An easy port to remember. Ports that are in use are replaced by free ones. */
+/** The demo's first port, chosen to be easy to remember. Ports that are in use are replaced by free ones. */
 const BASE_PORT = 12_379
 const WRITERS = '8'
 
@@ -24,7 +24,7 @@ async function main() {
   const view = new DemoView(process.stdout)
   view.say('Building what is needed …')
   await build([process.execPath, 'scripts/build.mjs'])
-  // These modules import built code.
+  // Import these only now, because they need the build.
   const { LocalCluster } = await import('./local-cluster.mjs')
   const { playDemo } = await import('./demo/play.mjs')
   const { playGrow } = await import('./demo/grow.mjs')
@@ -52,7 +52,7 @@ async function main() {
     view.end()
     await cluster.close()
     const cause = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    // The writers would retry forever.
+    // Exit explicitly, because the writers would retry forever.
     process.stderr.write(`The demo failed: ${cause}\nLogs and data: ${directory}\n`, () => process.exit(1))
     return 1
   }

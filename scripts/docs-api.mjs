@@ -8,7 +8,7 @@ import { root } from './processes.mjs'
 
 const OUTPUT = join(root, 'api-reference')
 
-/** TypeDoc reads one module for each entry point, which exports only the supported names. @param {string} folder */
+/** Writes a module per entry point that exports only the supported names, as TypeDoc's input. @param {string} folder */
 function writeModules(folder) {
   const supported = exportsOf(createProgram()).filter(
     ({ isDeprecated, symbol }) => !isDeprecated && !symbol.declarations?.some((node) => isGenerated(node.getSourceFile().fileName)),
@@ -40,7 +40,7 @@ try {
     excludeExternals: true,
     excludeInternal: true,
     excludeProtected: true,
-    // Signatures may mention internal types, which an application passes on without naming them.
+    // Allow unexported types in signatures, because an application passes them on without naming them.
     validation: { notExported: false, invalidLink: true },
   })
   const project = await typedoc.convert()

@@ -7,7 +7,7 @@ import { connect } from '../packages/balsa/dist/index.js'
 
 /** @typedef {'acknowledged' | 'unknown' | 'refused'} Outcome */
 
-/** A record holds its writer and its number: `w3:17;`. @param {number} writer @param {number} number */
+/** Formats a record from its writer and its number, such as `w3:17;`. @param {number} writer @param {number} number */
 const token = (writer, number) => `w${writer}:${number};`
 
 export class Journal {
@@ -71,7 +71,7 @@ export class Journal {
     return this.acknowledgedAt.length
   }
 
-  /** Longest time without any acknowledgement between two moments (ms). @param {number} from @param {number} [to] */
+  /** Returns the longest time in ms without an acknowledgement between `from` and `to`. @param {number} from @param {number} [to] */
   longestGapMs(from, to = performance.now()) {
     let longest = 0
     let previous = from

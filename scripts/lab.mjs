@@ -20,7 +20,7 @@ const values = readFlags(import.meta.url, {
   'no-build': { type: 'boolean', default: false },
 })
 
-// Check the file now, because a soak takes hours and writes its results only at the end.
+// Check now that the file is writable, because a long run takes hours and writes its results only at the end.
 if (values.json !== undefined) {
   try {
     closeSync(openSync(values.json, 'a'))
@@ -101,7 +101,7 @@ function row(scenario, runs) {
   return `${passed ? 'ok  ' : 'FAIL'} ${scenario.name.padEnd(58)}${String(scenario.servers).padStart(8)}${mean('seconds').toFixed(2).padStart(11)}${mean('rpcs').toFixed(0).padStart(9)}${mean('bytes').toFixed(0).padStart(12)}${mean('operations').toFixed(0).padStart(8)}   ${best}   ${reference}${longest}`
 }
 
-/** Formats a suite's totals, averaged over the rounds. With several rounds, it adds the worst one. */
+/** Formats a suite's totals, averaged over the repeats. With several repeats, it also shows the highest totals. */
 function totals(members, all) {
   const rounds = Array.from({ length: repeat }, (_, at) => all.filter(({ seed }) => seed === firstSeed + at))
   const sum = (runs, key) => runs.reduce((total, run) => total + run[key], 0)

@@ -84,7 +84,7 @@ export class LocalCluster {
   #closing = false
   /** Running balsactl processes. @type {Set<import('node:child_process').ChildProcess>} */
   #commands = new Set()
-  /** Includes members that were never admitted, which may wait to join forever. @type {Set<LocalMember>} */
+  /** All running members, including any that are not in `members` and may wait forever to join. @type {Set<LocalMember>} */
   #running = new Set()
   /** The value of --initial-cluster. */
   #initial = ''
@@ -299,8 +299,8 @@ export class LocalCluster {
   }
 
   /**
-   * Waits until all running members follow one leader and have applied the entries that it writes when it takes office, the last of which
-   * is its clock. Until a client writes or an election starts, the log then stays as it is. Needs members of this checkout.
+   * Waits until all running members follow one leader and have applied its initial entries, which end with a clock entry. Returns the
+   * leader. The log then stays unchanged until a client writes or an election starts. The members must run this checkout's build.
    */
   settledLeader() {
     const settled = async () => {

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * `pack-extras.mjs add|remove` runs before and after packages/balsa is packed. `npm pack --workspaces` writes a tarball of the same name as
- * `npm pack`, so it must contain the same manual, deployment files and examples.
+ * `pack-extras.mjs add|remove` copies the manual, deployment files and examples into packages/balsa before packing, and removes them
+ * afterwards. `npm pack --workspaces` and `npm pack` write tarballs of the same name, so their contents must match.
  */
 import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'

@@ -6,8 +6,8 @@ import { createServer } from 'node:net'
 export const HOST = '127.0.0.1'
 
 /**
- * Returns a free port, and never the same one twice. It picks below the ephemeral range, where any outgoing connection could take the port
- * of a member that is briefly down.
+ * Returns a free port, and never the same one twice. It stays below the ephemeral range, because there any outgoing connection could
+ * take the port of a member that is briefly down.
  * @param {number} [wanted] used if it is free
  * @returns {Promise<number>}
  */
@@ -26,7 +26,7 @@ export const pickPorts = async () => ({ peer: await pickPort(), client: await pi
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, () => pickPort()))
 
 /**
- * Holds the UDP port of the same number until this thread ends, so that no parallel test picks the port while its member is down.
+ * Reserves a TCP port by binding the same UDP port until this thread ends, so that no parallel test picks it while its member is down.
  * @param {number} port @returns {Promise<boolean>}
  */
 function reserve(port) {

@@ -1,13 +1,13 @@
 // @ts-check
 /**
- * Several hosts on one Linux machine, for command lines with fixed ports, names and paths. Each host has its own network and mount
- * namespace. A hub holds the bridge between them; there is no route to anywhere else. Needs util-linux, iproute2 and user namespaces.
+ * Simulates several hosts on one Linux machine, for command lines with fixed ports, names and paths. Each host has its own network and
+ * mount namespace. One extra host, the hub, bridges them; there is no outside route. Needs util-linux, iproute2 and user namespaces.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { execute, Running } from './compat/checks.mjs'
 
-/** Keeps the namespaces alive until it is killed, or its input closes with this process. */
+/** Arguments of `unshare` for a process that keeps a host's namespaces alive until it is killed or this process exits. */
 const HOLDER = ['--net', '--mount', 'sh', '-c', 'echo $$; exec cat']
 
 export class Host {
@@ -58,8 +58,8 @@ async function hostOf(holder, ip) {
 }
 
 /**
- * The hosts are 192.0.2.1 and up; the hub is a host too. They last until everything in `Running.all` has ended.
- * @param {string} directory @param {readonly string[]} names of each host, separated by spaces
+ * Creates the hosts (192.0.2.1 and up) and the hub that bridges them. They last until every process in `Running.all` has ended.
+ * @param {string} directory @param {readonly string[]} names for each host, its host names separated by spaces
  */
 export async function privateNetwork(directory, names) {
   const file = join(directory, 'hosts')

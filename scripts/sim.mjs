@@ -29,8 +29,8 @@ import { readFlags, refuse, wholeNumber } from './usage.mjs'
 /** @typedef {import('./sim/profiles.mjs').Report} SeedReport */
 
 /**
- * A larger young generation avoids copying a run's short-lived data. With one process per core, GC helper threads would only take CPU from
- * other workers. Messages and core inputs have many shapes, so inline caches hold eight instead of four.
+ * V8 flags for workers. A larger young generation avoids copying a run's short-lived data. With one process per core, GC helper threads
+ * would only take CPU from other workers. Messages and core inputs have many shapes, so inline caches hold eight instead of four.
  */
 const NODE_FLAGS = [
   '--max-semi-space-size=64',
@@ -46,7 +46,7 @@ const MEMORY = {
   MALLOC_TOP_PAD_: '67108864',
   MALLOC_TRIM_THRESHOLD_: '268435456',
 }
-/** A loop of promises never yields to the simulator, so only the parent can end it. */
+/** The time after which the parent kills a worker's seed. The simulator itself cannot interrupt an endless loop of promises. */
 const SEED_LIMIT_SECONDS = 1800
 const PROGRESS_MS = 30_000
 const env = { ...process.env, ...MEMORY }
@@ -171,7 +171,7 @@ async function batch(from, count) {
 async function spread(from, count, take) {
   let next = from
   const workers = Math.max(1, Math.min(wholeNumber('jobs', values.jobs, 1), count))
-  // Pinning helps only when the batch has the whole machine.
+  // Pin workers to cores only if they use all cores, because pinning does not help otherwise.
   const placed = (/** @type {number} */ number) =>
     workers < availableParallelism() ? { execArgv: NODE_FLAGS } : onCore(number, NODE_FLAGS)
   const whole = await bundleSimulator()
@@ -182,7 +182,7 @@ async function spread(from, count, take) {
         new Promise((resolve, reject) => {
           const worker = fork(fileURLToPath(new URL('sim/worker.mjs', import.meta.url)), [whole], { ...placed(number), env })
           let seed = from
-          // Counts ticks, so that suspending the batch does not look like a hang.
+          // Count timer ticks instead of elapsed time, so that suspending the batch does not look like a hang.
           let seconds = 0
           setInterval(() => ++seconds > SEED_LIMIT_SECONDS && worker.kill('SIGKILL'), 1000).unref()
           const more = () => {

@@ -17,10 +17,10 @@ import { root, run, tool } from './processes.mjs'
 
 export const minutes = 60_000
 
-/** Simulations allocate fast, and spend less time in the garbage collector with a larger young generation. */
+/** The Node.js command for suites. Simulations allocate fast, so a larger young generation saves garbage collection time. */
 export const NODE = [process.execPath, '--max-semi-space-size=64']
 
-/** Test files with real processes mostly wait for timers and disks, so more of them than there are cores run at once. */
+/** How many node:test files run at once. It exceeds the number of cores, because they mostly wait for timers and disks. */
 const LANES = Math.min(8, availableParallelism() + 1)
 
 /**
@@ -36,7 +36,7 @@ export function program(command, options = {}) {
 }
 
 /**
- * Vitest with these filters and flags. Counted from its JSON report, not from its text.
+ * Returns a suite that runs Vitest with these filters and flags, and counts the results in its JSON report.
  * @param {readonly string[]} filters
  * @param {{ deadlineMs?: number, mayBeEmpty?: boolean, background?: boolean }} [options]
  */
@@ -88,13 +88,13 @@ export function countVitest(report, exitCode, output, mayBeEmpty) {
     const file = relative(root, name).replaceAll('\\', '/')
     const testsThat = (/** @type {string} */ result) => assertionResults.filter((test) => test.status === result)
     passed += testsThat('passed').length
-    // A file that cannot be loaded, or whose hooks fail, has no failed test of its own.
+    // Count a file that cannot be loaded, or whose hooks fail, as one failure, although it has no failed test.
     failed += Math.max(testsThat('failed').length, status === 'failed' ? 1 : 0)
     skipped.push(...testsThat('skipped').map(({ fullName }) => `${file}: ${fullName}`))
     times.push({ file, elapsedMs: endTime - startTime })
   }
   if (passed + failed === 0 && !mayBeEmpty) return { passed, failed: 1, output: `${output}\nno tests found\n` }
-  // Unhandled errors fail the run, although every test passed.
+  // Count a nonzero exit as a failure even if every test passed, as after an unhandled error.
   if (exitCode !== 0 && failed === 0) failed = 1
   return { passed, failed, skipped, times, output }
 }
@@ -103,7 +103,7 @@ let freeLanes = LANES
 /** @type {(() => void)[]} */
 const waiting = []
 
-/** Runs `work` when one of the lanes that all suites share is free. @template T @param {() => Promise<T>} work */
+/** Runs `work` once fewer than LANES test files are running across all suites. @template T @param {() => Promise<T>} work */
 async function inLane(work) {
   if (freeLanes > 0) freeLanes--
   else await new Promise((resolve) => waiting.push(() => resolve(undefined)))
@@ -117,7 +117,7 @@ async function inLane(work) {
 }
 
 /**
- * The `*.test.mjs` of a folder under node:test, side by side, each in its own process.
+ * Returns a suite that runs a folder's `*.test.mjs` files in parallel under node:test, each in its own process.
  * @param {string} folder
  * @param {{ deadlineMs?: number, env?: Record<string, string> }} [options] the deadline is for each file
  */

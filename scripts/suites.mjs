@@ -14,11 +14,11 @@ import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
  * @property {boolean} [overlaps] the next suite begins without waiting for this one
  */
 
-/** For tests in virtual time, whose speed does not matter. They run at low priority, so their deadline covers the whole run. */
+/** Options for suites in virtual time. They run at low priority, so their deadline must allow for all other suites too. */
 const BACKGROUND = { background: true, deadlineMs: 70 * minutes }
 const SOAK = { deadlineMs: 12 * 60 * minutes }
 
-/** The tests trust only their own CAs. Loading a machine's extra CAs costs every Node.js process 80 ms. */
+/** Turns off the machine's extra CAs, which the tests do not need and which cost every Node.js process 80 ms to load. */
 const NO_EXTRA_CAS = { NODE_EXTRA_CA_CERTS: '' }
 
 /** @param {string} name @param {...string} args */
@@ -32,7 +32,7 @@ const BUILD = { name: 'build', run: program(script('build')) }
 /** `npm test`: every package, and the course suites. Needs only Node.js. @type {readonly Suite[]} */
 export const quickSuites = [
   BUILD,
-  // The lab is single-threaded. At low priority it would finish long after the unit tests.
+  // Run the lab at normal priority: it is single-threaded, and would otherwise finish long after the unit tests.
   { name: 'lab', overlaps: true, run: program(script('lab', '--quiet', '--no-build'), { deadlineMs: 20 * minutes }) },
   {
     name: 'unit',
@@ -40,7 +40,7 @@ export const quickSuites = [
   },
 ]
 
-/** `npm run test:full`: the rest, except tests/tidy, which `npm run check` runs. @type {readonly Suite[]} */
+/** `npm run test:full`: the tests that `npm test` omits, except tests/tidy, which `npm run check` runs. @type {readonly Suite[]} */
 export const fullSuites = [
   BUILD,
   { name: 'sim', overlaps: true, run: program(script('sim', '--no-build', '--seeds', '60'), BACKGROUND) },
@@ -49,7 +49,7 @@ export const fullSuites = [
     overlaps: true,
     run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${BACKGROUND.deadlineMs}`], BACKGROUND),
   },
-  // At low priority, the runner's steps would exceed their ten-minute limit.
+  // Run the mutants at normal priority, because their steps would otherwise exceed their ten-minute limit.
   { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), { deadlineMs: 25 * minutes }) },
   { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 15 * minutes }) },
   { name: 'integration', overlaps: true, run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 25 * minutes }) },
@@ -62,7 +62,7 @@ export const fullSuites = [
   { name: 'process', run: nodeTest('tests/process', { env: NO_EXTRA_CAS }) },
 ]
 
-/** Differs from run to run. A failure prints its seed, and the command that replays it. */
+/** A random first seed for each soak. A failure prints its seed, and the command that replays it. */
 const FRESH_SEED = String(randomInt(1_000_000, 1_000_000_000))
 
 /** `npm run soak`: the suites that take hours or use fresh seeds. @type {readonly Suite[]} */

@@ -5,8 +5,7 @@ import { succeed } from './compat/checks.mjs'
 import { root } from './processes.mjs'
 
 /**
- * Packs the current build into `directory`, and returns the file's path. It skips the scripts, because a rebuild would disturb running
- * tests.
+ * Packs the current build into `directory`, and returns the tarball's path. It skips npm's scripts, whose rebuild would disturb tests.
  * @param {string} directory
  */
 export async function packTarball(directory) {

@@ -33,7 +33,7 @@ async function runSuite(suite) {
   }
 }
 
-/** The longest suites take minutes, and print nothing meanwhile. */
+/** The interval between progress lines. The longest suites take minutes, and print nothing themselves. */
 const PROGRESS_MS = 60_000
 
 let passed = 0
@@ -42,7 +42,7 @@ let failed = 0
 const running = new Set()
 /** @type {{ file: string, elapsedMs: number }[]} */
 const times = []
-/** Printed again after the list of times, so that the tail of a truncated log still shows them. */
+/** The output of all failures. It is printed again after the list of times, so that the tail of a truncated log shows it. */
 let failures = ''
 
 /** @param {import('./suites.mjs').Suite} suite */

@@ -28,7 +28,7 @@ for (const name of readdirSync(join(root, 'packages'))) COPIES.push([`packages/$
 for (const path of ['README.md', 'docs/deployment.md', 'docs/tools.md', 'deploy/Dockerfile', 'deploy/statefulset.yaml'])
   COPIES.push([path, IN_TARBALL_OR_IMAGE])
 
-/** The distinct versions that each file names. */
+/** Returns the distinct versions that each file in COPIES names. */
 export const copiedVersions = () => COPIES.map(([path, pattern]) => ({ path, versions: [...new Set(read(path).match(pattern))] }))
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {

@@ -14,7 +14,7 @@ const VALUE = 'x'.repeat(256)
 const HOUR_MS = 3_600_000
 const LOCK_MS = 10_000
 const KEYS = 1000
-/** Reads per event-loop iteration. Yielding between them lets the mirror keep following the store. */
+/** Mirror reads per event-loop iteration. The reader yields between these batches, so that the mirror can receive updates. */
 const MIRROR_READS = 10_000
 
 /** @type {App} */
@@ -51,7 +51,7 @@ async function etcdCalls() {
 /** @returns {Promise<Calls>} */
 async function valkeyCalls() {
   const valkey = new (load('ioredis'))(options.endpoint, { enableAutoPipelining: true })
-  // It reconnects until the server listens. A later failure rejects a call.
+  // Ignore connection errors: ioredis reconnects until the server listens, and a later failure rejects a call.
   valkey.on('error', () => undefined)
   while (((await valkey.info('replication')).match(/state=online/g)?.length ?? 0) < (options.isDurable ? 2 : 0)) await sleep(100)
   /** The writes of one event-loop iteration share one wait for an fsync on the primary and a replica. @type {Promise<unknown> | null} */

@@ -10,7 +10,7 @@ import { HOST, pickPorts } from '../../scripts/ports.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { cpuMsOf } from './servers.mjs'
 
-/** Work that a server defers, such as a flush, still counts for the turn that caused it. */
+/** The wait after a load before CPU time is read, so that deferred work, such as a flush, counts toward that load. */
 const SETTLE_MS = 1000
 
 /** @typedef {{ rate: number, p99: number, cpuUs: number, errors: number, memoryMiB: number }} Turn */
@@ -63,7 +63,7 @@ export async function deployCluster({ name, command: [program = '', ...args], di
       const { out } = await execute('curl', [...curl, `${endpoints[0]}/metrics`], { cwd })
       return (/** @type {string} */ metric) => Number(new RegExp(`^${metric} (\\S+)`, 'm').exec(out)?.[1])
     },
-    /** Stops the processes and writes out their dirty pages, so that they take nothing from another cluster's turn. */
+    /** Suspends the members and flushes their dirty pages, so that they use no CPU or disk while another cluster is measured. */
     pause() {
       for (const child of children) child.kill('SIGSTOP')
       execFileSync('sync', ['--file-system', cwd])

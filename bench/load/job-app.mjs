@@ -62,7 +62,7 @@ async function drain({ concurrency }) {
   return perSecond
 }
 
-/** Each handler adds the next job, so their number stays constant. @param {Turn} turn */
+/** Returns jobs per second while each handler adds the next job, which keeps the number of jobs constant. @param {Turn} turn */
 async function circulate({ seeds, concurrency, ms }) {
   const close = jobs.work(concurrency)
   isAdding = true

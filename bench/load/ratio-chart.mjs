@@ -4,7 +4,7 @@ const WIDTH = 470
 const ROW = 24
 
 /**
- * An SVG bar for each ratio, with its range, and a line at 1.
+ * Returns an SVG chart with a bar and a min-max range for each ratio, and a reference line at 1.
  * @param {readonly { name: string, ratio: number, min: number, max: number }[]} rows
  */
 export function ratioChart(rows) {

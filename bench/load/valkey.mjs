@@ -9,7 +9,7 @@ import { freePorts, HOST } from '../../scripts/ports.mjs'
 export const VALKEY = process.env['VALKEY_BIN'] ?? 'valkey-server'
 
 /**
- * Durable: a primary and two replicas that fsync each write. Otherwise one server with default settings. Clients wait for the start.
+ * Starts one default server or, if `isDurable`, a primary and two replicas that fsync each write. Does not wait until they listen.
  * @param {string} directory @param {boolean} isDurable
  */
 export async function startValkey(directory, isDurable) {

@@ -15,7 +15,7 @@ const manifestOf = (folder) => JSON.parse(readFileSync(join(root, folder, 'packa
 
 export const isGenerated = (/** @type {string} */ file) => /[\\/]src[\\/]generated[\\/]/.test(file)
 
-/** Every entry point by the name that users import. */
+/** Returns every entry point, named as users import it. */
 export const entries = () =>
   entryPoints().map(({ name, file }) => ({
     name: name === 'index' ? 'balsa' : `balsa/${name}`,
@@ -23,7 +23,7 @@ export const entries = () =>
     declarations: file.replace(/\.js$/, '.d.ts'),
   }))
 
-/** Resolves `@balsa/NAME` to its sources, so that no build is needed. */
+/** Creates a TypeScript program that resolves `@balsa/NAME` to its sources, so that no build is needed. */
 export function createProgram() {
   const paths = manifestOf('.').workspaces.flatMap((/** @type {string} */ folder) => {
     const { name, exports } = manifestOf(folder)
@@ -69,7 +69,7 @@ export function membersOf(checker, symbol) {
     ...(symbol.flags & ts.SymbolFlags.Type ? [checker.getDeclaredTypeOfSymbol(symbol)] : []),
     ...(symbol.flags & ts.SymbolFlags.Value && symbol.flags & ts.SymbolFlags.Type ? [checker.getTypeOfSymbol(symbol)] : []),
   ]
-  // The comment of a union describes its alternatives.
+  // Skip a union's members, because the union's own comment describes its alternatives.
   return types
     .flatMap((type) => (type.isUnion() ? [] : checker.getPropertiesOfType(type)))
     .filter(({ declarations }) => declarations?.some(isPublicMember))

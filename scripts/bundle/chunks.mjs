@@ -1,9 +1,9 @@
 // @ts-check
 /**
- * Builds entry points together, so that each class exists once, without making the common imports load more.
+ * Bundles all entry points together, so that each class exists once, while each entry point loads only the code that it needs.
  *
- * Left alone, the bundler follows the packages' indexes and puts whole packages into the chunks of `balsa`. So a first pass links every
- * module directly to the modules whose names it uses, and a second pass joins the results.
+ * By default the bundler follows the packages' index files and puts whole packages into the chunks of `balsa`. So a first pass links
+ * every module directly to the modules whose names it uses, and a second pass bundles the results.
  */
 import { posix } from 'node:path'
 import { rolldown } from 'rolldown'
@@ -31,9 +31,9 @@ function pathOf(modules, file) {
 }
 
 /**
- * Names a chunk for each module that a tier's file imports statically: one chunk for each tier and package. Imports lead only to earlier
- * tiers and lower packages, so these chunks have no cycles. The `balsa` package itself is left to the bundler, so that an application's
- * bundler can drop the entry points that the application does not call.
+ * Assigns modules to chunks. A tier is an entry file with its static imports, and gets one chunk per package. Imports lead only to
+ * earlier tiers and lower packages, so these chunks have no cycles. The `balsa` package's own modules get no chunk here, so that an
+ * application's bundler can drop the entry points that the application does not call.
  * @param {Modules} modules @param {Readonly<Record<string, string>>} tiers
  */
 function assignChunks(modules, tiers) {
@@ -52,7 +52,7 @@ function assignChunks(modules, tiers) {
 }
 
 /**
- * A library's entry point is a facade, because the bundler adds exports to a module that shares a chunk or is re-exported as a namespace.
+ * Returns the path of a facade that re-exports only an entry point's own names. The bundler may add exports to the module itself.
  * @param {Modules} modules @param {string} path
  */
 const publicPathOf = (modules, path) => (modules.get(path)?.exports.length ? path + FACADE : path)
@@ -72,8 +72,8 @@ const serving = (modules) => ({
 
 /**
  * @param {Omit<import('rolldown').InputOptions, 'input'> & { input: Record<string, string> }} options
- * @param {Readonly<Record<string, string>>} tiers files by the name of their tier; each tier is loaded with the later ones
- * @returns {Promise<(entries: readonly string[], output: import('rolldown').OutputOptions) => Promise<void>>} writes some of the entries
+ * @param {Readonly<Record<string, string>>} tiers the entry file of each tier, by name; a later tier may load the earlier ones
+ * @returns {Promise<(entries: readonly string[], output: import('rolldown').OutputOptions) => Promise<void>>} writes the given entries
  */
 export async function linkEntries(options, tiers) {
   const modules = await link(options)
@@ -90,7 +90,7 @@ export async function linkEntries(options, tiers) {
       preserveEntrySignatures: 'allow-extension',
       treeshake: { moduleSideEffects: false },
       checks: { ineffectiveDynamicImport: false },
-      // It would move shared code into an entry point, and export it from there.
+      // Turn this off, because it would move shared code into an entry point and export it from there.
       experimental: { chunkOptimization: false },
     })
     await build.write({ ...output, codeSplitting: { groups } })

@@ -1,5 +1,5 @@
 // @ts-check
-/** An application's bundler keeps only what is imported. So the library build turns the files that it needs at run time into modules. */
+/** Embeds the files that Balsa needs at run time as modules, because an application's bundler keeps only what is imported. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
@@ -11,7 +11,7 @@ const { resolve } = createRequire(import.meta.url)
 const WS = '\0ws'
 const WORKER_SOURCE = 'worker-source.cjs'
 
-/** Without `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
+/** CommonJS output options. They avoid `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
 export const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
 
 export const isExternal = (/** @type {string} */ name) => name !== 'ws' && FOREIGN.test(name)
@@ -24,7 +24,7 @@ async function scriptOf(options) {
   return output[0].code
 }
 
-/** `ws` calls `require`, which an ES module bundle lacks. Without its optional addons it needs only Node's own modules. */
+/** Returns `ws` as an ES module with a substitute for `require`. Without its optional addons, `ws` needs only Node's own modules. */
 async function webSocketModule() {
   const folder = dirname(resolve('ws'))
   const define = { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' }
@@ -36,7 +36,7 @@ async function webSocketModule() {
     export const { WebSocketServer } = define({}, process.getBuiltinModule)`
 }
 
-/** The function is compiled when it is first called, so an application without schedules does not pay for it. */
+/** Returns croner wrapped in a function. V8 compiles it on the first call, so an application without schedules pays nothing. */
 const cronerModule = () => `/*! croner\n${readFileSync(join(dirname(resolve('croner')), '../LICENSE'), 'utf8')}*/
     export function loadCroner(module = {}, exports = {}) {
       ${readFileSync(resolve('croner'), 'utf8')}
@@ -62,13 +62,13 @@ export const inlinedLibraries = async () =>
     ]),
   )
 
-/** Points both kinds of module at the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
+/** Makes the ES and CommonJS builds both import the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
 export const SHARED_WORKER = {
   name: 'shared-worker',
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
 }
 
-/** Runs in the thread. It unescapes the text itself, which is several times as fast as evaluating the literal. */
+/** The code of member.worker.js. It unescapes the worker's source itself, which is several times as fast as evaluating the literal. */
 const WORKER = `import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
@@ -85,9 +85,9 @@ run({}, createRequire(filename), filename)
  * @param {import('rolldown').Plugin} libraries @param {string} folder
  */
 export async function writeWorker(entry, libraries, folder) {
-  // At the top level of a script, its declarations would replace globals.
+  // Wrap the code in a function, because declarations at the top level of a script would replace globals.
   const script = `(() => {${await scriptOf({ input: entry, plugins: [libraries, STATIC_IMPORTS] })}\n})()`
-  // A template literal keeps the lines, so stack traces point into this file.
+  // Use a template literal, which keeps the line breaks, so that stack traces point into this file.
   const literal = `\`${script.replace(/[\\`]|\$(?=\{)/g, '\\$&')}\``
   writeFileSync(join(folder, WORKER_SOURCE), `const source = ${literal}\nexports.workerSource = () => source\n`)
   writeFileSync(join(folder, 'member.worker.js'), WORKER)

@@ -6,7 +6,7 @@ import { rolldown } from 'rolldown'
 import { root } from '../processes.mjs'
 
 const source = 'packages/console/src'
-/** Resolves the packages to their sources, so that no build is needed. */
+/** Aliases that resolve the packages to their sources, so that no build is needed. */
 const packages = ['kv', 'raft'].flatMap((name) =>
   ['/internal', ''].map((entry) => [`@balsa/${name}${entry}`, join(root, `packages/${name}/src${entry}/index.ts`)]),
 )
@@ -25,7 +25,7 @@ export async function consoleParts() {
   const style = readFileSync(join(root, source, 'console.css'), 'utf8')
     .replace(/\/\*.*?\*\/|\n\s*/gs, '')
     .replace(/ ?([{};]) ?|([:,]) /g, '$1$2')
-  // Either sequence would end the enclosing HTML element.
+  // Refuse `</` and `<!--`, which could end the enclosing HTML element.
   if (/<\/|<!--/.test(script + style)) throw new Error('the parts of the console must not hold markup')
   return [
     `// Written by \`npm run codegen\` from ${source}. Do not edit.`,

@@ -8,9 +8,9 @@ import { outputPath, quote, relativeImport, typescriptOf } from './typescript.mj
 /** @typedef {import('./model.mjs').File} File */
 
 /**
- * @param {ReadonlyMap<string, string>} sources Path as imports name it -> text.
- * @param {string} folder Where they are, for the first line of what is written.
- * @returns {Map<string, string>} Path -> text. Errors name file and line.
+ * @param {ReadonlyMap<string, string>} sources The text of each .proto file, by import path.
+ * @param {string} folder The folder of the sources, which the generated files name in their header.
+ * @returns {Map<string, string>} The text of each generated file, by path. Errors name file and line.
  */
 export function generate(sources, folder) {
   const files = readDescriptors(compile(sources))

@@ -1,5 +1,5 @@
 // @ts-check
-/** What the emitter knows of a .proto file. */
+/** The code generator's model of a .proto file. */
 
 /** @typedef {'int32' | 'int64' | 'uint32' | 'uint64' | 'bool' | 'string' | 'bytes'} Scalar */
 /** @typedef {'number' | 'clamp' | 'bigint'} Range How a 64-bit field becomes a JavaScript value. */

@@ -1,5 +1,5 @@
 // @ts-check
-/** Turns protobuf descriptors into the emitter's model: reads the directives in comments, and rejects what the emitter cannot write. */
+/** Turns protobuf descriptors into the model of model.mjs. It reads the directives in comments, and rejects unsupported features. */
 import { isFieldSet, toBinary } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
 import { jsonName } from './model.mjs'
@@ -99,7 +99,7 @@ function readField(place, proto, message) {
     number: proto.number,
     label: proto.label === wkt.FieldDescriptorProto_Label.REPEATED ? 'repeated' : proto.proto3Optional ? 'optional' : 'single',
     kind,
-    // A getter, because the type may be declared further down.
+    // Use a getter, because the field's type may be declared later in the file.
     get target() {
       return place.types.get(proto.typeName) ?? null
     },
@@ -134,7 +134,7 @@ function readMethod(place, proto) {
   return { name: proto.name, request, response: side(proto.outputType, proto.serverStreaming), http, comment }
 }
 
-/** Splits the comments above and behind a declaration into text and directives. @param {Place} place @param {readonly string[]} known */
+/** Splits a declaration's leading and trailing comments into text and directives. @param {Place} place @param {readonly string[]} known */
 function readComment(place, known) {
   const location = locate(place)
   /** @type {Map<string, string>} */

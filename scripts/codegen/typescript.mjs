@@ -1,5 +1,5 @@
 // @ts-check
-/** Plain TypeScript for one .proto file: interfaces, readers, writers, and tables for the JSON mapping and the dispatch of calls. */
+/** Generates the TypeScript for one .proto file: interfaces, readers, writers, and tables for JSON mapping and call dispatch. */
 import { allEnums, allMessages, jsonName } from './model.mjs'
 import { readFunction } from './read-function.mjs'
 import { writeFunction } from './write-function.mjs'
@@ -9,14 +9,14 @@ import { writeFunction } from './write-function.mjs'
 /** @typedef {import('./model.mjs').Field} Field */
 /** @typedef {import('./model.mjs').Enum} Enum */
 /** @typedef {import('./model.mjs').Service} Service */
-/** @typedef {(target: Message | Enum, name: string) => string} Reference How a name that belongs to the type is written in this file. */
+/** @typedef {(target: Message | Enum, name: string) => string} Reference Qualifies `name` if `target` is in another file. */
 
 const WIRE_TYPES = { int32: 0, int64: 0, uint32: 0, uint64: 0, bool: 0, enum: 0, string: 2, bytes: 2, message: 2 }
 
 /** @param {Field} field */
 export const tagOf = (field) => field.number * 8 + WIRE_TYPES[field.kind]
 
-/** Name of the method of Reader and Writer. @param {Field} field */
+/** Returns the name of the Reader and Writer method for this field's type. @param {Field} field */
 export function codecOf({ kind, range }) {
   if (kind === 'enum') return 'int32'
   if (range === 'bigint') return `${kind}Big`

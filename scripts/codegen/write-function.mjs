@@ -28,7 +28,7 @@ export function writeFunction(message, reference) {
   ].join('\n')
 }
 
-/** Uses the field's number, because its name could collide with `message` or `writer`. @param {Field} field */
+/** Names a field's variable after its number, because its name could collide with `message` or `writer`. @param {Field} field */
 const variableOf = ({ number }) => `v${number}`
 
 /** @param {string} oneof @param {readonly Field[]} fields @param {Reference} reference */
@@ -79,7 +79,7 @@ function notDefault(field) {
   return `${name} !== undefined && ${name} !== ${range === 'bigint' ? '0n' : '0'}`
 }
 
-/** Numbers are packed. @param {Field} field @param {Reference} reference */
+/** Generates the code that writes a repeated field. Numeric fields are packed. @param {Field} field @param {Reference} reference */
 function writeRepeated(field, reference) {
   const name = variableOf(field)
   const loop = `for (let at = ${name}.length - 1; at >= 0; at--)`

@@ -1,5 +1,5 @@
 // @ts-check
-/** The steps of the console checks, on Playwright with the Chromium on PATH. */
+/** Drives the web console for its checks, using Playwright and the Chromium on PATH. */
 import { chromium } from 'playwright-core'
 import { until } from '../local-cluster.mjs'
 import { execute } from './checks.mjs'
@@ -31,7 +31,7 @@ export class Browser {
     return this.page.evaluate(script)
   }
 
-  /** Polls from outside, because the page's content security policy blocks `waitForFunction`. @param {string} expression */
+  /** Waits until an expression is truthy. It polls, because the page's CSP blocks `waitForFunction`. @param {string} expression */
   until(expression) {
     return until(() => this.evaluate(expression).catch(() => false), { what: `${expression} in the page` })
   }

@@ -1,5 +1,5 @@
 // @ts-check
-/** The client on real etcd as a user with few permissions, across a restart and a re-creation of the server. */
+/** Checks Balsa's client on real etcd as a user with few permissions, across a restart and a re-creation of the server. */
 import { rejects } from 'node:assert/strict'
 import { join } from 'node:path'
 import { Permission_Type } from '@balsa/proto/authpb'

@@ -95,7 +95,7 @@ const codeOf = (work) =>
     (error) => error.code,
   )
 
-/** Returns the outcome of a call. Unexpected errors include their message. @param {Promise<unknown>} work */
+/** Returns a call's error code, with the message if the error is unexpected, or 'no error'. @param {Promise<unknown>} work */
 const answerOf = (work) =>
   work.then(
     () => 'no error',

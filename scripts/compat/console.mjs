@@ -118,7 +118,7 @@ async function watches({ cluster, checks }, browser) {
         `Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }), document.dispatchEvent(new Event('visibilitychange'))`,
       )
     await hide(true)
-    // The browser records a resource entry only when the stream has ended.
+    // Wait until the watch request has ended, which is when the browser records its resource entry.
     await browser.until(`performance.getEntriesByType('resource').some(({ name }) => name.endsWith('/v3/watch'))`)
     await call(first, 'kv/put', { key: b('shop/unseen'), value: b('while nobody looked') })
     await hide(false)

@@ -1,11 +1,11 @@
 // @ts-check
-/** The files in deploy/ and the metrics page, checked by the tools that consume them. No container engine is needed. */
+/** Checks the files in deploy/ and the metrics page with the tools that consume them. No container engine is needed. */
 import { join } from 'node:path'
 import { root } from '../processes.mjs'
 import { equal, execute, includes, installed } from './checks.mjs'
 import { currentEtcd, fromCondaForge } from './programs.mjs'
 
-/** What etcd's stock alerts and Grafana dashboard query. */
+/** The metrics that etcd's standard alerts and Grafana dashboard query. */
 const STOCK_SERIES = `etcd_server_has_leader etcd_server_leader_changes_seen_total etcd_server_proposals_failed_total
   etcd_server_quota_backend_bytes etcd_mvcc_db_total_size_in_bytes etcd_mvcc_db_total_size_in_use_in_bytes
   etcd_disk_wal_fsync_duration_seconds_bucket etcd_disk_backend_commit_duration_seconds_bucket
@@ -13,7 +13,7 @@ const STOCK_SERIES = `etcd_server_has_leader etcd_server_leader_changes_seen_tot
   etcd_network_peer_received_bytes_total etcd_network_client_grpc_sent_bytes_total etcd_network_client_grpc_received_bytes_total
   grpc_server_started_total grpc_server_handled_total grpc_server_handling_seconds_bucket process_resident_memory_bytes`.split(/\s+/)
 
-/** Style advice about names that cannot change: etcd's own gauges end in _total, and a label of release 0.1.0 is called quantile. */
+/** promtool warnings to ignore, about names that cannot change: etcd's gauges end in _total, and release 0.1.0 has a quantile label. */
 const KNOWN_ADVICE = /^etcd_\w+ non-counter metrics should not have "_total" suffix|^balsa_event_loop_delay_seconds .*"quantile" label/
 
 export async function prepare() {

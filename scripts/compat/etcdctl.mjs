@@ -1,5 +1,5 @@
 // @ts-check
-/** etcdctl: every command group. */
+/** Runs every command group of etcdctl against Balsa. */
 import { join } from 'node:path'
 import { readFile, stat } from 'node:fs/promises'
 import { createHash } from 'node:crypto'
@@ -361,7 +361,7 @@ async function users({ checks }, ctl) {
   })
   await checks.check('auth enable: who may do what; lock, lease, watch as a user; auth disable', async () => {
     await ctl.run(['put', 'hidden', '1'])
-    // `auth enable` grants the root role to the root user itself.
+    // etcdctl's `auth enable` also grants the root role to the user root, so no separate step is needed.
     includes(await ctl.run(['auth', 'enable']), 'Authentication Enabled')
     await ctl.refused(['get', 'hidden'], 'etcdserver: user name is empty')
     await ctl.refused(['get', 'k/1', '--user=ann:wrong'], 'etcdserver: authentication failed, invalid user ID or password')

@@ -1,5 +1,5 @@
 // @ts-check
-/** Queues and schedules under faults, through `connect`: on three members of etcd, and on `balsad`. */
+/** Checks queues and schedules under faults through `connect`, on three etcd members and on `balsad`. */
 import { connect } from '../../packages/balsa/dist/index.js'
 import { survivesFaults } from '../../tests/process/job-faults.mjs'
 import { until } from '../local-cluster.mjs'

@@ -1,8 +1,8 @@
 // @ts-check
 /**
- * The real kube-apiserver on three members with kubeadm's flags and certificates: a migration from etcd, churn under open watches and
- * continue tokens, a leader kill, a rotation of the intermediate CA, restores, and a move back to etcd.
- * kubeadm's ports are fixed, so each member gets a host of a private network.
+ * Runs the real kube-apiserver on three members with kubeadm's flags and certificates. It checks a migration from etcd, heavy writes
+ * under open watches and continue tokens, a leader kill, a rotation of the intermediate CA, restores, and a move back to etcd.
+ * kubeadm's ports are fixed, so each member gets its own host in a private network.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -27,7 +27,7 @@ const ETCD = 'https://127.0.0.1:2379'
 const CHURN_MB = 200
 const LONG_WAIT = { timeoutMs: 120_000, intervalMs: 200 }
 
-/** This suite starts its own members. */
+/** Asks the runner for no cluster, because this suite starts its own members. */
 export const size = 0
 
 export async function prepare() {
@@ -62,7 +62,7 @@ export async function run({ checks, directory }) {
 /** @param {ApiServer} api @param {string} path @param {string} name @param {Record<string, string>} [data] */
 const create = (api, path, name, data = {}) => api.call('POST', path, { metadata: { name }, data })
 
-/** What must survive a move. @param {{ items: any[] }} list */
+/** Extracts the fields of each object that a migration or restore must preserve. @param {{ items: any[] }} list */
 const contents = ({ items }) => items.map(({ metadata, data }) => [metadata.name, metadata.uid, data])
 
 /** Waits until the watch cache holds exactly these Secrets. @param {ApiServer} api @param {{ items: any[] }} expected */
@@ -72,21 +72,19 @@ function cacheShows(api, expected) {
   return until(() => matches().catch(() => false), { what: 'the watch cache', ...LONG_WAIT })
 }
 
-/**
- * Starts etcd on the hub, with its data in the folder `name`. @param {ControlPlane} plane @param {string} directory @param {string} name
- */
+/** Starts etcd on the hub host, with its data in `name`. @param {ControlPlane} plane @param {string} directory @param {string} name */
 function startEtcd({ hub, pki }, directory, name) {
   const flags = [`--cert-file=${pki}/etcd/server.crt`, `--key-file=${pki}/etcd/server.key`, `--trusted-ca-file=${pki}/etcd/ca.crt`]
   return hub.start(['etcd', ...etcdFlags(directory, { name, client: 2379, peer: 2380 }, { scheme: 'https', flags })])
 }
 
-/** Returns the Secrets as etcd had them. @param {Context} context */
+/** Migrates a running etcd's data to Balsa, and returns the Secrets that etcd held. @param {Context} context */
 async function migrate({ api, plane, checks, directory }) {
   const { hub } = plane
   const etcd = startEtcd(plane, directory, 'etcd')
   await api.start(ETCD)
   await create(api, SECRETS, 'from-etcd')
-  // Many more revisions than keys: a plain copy would end at a lower revision.
+  // Create many more revisions than keys, so that a plain copy of the keys would end at a lower revision.
   for (let at = 0; at < 300; at++)
     await api.call('PUT', `${SECRETS}/from-etcd`, { metadata: { name: 'from-etcd' }, data: { n: btoa(`${at}`) } })
   const before = await api.call('GET', SECRETS)
@@ -142,7 +140,7 @@ async function churn({ api, plane, checks }) {
   const rewrite = async () => {
     for (let at = 0; at < CHURN_MB / 2; at++) {
       const object = { metadata: { name: 'big' }, data: { blob: randomBytes(750_000).toString('base64') } }
-      // Repeating an update that took effect changes nothing, and returns the same resource version.
+      // Retrying is safe: an update that has already taken effect changes nothing, and returns the same resource version.
       const result = await until(() => api.call('PUT', `${MAPS}/big`, object).catch(() => null), { what: 'an update', ...LONG_WAIT })
       written.push(result.metadata.resourceVersion)
     }
@@ -177,7 +175,7 @@ async function churn({ api, plane, checks }) {
   })
 }
 
-/** The API server keeps running, so it has to notice each restore by itself. @param {Context} context @param {{ items: any[] }} onEtcd */
+/** Restores backups under a running API server, which must notice that itself. @param {Context} context @param {{ items: any[] }} onEtcd */
 async function restore({ api, plane, checks, directory }, onEtcd) {
   /** @param {string} file @param {number} bump @param {{ items: any[] }} expected */
   const goBack = async (file, bump, expected) => {
@@ -196,7 +194,7 @@ async function restore({ api, plane, checks, directory }, onEtcd) {
   await checks.check("restore of etcd's own snapshot file", () => goBack('etcd.db', 2e9, onEtcd))
 }
 
-/** As documented: stop the API server, restore with `--data-dir` alone, and start the unchanged pod. @param {Context} context */
+/** Follows Kubernetes' recipe: stop the API server, restore with only `--data-dir`, start the unchanged pod. @param {Context} context */
 async function restoreByRecipe({ api, plane, checks, directory }) {
   await checks.check("Kubernetes' restore recipe gives a member with its own name and address", async () => {
     await api.stop()
@@ -227,7 +225,7 @@ async function moveToEtcd({ api, plane, checks, directory }) {
     const [secrets, maps] = [await api.call('GET', SECRETS), await api.call('GET', MAPS)]
     const last = await create(api, MAPS, 'last-on-balsa')
     await api.stop()
-    // This key expires within seconds, which would change one side during the comparison.
+    // Delete the master lease key first: it expires within seconds, which would change one store during the comparison.
     await plane.etcdctl(['del', '--prefix', '/registry/masterleases/'])
     const [before, backup, converted] = [await dump(plane.endpoints), join(directory, 'last'), join(directory, 'last.db')]
     await plane.etcdctl(['snapshot', 'save', backup])

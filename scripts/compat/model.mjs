@@ -10,7 +10,7 @@ import { startEtcd } from './etcd-server.mjs'
 import { WatchPair } from './watch-pairs.mjs'
 
 const STEPS = Number(process.env.BALSA_MODEL_STEPS ?? 4000)
-/** Each watch takes a few tenths of a second, because etcd syncs lagging watchers only periodically. */
+/** The number of random watches. It is low because each takes tenths of a second: etcd syncs lagging watchers only periodically. */
 const WATCHES = Math.ceil(STEPS / 40)
 const SEED = Number(process.env.BALSA_MODEL_SEED ?? Date.now() % 1_000_000)
 
@@ -22,7 +22,7 @@ export { prepare } from './etcd-server.mjs'
 const base64 = (/** @type {string} */ text) => Buffer.from(text, 'latin1').toString('base64')
 const KEYS = ['a', 'a\0', 'ab', 'b', 'b\xff', '\xff', 'c'].map(base64)
 const ENDS = ['', '', '', '\0', 'b', 'c'].map(base64)
-/** No key forms an empty range with these ends. A watch on an empty range would get no ID. */
+/** The range ends for watches. They never form an empty range, on which a watch would get no ID. */
 const WATCHED_ENDS = ['', '\0'].map(base64)
 /** A marker key. Once both servers have delivered it, their watches have received all earlier events. */
 const SETTLED = 'settled'
@@ -225,7 +225,7 @@ function withoutOrder(request, answer) {
 export async function run({ cluster, checks, directory }) {
   const member = { name: 'etcd', ...(await pickPorts()) }
   const etcd = `${HOST}:${member.client}`
-  // This server is only a reference, so it needs no durability.
+  // Turn off fsync, because etcd serves only as the reference here.
   const server = startEtcd(directory, member, { flags: ['--unsafe-no-fsync'] })
   const open = (/** @type {readonly string[]} */ endpoints) => connect({ endpoints, protocol: 'etcd', deadlineMs: 30_000 })
   const stores = /** @type {const} */ ([open([etcd]), open(cluster.endpoints)])

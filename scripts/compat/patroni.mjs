@@ -18,7 +18,7 @@ export async function prepare(_directory) {
   await installed('setpriv', ['util-linux'])
 }
 
-/** PostgreSQL refuses to run as root. */
+/** Runs Patroni as the user postgres, because PostgreSQL refuses to run as root. */
 const SETPRIV = 'setpriv'
 const AS_POSTGRES = ['--reuid=postgres', '--regid=postgres', '--clear-groups', '--inh-caps=-all']
 

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { execute } from './checks.mjs'
 
-/** Debian's python3-* packages are installed only for this interpreter. */
+/** The system's Python, which is the only one that sees Debian's python3-* packages. */
 export const PYTHON = '/usr/bin/python3'
 
 /** Installs Debian packages unless Python can import `modules`. @param {string} modules @param {readonly string[]} packages */

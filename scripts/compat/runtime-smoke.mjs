@@ -1,11 +1,11 @@
 // @ts-check
-/** What runtimes.mjs runs on each runtime: `runtime-smoke.mjs DATA_DIR ENDPOINT ...`. */
+/** The smoke test that runtimes.mjs runs on each runtime: `runtime-smoke.mjs DATA_DIR ENDPOINT ...`. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { connect, openStore } from 'balsa'
 import { pickPort } from '../ports.mjs'
 
-/** Enough for the storage engine to split nodes. */
+/** Enough keys to make the storage engine split tree nodes. */
 const KEYS = 6000
 const BATCH = 200
 const [dataDir = '', ...endpoints] = process.argv.slice(2)

@@ -32,7 +32,7 @@ export async function run({ cluster, checks, directory }) {
         await dev.until('\n', 60_000)
         const { endpoints } = JSON.parse(dev.out)
         await smoke([node], version, endpoints)
-        // Passwords are hashed in a thread.
+        // Add a user, to check that the password-hashing thread works on this version.
         const added = await fetch(`http://${endpoints[0]}/v3/auth/user/add`, { method: 'POST', body: '{"name":"a","password":"b"}' })
         includes(await added.text(), 'header')
       } finally {

@@ -1,5 +1,5 @@
 // @ts-check
-/** A backup in etcd's format goes from Balsa to real etcd, and one of etcd's comes back. */
+/** Restores Balsa's backup (in etcd's format) on real etcd, and then etcd's backup on Balsa. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -32,7 +32,7 @@ async function memberNamed(name) {
   return { name, ...ports, ctl, login, accepts, dump }
 }
 
-/** Enough keys for a tree of three levels, compacted at revision 5 of 8. @param {Awaited<ReturnType<typeof memberNamed>>} member */
+/** Writes a three-level tree of keys, compacted at revision 5 of 8, and users. @param {Awaited<ReturnType<typeof memberNamed>>} member */
 async function fill({ ctl }) {
   for (const count of [12_000, 700])
     await ctl('txn', `\n${Array.from({ length: count }, (_, at) => `put k${at} ${'v'.repeat(at % 300)}${count}\n`).join('')}\n\n`)

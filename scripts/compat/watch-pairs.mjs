@@ -90,7 +90,7 @@ export class WatchPair {
     this.#streams = [new WatchStream(etcd), new WatchStream(member)]
   }
 
-  /** Resolves with the id. @param {etcdserverpb.WatchCreateRequestInit} request */
+  /** Creates the watch on both servers, and returns its ID. @param {etcdserverpb.WatchCreateRequestInit} request */
   async create(request) {
     const id = this.#nextId++
     for (const stream of this.#streams) stream.send({ requestUnion: { case: 'createRequest', value: request } })
@@ -118,7 +118,7 @@ export class WatchPair {
     const [theirs, ours] = this.#streams
     for (const [watch, wanted] of theirs?.seen ?? []) {
       const found = ours?.seen.get(watch) ?? []
-      // Balsa serves watches in turn, so this one may still lag. After a timeout, the comparison below reports what is missing.
+      // Wait for this watch too, because Balsa serves watches round-robin. After a timeout, the comparison reports what is missing.
       await ours?.until(() => found.length >= wanted.length, `watch ${watch}`).catch(() => undefined)
       if (isDeepStrictEqual(found, wanted)) continue
       const at = wanted.findIndex((one, index) => !isDeepStrictEqual(one, found[index]))

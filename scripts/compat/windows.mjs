@@ -1,5 +1,5 @@
 // @ts-check
-/** The README's commands and examples with Windows' Node.js under Wine. Git's index is checked out as on Windows. */
+/** Runs the README's commands and examples on Node.js for Windows, under Wine, in a checkout of Git's index with CRLF line ends. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../tests/docs/blocks.mjs'
@@ -10,7 +10,7 @@ import { packTarball } from '../tarball.mjs'
 import { equal, includes, succeed } from './checks.mjs'
 import { Wine } from './wine.mjs'
 
-/** Linux's npm installs the packages that Windows' npm would. */
+/** npm flags that make npm on Linux install the packages for Windows. */
 const FOR_WINDOWS = ['--os=win32', '--cpu=x64', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
 const BALSACTL = 'node_modules/balsa/packages/balsa/bin/balsactl.js'
 const HOUR_MS = 3_600_000
@@ -53,7 +53,7 @@ async function threeInstances(wine, app) {
   const ports = [...(await freePorts(3))]
   const code = codeOf('README.md', 'js', 0).replace(/\b710\d\b/g, () => String(ports.pop()))
   writeFileSync(join(app, 'store.mjs'), `process.env.BALSA_SECRET = 's'.repeat(32)\n${code}`)
-  // The second round follows the abrupt end of the first.
+  // Run twice: the second round must continue the count after the first round's processes were killed.
   for (const expected of ['123', '456']) {
     const instances = ['a', 'b', 'c'].map((id) => wine.node(['store.mjs', id], app))
     const numbers = await Promise.all(instances.map(async (instance) => Number((await printed(instance, /start number (\d)/))[1])))

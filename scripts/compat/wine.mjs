@@ -1,5 +1,5 @@
 // @ts-check
-/** Windows' Node.js, from conda-forge, under Debian's Wine. */
+/** Runs Node.js for Windows, from conda-forge, under Debian's Wine. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
@@ -7,13 +7,13 @@ import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { execute, installed, succeed } from './checks.mjs'
 
-/** Node.js 24 does not start under Wine 8. */
+/** The version to install. Node.js 24 does not start under Wine 8. */
 const NODE = 'nodejs=22'
 
-/** Programs written in Rust, such as the bundler, need this library of Windows 10. Wine 8 has the function under its older name. */
+/** Defines a stub of a Windows 10 library that Rust programs, such as the bundler, need. Wine 8 has its function under an older name. */
 const BCRYPT_PRIMITIVES = 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n'
 
-/** Wine 8 fails a connection for which keep-alive was requested before it began, as `fetch` does. */
+/** A preload that disables TCP keep-alive. Wine 8 fails a connection if keep-alive is set before it connects, as `fetch` does. */
 const NO_KEEP_ALIVE = "process.noDeprecation = true; process.binding('tcp_wrap').TCP.prototype.setKeepAlive = () => 0\n"
 
 export class Wine {
@@ -39,7 +39,7 @@ export class Wine {
     await succeed(['x86_64-w64-mingw32-ld', '--shared', '-e', '0', '-o', library, 'bcrypt.def'], { cwd })
   }
 
-  /** Starts Node.js. Its output goes to a file, because it cannot open a pipe of Linux. @param {string[]} args @param {string} cwd */
+  /** Starts Node.js with its output in a file, because it cannot open a Linux pipe. @param {string[]} args @param {string} cwd */
   node(args, cwd, timeoutMs = 300_000) {
     const file = join(this.#directory, `output-${++this.#started}.txt`)
     const descriptor = openSync(file, 'a')

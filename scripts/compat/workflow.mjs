@@ -1,5 +1,5 @@
 // @ts-check
-/** The GitHub Actions workflows, checked by actionlint. */
+/** Checks the GitHub Actions workflows with actionlint. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../processes.mjs'

@@ -120,7 +120,7 @@ async function change({ cluster, say }, command, starts) {
   say(`$ balsactl ${command.join(' ')}`)
   const done = cluster.balsactl([...command, '--timeout', '40s', '--wait', '120s'])
   if (starts !== null) {
-    // Started earlier, the empty member could be mistaken for the one that it replaces.
+    // Wait until all members list it. If it started earlier, the empty member could be mistaken for the member that it replaces.
     await until(() => awaited(cluster, starts), { what: `all members to know of the new ${starts.name}` })
     await cluster.start(starts)
   }

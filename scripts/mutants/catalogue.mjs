@@ -1,5 +1,5 @@
 // @ts-check
-/** The mutants, each a small patch of built code. A to H follow known bugs of Raft systems; the other sections are specific to Balsa. */
+/** The mutants: deliberate bugs, each a small patch of built code. Keys A to H follow known Raft bugs; the others are specific to Balsa. */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { applications } from './catalogue/applications.mjs'
@@ -26,7 +26,7 @@ import { storage } from './catalogue/storage.mjs'
 import { storeRules } from './catalogue/store-rules.mjs'
 
 /**
- * A built file below packages/, without `dist/` and `.js` (`raft/core/leader`), the exact text to find, and its replacement.
+ * A patch: the built file below packages/, without `dist/` and `.js` (`raft/core/leader`), the exact text to find, and its replacement.
  * @typedef {readonly string[]} Patch
  */
 
@@ -94,8 +94,7 @@ export function builtUrl(name) {
 }
 
 /**
- * Returns the patched text of each built file, by URL. Throws unless each pattern occurs exactly once, which means that the mutant needs
- * updating.
+ * Returns the patched text of each built file, by URL. Throws if a pattern does not occur exactly once; the mutant then needs updating.
  * @param {Mutant} mutant
  * @returns {Map<string, string>}
  */

@@ -12,12 +12,12 @@ import { checkProvedBy } from './proofs.mjs'
 
 const root = new URL('../../', import.meta.url)
 const folder = new URL('node_modules/.cache/balsa-mutants/', root)
-/** The committed results, from which the table is generated. */
+/** The results file that is checked into Git. `--table` prints it. */
 const RECORD = new URL('results.json', import.meta.url)
 
 const short = (/** @type {import('node:crypto').Hash} */ hash) => hash.digest('hex').slice(0, 12)
 
-/** Hashes the built raft, kv, client, service and sim packages. */
+/** Hashes the built code of the packages that mutants run in. */
 export function buildHash() {
   const hash = createHash('sha256')
   for (const name of ['raft', 'kv', 'engine', 'client', 'host', 'service', 'server', 'sim', 'balsa']) {
@@ -31,7 +31,7 @@ export function buildHash() {
 /** Hashes a mutant's patches, profiles and tests. @param {import('./catalogue.mjs').Mutant} mutant */
 const planOf = ({ patches, swarm, tests }) => short(createHash('sha256').update(JSON.stringify([patches, swarm, tests])))
 
-/** The committed results, possibly of earlier builds. @returns {Map<string, Recorded>} */
+/** Reads the results that are checked into Git, which may be from earlier builds. @returns {Map<string, Recorded>} */
 export function readRecord() {
   /** @type {{ results: Recorded[] }} */
   const { results } = existsSync(RECORD) ? JSON.parse(readFileSync(RECORD, 'utf8')) : { results: [] }
@@ -39,7 +39,7 @@ export function readRecord() {
 }
 
 /**
- * Whether the committed results hold a valid catch for the mutant's current definition.
+ * Whether results.json records that the mutant, as currently defined, was caught.
  * @param {import('./catalogue.mjs').Mutant} mutant
  */
 export function isRecorded(mutant) {

@@ -11,7 +11,7 @@ const here = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.
 
 /** @typedef {{ invariant: string | null, message: string, tail: readonly string[], traceHash?: string, cpuMs?: number }} Outcome */
 
-/** A run usually takes a second or two. One that exceeds this CPU time counts as hung. */
+/** The CPU time after which a simulator run counts as hung. A run usually takes a second or two. */
 const RUN_LIMIT_CPU_MS = 60_000
 /** The wall-clock limit, for systems that do not report a process's CPU time. */
 const RUN_LIMIT_MS = 600_000
@@ -19,7 +19,7 @@ const POLL_INTERVAL_MS = 2000
 const CLOCK_TICK_MS = 10
 /** The limit for one Vitest run, which may cover a whole package. */
 const TESTS_LIMIT_MS = 600_000
-/** A larger young generation saves copying. Most processes run only a few seeds, which does not repay the compile time of inlining. */
+/** V8 flags for workers. A larger young generation saves copying. Inlining is off, because a few seeds do not repay its compile time. */
 const NODE_FLAGS = ['--max-old-space-size=1500', '--max-semi-space-size=64', '--min-semi-space-size=32', '--no-turbo-inlining']
 
 /** Returns a process's CPU time, or null if the system does not report it. @param {number | undefined} pid */
@@ -54,7 +54,7 @@ export class SeedRunner {
         if (outcome.invariant === 'never-ends' || outcome.invariant === 'crash') this.stop()
         resolve(outcome)
       }
-      // Counts ticks, so that suspending the runner does not look like a hang.
+      // Count timer ticks instead of elapsed time, so that suspending the runner does not look like a hang.
       let ticks = 0
       const before = computedMs(child.pid)
       const timer = setInterval(() => {
@@ -119,7 +119,7 @@ export async function failingTest(mutant, files) {
       })
     })
     if (code === 0) return null
-    // A test that timed out while it was suspended has caught nothing.
+    // Rerun the tests if the runner was suspended, because a timeout during the suspension does not count as catching the mutant.
     return wasSuspended ? await failingTest(mutant, files) : nameOfFailure(report, files)
   } finally {
     process.off('SIGCONT', onResume)

@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * For each check of the simulator, the mutant that shows it can fail. Such a mutant counts as caught only when that very check reports it.
+ * For each simulator check, the mutant that proves that the check can fail. That mutant counts as caught only if this check reports it.
  * @type {Readonly<Record<string, string>>}
  */
 export const PROOFS = {
@@ -110,5 +110,5 @@ export const PROOFS = {
   'transfer-ends': 'L7',
 }
 
-/** The check that must report this mutant; undefined if any may. @param {string} key */
+/** Returns the check that must report this mutant, or undefined if any check may. @param {string} key */
 export const checkProvedBy = (key) => Object.keys(PROOFS).find((check) => PROOFS[check] === key)

@@ -26,7 +26,7 @@ import { checkProvedBy } from './proofs.mjs'
 
 export const DEFAULT_BUDGET = 200
 
-/** The linearizability checker gave up, which is not a catch. */
+/** The result of a run whose linearizability check gave up. It does not count as catching the mutant. */
 const UNDECIDED = 'linearizability-undecided'
 
 /**
@@ -40,7 +40,7 @@ function taskAt(profiles, at) {
 const record = readRecord()
 
 /**
- * The recorded seed comes first. It keeps its plan when other code changes, so it usually catches the mutant again.
+ * Returns the profiles and seeds to try. The seed that last caught the mutant comes first, because it usually catches it again.
  * @param {import('./catalogue.mjs').Mutant} mutant @param {number} budget
  */
 function tasksOf({ key, swarm: profiles = [] }, budget) {
@@ -50,7 +50,7 @@ function tasksOf({ key, swarm: profiles = [] }, budget) {
   return [last, ...tasks.filter(({ profile, seed }) => profile !== last.profile || seed !== last.seed)].slice(0, budget)
 }
 
-/** Checks that a run or test passes on the clean build. A failure that also occurs there is not a catch. */
+/** Checks that a simulator run or test passes without the mutant. Otherwise its failure does not count as catching the mutant. */
 export class Control {
   /** @type {Map<string, Promise<boolean>>} */
   #known = new Map()

@@ -7,7 +7,7 @@ import { runProfile } from '../sim/profiles.mjs'
 const { runSeed } = await import(new URL('../../packages/sim/dist/index.js', import.meta.url).href)
 const usualFrames = Error.stackTraceLimit
 
-/** Reports an uncaught error as a crash, which counts as a catch. @param {unknown} error */
+/** Reports an uncaught error as a crash, which counts as catching the mutant. @param {unknown} error */
 const crashed = (error) => {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
   process.send?.({ invariant: 'crash', message: text, tail: [] }, () => process.exit(1))
@@ -16,7 +16,7 @@ process.on('uncaughtException', crashed)
 
 /** @param {Task} task */
 async function hunt({ profile, seed, quiet }) {
-  // Capturing stack traces for thousands of errors would cost more than the rest of the run.
+  // Skip stack traces when quiet: capturing them for thousands of errors would cost more than the rest of the run.
   Error.stackTraceLimit = quiet ? 0 : usualFrames
   const before = process.cpuUsage()
   const { violation, traceHash } = await runProfile(runSeed, seed, profile)

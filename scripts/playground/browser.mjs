@@ -9,7 +9,7 @@ export const chromiumPath = (process.env['PATH'] ?? '')
   .map((folder) => join(folder, 'chromium'))
   .find((path) => existsSync(path))
 
-/** Besides these, Playwright turns off background networking, component updates and sync. The page needs no host name. */
+/** Chromium flags that keep it offline. Playwright itself turns off background networking, component updates and sync. */
 const FLAGS = [
   '--disable-gpu',
   '--disable-lcd-text',

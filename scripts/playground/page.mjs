@@ -12,10 +12,10 @@ import { rangeOf } from './references.mjs'
 export const PAGE = join(root, 'packages/balsa/dist/bundle/playground.html')
 const SOURCE = 'packages/playground/src'
 const CACHE = join(root, 'packages/playground/dist')
-/** Names and statements stay as they are, so that a mutant's build differs only where it is patched. */
+/** The worker's output options. They keep names and statements, so that a mutant's build differs only where it is patched. */
 const WORKER = /** @type {const} */ ({ format: 'iife', minify: { compress: false, mangle: false } })
 
-/** Browsers hash an inline element after they normalize its line ends. @param {string} path */
+/** Reads a file with LF line ends, because browsers normalize an inline element before its CSP hash check. @param {string} path */
 const read = (path) => readFileSync(join(root, path), 'utf8').replaceAll('\r\n', '\n')
 /** @param {string} text */
 const hashOf = (text) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
@@ -50,7 +50,7 @@ async function buildVariant(worker, key) {
   return { start, end: worker.length - suffix, text: variant.slice(start, variant.length - suffix), patches: mutant.patches }
 }
 
-/** The variants take most of the time, so each is kept until its inputs change. @param {string} worker @param {string} key */
+/** Caches `buildVariant`, which takes most of the build time, until its inputs change. @param {string} worker @param {string} key */
 async function variantOf(worker, key) {
   const file = join(CACHE, `${key}.txt`)
   const inputs = hashOf([worker, ...patchedFiles(mutantOf(key)).values(), read('scripts/playground/page.mjs')].join('\n'))

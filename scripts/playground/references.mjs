@@ -1,8 +1,8 @@
 // @ts-check
-/** Finds what a scenario links to. It relies on the formatter's indentation, because loading a parser would slow every build. */
+/** Finds the source lines that a scenario links to. It relies on the formatter's indentation, because a parser would slow every build. */
 
 /**
- * The first and last line, from 1, of a declaration or a test, with its comment.
+ * Returns the first and last line (1-based) of a declaration or a test, including its comment.
  * @param {import('../../packages/playground/src/lessons/script.js').Reference} reference @param {string} text
  * @returns {[number, number]}
  */

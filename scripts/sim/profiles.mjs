@@ -1,12 +1,12 @@
 // @ts-check
-/** Chooses what a seed runs: a profile of the simulator's package, or `deploy`, which needs `replicate` from the package above it. */
+/** Chooses what a seed runs: a profile of @balsa/sim, or `deploy`, which is in the `balsa` package because it needs `replicate`. */
 
 export const DEPLOY = 'deploy'
 
 /** @typedef {typeof import('@balsa/sim').runSeed} RunSeed */
 /** @typedef {Omit<import('@balsa/sim').SeedReport, 'profile'> & { readonly profile: string }} Report */
 
-/** One default seed in twenty. @param {number} seed @param {string} profile */
+/** Whether a seed runs `deploy`. In the default profile, one seed in twenty does. @param {number} seed @param {string} profile */
 const isDeploy = (seed, profile) => profile === DEPLOY || (profile === 'swarm' && seed % 20 === 8)
 
 /**

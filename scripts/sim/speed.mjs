@@ -9,7 +9,7 @@ import { bundleSimulator } from './bundle.mjs'
 /** @type {typeof import('@balsa/sim')} */
 const { runSeed, steadyLoad, USUAL_LOAD } = await import(await bundleSimulator())
 
-/** Total client calls per virtual second. Each load gets its own process, because V8 optimizes differently for each. */
+/** The loads to measure, in client calls per virtual second. Each gets its own process, because V8 optimizes differently for each. */
 export const LOADS = [0.1, 10, 50, 200]
 /** Virtual seconds in one run. */
 const SECONDS = 60
@@ -22,7 +22,7 @@ async function measure(callsPerSecond, realSeconds) {
 
 /** @param {number} callsPerSecond @param {number} realSeconds */
 async function runFor(callsPerSecond, realSeconds) {
-  // Skip stack traces, as a batch of seeds does.
+  // Skip stack traces, as the workers of `npm run sim` do.
   Error.stackTraceLimit = 0
   const totals = { virtualMs: 0, events: 0, calls: 0, cpuSeconds: 0 }
   for (let seed = 1; totals.cpuSeconds < realSeconds; seed++) {

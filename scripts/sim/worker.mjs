@@ -9,14 +9,14 @@ const usualFrames = Error.stackTraceLimit
 
 /** @param {number} seed @param {string} profile */
 async function run(seed, profile) {
-  // Clients under faults create thousands of errors, and capturing their stack traces is expensive.
+  // Skip stack traces, because clients under faults create thousands of errors.
   Error.stackTraceLimit = 0
   const report = await runProfile(runSeed, seed, profile)
   if (report.violation === null) return report
   Error.stackTraceLimit = usualFrames
   const modules = await import('../../packages/sim/dist/index.js')
   const replayed = await runProfile(modules.runSeed, seed, profile)
-  // The replay only adds stack traces. It must never turn a failure into a pass.
+  // Keep the first report if the replay passes: the replay only adds stack traces, and must never hide a failure.
   return replayed.violation === null ? report : replayed
 }
 

@@ -17,7 +17,7 @@ export interface CallAction {
 export type Action =
   | CallAction
   | { readonly type: MemberActionType; readonly member: number }
-  /** Each group, such as `12A`, lists members and clients that reach only each other. No groups: the network is healed. */
+  /** Each group, such as `12A`, lists members and clients that reach only each other. An empty list heals the network. */
   | { readonly type: 'partition'; readonly groups: readonly string[] }
   | { readonly type: 'drop'; readonly message: number }
   | { readonly type: 'add' }
@@ -27,7 +27,7 @@ export interface TimedAction {
   readonly action: Action
 }
 
-/** These bound the length of a link and the time to replay it. */
+/** Limits on a run. They bound the length of its shareable link and the time to replay it. */
 export const LIMITS = { runMs: 120_000, actions: 200, keyLength: 8, valueLength: 16, memberId: 9, pendingCalls: 8 } as const
 
 /** Input that the playground does not accept. The message is for the user, and the run is unchanged. */

@@ -32,7 +32,7 @@ it.each([
   ['out of order', 'scenario=free&do=2,add;1,add'],
   ['more than 200 actions', `scenario=free&do=${'1,add;'.repeat(200)}1,add`],
   ['longer than', 'x'.repeat(MAX_LINK_LENGTH + 1)],
-])('refuses a link: %s', (reason, fragment) => {
+])('refuses an invalid link with a message that contains: %s', (reason, fragment) => {
   expect(() => parseLink(fragment)).toThrow(Refusal)
   expect(() => parseLink(fragment)).toThrow(reason)
 })

@@ -12,7 +12,7 @@ export interface Link {
   readonly rule: RuleName | null
   readonly atMs: number
   readonly actions: readonly TimedAction[]
-  /** The trace hash at `atMs`. It reveals a link that another version of Balsa runs differently. */
+  /** The hash of the simulation trace at `atMs`. A mismatch shows that the link replays differently, as it may in another version. */
   readonly check: string | null
 }
 

@@ -5,19 +5,19 @@ import type { Link } from './link.js'
 
 export type Command =
   | { readonly type: 'open'; readonly link: Link }
-  /** `play` stops early at the end of a stage or at a new finding. */
+  /** Both commands move the run to `toMs`, but `play` stops early when a stage ends or the checker finds a violation. */
   | { readonly type: 'seek' | 'play'; readonly toMs: number }
   | { readonly type: 'step' | 'back' | 'finishStage' | 'previousStage' | 'show' }
   | { readonly type: 'act'; readonly action: Action }
 
 export interface Request {
   readonly command: Command
-  /** Heartbeats count as steps and are listed as events. */
+  /** Whether heartbeats count as steps and are listed as events. */
   readonly withHeartbeats: boolean
 }
 
 export interface Response {
-  /** Null if no run is open. */
+  /** The frame to show, or null if no run is open. */
   readonly frame: Frame | null
   readonly problem: string | null
 }
@@ -26,10 +26,10 @@ export interface Response {
 export interface Frame {
   readonly link: Link
   readonly startMs: number
-  /** The latest time that this run has reached. */
+  /** The latest time that this run has reached, even if it was rewound since. */
   readonly reachedMs: number
   readonly members: readonly MemberView[]
-  /** The index of the first element of every member's `log`. */
+  /** The log index at which every member's `log` array starts. */
   readonly firstIndex: number
   readonly groups: readonly string[]
   readonly messages: readonly MessageView[]
@@ -58,7 +58,7 @@ export interface MemberView {
 export interface EntryLabel {
   readonly short: string
   readonly long: string
-  /** An entry that the store writes for itself, such as an epoch or a session. The Raft paper's figures have none. */
+  /** Whether the store wrote this entry for its own use, as for an epoch or a session. The Raft paper has no such entries. */
   readonly isBookkeeping?: boolean
 }
 
@@ -70,7 +70,7 @@ export interface EntryView extends EntryLabel {
 export interface MessageContent {
   readonly name: string
   readonly kind: 'vote' | 'append' | 'snapshot' | 'heartbeat' | 'other'
-  /** Null for a request. */
+  /** Whether a response accepts or rejects its request. Null if the message is itself a request. */
   readonly reply: 'yes' | 'no' | null
   readonly fields: Fields
 }
@@ -81,7 +81,7 @@ export interface MessageView extends MessageContent {
   readonly to: number
   readonly sentMs: number
   readonly arrivalMs: number
-  /** A partition keeps it from arriving. */
+  /** Whether a partition keeps the message from arriving. */
   readonly isLost: boolean
 }
 
@@ -105,15 +105,15 @@ export interface Finding {
 }
 
 export interface GuideView {
-  /** 0 is the introduction. */
+  /** The index of the scenario's current stage. Stage 0 is the introduction. */
   readonly stage: number
-  /** `waiting`: the stage has ended in this very millisecond. `left`: the user has acted, or the run took another course. */
+  /** `waiting`: the stage has just ended, and the next tick starts another. `left`: the user acted, or the run deviated from the script. */
   readonly state: 'running' | 'waiting' | 'finished' | 'left'
 }
 
 export interface PageData {
   readonly worker: string
-  /** By mutant: the edit that turns `worker` into the mutant's build, and the mutant's patches. */
+  /** For each mutant ID: the text replacement that turns `worker` into the mutant's build, and the source patches to display. */
   readonly variants: Readonly<
     Record<
       string,
@@ -121,6 +121,6 @@ export interface PageData {
     >
   >
   readonly files: Readonly<Record<string, string>>
-  /** By `file#name`: the first and last line, from 1. */
+  /** The first and last line (1-based) of each source reference, keyed by `file#name`. */
   readonly ranges: Readonly<Record<string, readonly [number, number]>>
 }

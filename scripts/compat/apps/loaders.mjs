@@ -11,7 +11,7 @@ import { equal } from '../checks.mjs'
 const ENTRIES = entryPoints().map(({ name }) => (name === 'index' ? 'balsa' : `balsa/${name}`))
 const NAMES = '{ BalsaError, connect, openStore, replicate, testStore }'
 
-/** Counts its runs in each durable form of Balsa. Valid as JavaScript and as TypeScript. */
+/** Source of a function that counts its runs in each kind of store and in `replicate`. It is valid JavaScript and TypeScript. */
 const COUNT = `async function count() {
   const { DATA = '', PEER = '', ENDPOINT = '' } = process.env
   const cluster = { id: 'a', members: { a: PEER }, secret: 's'.repeat(32) }
@@ -34,7 +34,7 @@ const COUNT = `async function count() {
   return counts.join()
 }`
 
-/** A member without its worker thread would warn. */
+/** The test program. It prints warnings too, so that the check fails if a member cannot start its worker thread. */
 const PROGRAM = `import ${NAMES} from 'balsa'
 process.on('warning', (warning) => console.log(warning.message))
 ${COUNT}
@@ -42,7 +42,7 @@ count().then(console.log)`
 
 /** @param {Project} project @param {string} name @param {string[]} command @param {boolean} [prints] false if it checks EXPECTED itself */
 async function runTwice(project, name, command, prints = true) {
-  // Inside the project, where Jest must not take a Raft snapshot for an obsolete one of its own.
+  // Keep the data inside the project, to check that Jest does not mistake a Raft snapshot for an obsolete Jest snapshot.
   const env = { DATA: join(project.cwd, 'data', name), PEER: `127.0.0.1:${await pickPort()}` }
   for (const EXPECTED of ['1,1,1,1,1', '2,2,2,1,2']) {
     const output = await project.run(command, { ...env, EXPECTED })

@@ -15,7 +15,7 @@ const BUILDS = [
   { name: 'external', flags: [], config: { serverExternalPackages: ['balsa'] } },
 ]
 
-/** The development server asks the registry for the latest version, and has no setting against it. */
+/** A preload that blocks the Next.js development server's update check, which no setting turns off. */
 const NO_UPDATE_CHECK = `const { fetch } = globalThis
 globalThis.fetch = (url, ...rest) => (String(url).startsWith('https:') ? Promise.reject(new Error('offline')) : fetch(url, ...rest))`
 
@@ -52,7 +52,7 @@ export async function next(project) {
       const build = project.start([project.bin('next'), 'build', ...flags], envOf(name))
       if ((await build.ended) !== 0 || /warning/i.test(build.out + build.err)) throw new Error(build.out + build.err)
       equal(existsSync(envOf(name).DATA_DIR), false)
-      // Away from the project's node_modules.
+      // Move the output, so that it cannot use the project's node_modules.
       const deployed = join(project.setup.directory, `next-${name}`)
       renameSync(join(project.cwd, '.next/standalone'), deployed)
       for (const before of [0, 1])
@@ -61,7 +61,7 @@ export async function next(project) {
   }
 }
 
-/** The page and the route see one store. @param {number} port @param {number} before */
+/** Checks that the page and the route share one store. @param {number} port @param {number} before */
 async function counts(port, before) {
   includes((await firstResponse(port, '/')).text, `Count: ${before}`)
   equal((await request(port, '/count', { method: 'POST' })).text, String(before + 1))

@@ -8,7 +8,7 @@ import { firstResponse, request } from './project.mjs'
 export async function pm2(project) {
   await project.install('pm2@7.0.4')
   await project.writeRecipe(codeOf('docs/recipes/pm2.md', 'js'))
-  // Without this file, the first command checks for updates.
+  // Create this file, or the first pm2 command checks for updates.
   project.write('.pm2/touch', '')
   const command = (/** @type {string[]} */ ...args) => project.run([project.bin('pm2'), ...args])
   const port = project.ports.get('3001')

@@ -19,7 +19,7 @@ const NO_TELEMETRY = {
 
 /** An application's folder, outside the checkout. */
 export class Project {
-  /** The free ports that stand in for those of a recipe. @type {Map<string, number>} */
+  /** Maps each port number in a recipe to the free port that replaces it. @type {Map<string, number>} */
   ports = new Map()
 
   /** @param {Setup} setup */
@@ -63,7 +63,7 @@ export class Project {
     this.write(file, text.replace(before, after))
   }
 
-  /** Writes the blocks of a recipe, each of which starts with its file name in a comment. @param {string} code */
+  /** Writes a recipe's code blocks to files. Each block starts with its file name in a comment. @param {string} code */
   async writeRecipe(code) {
     const PORT = /\b(?:710|300)\d\b/g
     for (const port of new Set(code.match(PORT))) this.ports.set(port, await pickPort())
@@ -87,7 +87,7 @@ export class Project {
   }
 }
 
-/** On a new connection. @param {number | undefined} port @param {string} path @param {{ method?: string, cookie?: string }} [options] */
+/** Uses a new connection. @param {number | undefined} port @param {string} path @param {{ method?: string, cookie?: string }} [options] */
 export async function request(port, path, { method = 'GET', cookie = '' } = {}) {
   const headers = { connection: 'close', cookie }
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, headers, signal: AbortSignal.timeout(180_000) })

@@ -1,28 +1,28 @@
 // @ts-check
-/** Certificates as companies issue them, good and bad, with the roles in which etcd accepts each. Made with openssl. */
+/** Valid and invalid certificate setups, made with openssl, and the roles (client, server, peer) in which etcd accepts each. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
- * `by` names the issuer. `with` overrides extensions, and an empty text removes one.
+ * A certificate to issue. `by` names the issuer. `with` overrides extensions, and an empty string removes one.
  * @typedef {{ by?: string, cn?: string, key?: string, sign?: string, days?: number, with?: Record<string, string> }} Spec
  *
- * `trust` is the CA file, where `leaf` is the certificate itself. `send` follows it in the certificate file. With `host`, the listener
- * allows only certificates for that name. `etcd` lists the accepted roles, and `balsa` is present where Balsa differs. With
- * `isRecent`, etcd 3.4 behaves otherwise.
+ * A test case. `trust` lists the CA file's certificates (`leaf` is the certificate itself), and `send` the chain sent after the leaf.
+ * With `host`, the listener allows only certificates for that name. `etcd` lists the accepted roles, and `balsa` is present where Balsa
+ * differs. `isRecent` marks a case in which etcd 3.4 behaves differently.
  * @typedef {Spec & { trust?: string, send?: string, host?: string, etcd: string, balsa?: string, isRecent?: boolean }} Case
  *
  * @typedef {{ ca: string, cert: string, key: string }} Files
  */
 
-/** Accepted from a client by a listener, from a server by a client, and between two members. */
+/** All three roles: the certificate is accepted from a client, from a server, and between two members. */
 const ALL = 'client server peer'
 const CA = { basicConstraints: 'critical,CA:TRUE', keyUsage: 'critical,keyCertSign,cRLSign' }
 const LEAF = { subjectAltName: 'IP:127.0.0.1,DNS:localhost', extendedKeyUsage: 'serverAuth,clientAuth' }
-/** OpenSSL refuses this key usage for a client, so the listener verifies the path itself. */
+/** A key usage that OpenSSL refuses for a client, which makes Balsa's listener verify the path itself. */
 const ENCIPHER = { keyUsage: 'keyEncipherment,dataEncipherment' }
-/** OpenSSL then finds the issuer by its name alone. */
+/** Omits the authority key identifier, so that OpenSSL finds the issuer by its name alone. */
 const NO_ID = { authorityKeyIdentifier: 'none' }
 
 /** @type {Record<string, Spec>} */

@@ -70,7 +70,7 @@ export async function rolesInBalsa(files, own, host) {
     })
   const server = await trusts('balsa')
   if (server !== (await trusts('etcd'))) throw new Error('the two protocols of connect disagree')
-  // OpenSSL refuses to load some certificates at all.
+  // An error in `peersConnect` counts as a refusal, because OpenSSL refuses to load some certificates at all.
   return rolesOf({
     client: await listening(listener, (port) => admits(port, files)),
     server,

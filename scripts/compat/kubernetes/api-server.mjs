@@ -1,5 +1,5 @@
 // @ts-check
-/** kube-apiserver on the loopback of the private network's hub, reached from here through a Unix socket. */
+/** Runs kube-apiserver on the private network's hub host, and reaches it from this process through a Unix socket. */
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -70,7 +70,7 @@ export class ApiServer {
     return content.startsWith('{') ? JSON.parse(content) : content
   }
 
-  /** Collects the resource version of each event, or the error. @param {string} path @param {string} from */
+  /** Starts a watch that collects each event's resource version, or its error code. @param {string} path @param {string} from */
   async watch(path, from) {
     const response = await this.#send('GET', `${path}?watch=true&resourceVersion=${from}`)
     const events = /** @type {string[]} */ ([])

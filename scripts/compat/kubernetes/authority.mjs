@@ -1,5 +1,5 @@
 // @ts-check
-/** A company's PKI for the store: one root that no member or client trusts, and intermediates below it. */
+/** Creates a PKI for the store: a root CA that no member or client trusts directly, and two intermediate CAs. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

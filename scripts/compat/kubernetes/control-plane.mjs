@@ -1,5 +1,5 @@
 // @ts-check
-/** The store of a kubeadm control plane: certificates and command lines come from kubeadm itself, with balsad in place of etcd. */
+/** Runs balsad in place of etcd in a kubeadm control plane. kubeadm itself generates the certificates and command lines. */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
@@ -81,7 +81,7 @@ export class ControlPlane {
     this.nodes.push(node)
   }
 
-  /** Resolves when the probes of the static pod pass. @param {ControlPlaneNode} node */
+  /** Starts a node's balsad, and waits until the probes of its static pod pass. @param {ControlPlaneNode} node */
   async start(node) {
     const { host, pod } = node
     node.running = host.start([process.execPath, BALSAD, ...pod.command.slice(1)])

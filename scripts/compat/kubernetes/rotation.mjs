@@ -38,7 +38,7 @@ export async function rotate({ api, plane, checks }) {
     await everywhere(first.ca, first, true)
     await everywhere(first.ca, second, false)
   })
-  // The API server reads its CA file only when it starts.
+  // Restart the API server, because it reads its CA file only on startup.
   plane.trust('hub', second, first)
   await api.stop()
   await api.start(plane.endpoints)
@@ -49,7 +49,7 @@ export async function rotate({ api, plane, checks }) {
     const load = async () => {
       while (!state.done) {
         written.push((await api.call('POST', ACCOUNTS, { metadata: { name: `load-${written.length}` } })).metadata.resourceVersion)
-        // The API server keeps its connections. This write needs a new handshake.
+        // Also write with curl, which needs a new TLS handshake each time. The API server keeps its connections.
         const url = `https://${nodes[written.length % nodes.length]?.host.ip}:2379/v3/kv/put`
         await curl(both, state.client, url, '-d', '{"key":"bG9hZA=="}')
       }

@@ -1,5 +1,5 @@
 // @ts-check
-/** G. Clients and sessions. H. Liveness, overload, operations. */
+/** Bugs in clients and sessions (keys G), and in liveness, overload and operations (keys H). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const clients = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in what a member shows after a restart, and in how `replicate()` handles deploys and bad commands. */
+/** Bugs in the state that a member serves after a restart, and in how `replicate()` handles deploys and bad commands. */
 
 const RECOVERY = ['packages/raft/src/replica/recovery.test.ts']
 

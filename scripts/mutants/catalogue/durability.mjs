@@ -1,5 +1,5 @@
 // @ts-check
-/** F. Durability and storage faults. */
+/** Bugs in durability and the handling of storage faults (keys F). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const durability = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** A. Elections and votes. */
+/** Bugs in elections and votes (keys A). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const elections = [
   {

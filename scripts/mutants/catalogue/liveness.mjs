@@ -1,5 +1,5 @@
 // @ts-check
-/** L. Liveness: bugs that lose no data, but stall or slow down the cluster. */
+/** Liveness bugs (keys L), which lose no data but stall or slow down the cluster. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const liveness = [
   {

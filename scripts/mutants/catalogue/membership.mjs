@@ -1,5 +1,5 @@
 // @ts-check
-/** D. Membership. */
+/** Bugs in membership changes (keys D). */
 const oneHalf = 'return Math.min(majorityValue(configuration.voters, valueOf), majorityValue(configuration.votersOutgoing, valueOf));'
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const membership = [

@@ -1,5 +1,5 @@
 // @ts-check
-/** P. Hung disks, slow links and etcd's watch stream. */
+/** Bugs in the handling of hung disks and slow links, and in etcd's watch stream (keys P). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const progress = [
   {

@@ -1,6 +1,6 @@
 // @ts-check
-/** E. Reads and leases. */
-/** The patch target that decides when the leader's lease expires. */
+/** Bugs in reads and leader leases (keys E). */
+/** The file and statement that decide when the leader's lease expires. Each mutant appends its own replacement. */
 const leaseEnd = ['raft/core/lease', 'return nowMs < record.startedMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift);']
 const noCheckQuorum = [
   'raft/core/leader',

@@ -1,5 +1,5 @@
 // @ts-check
-/** R. Repair, divergence, forwarding responses, the sessions of replicate() and the data model. */
+/** Bugs in repair, divergence, responses to forwarded commands, the sessions of replicate() and the data model (keys R). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const repair = [
   {

@@ -1,8 +1,8 @@
 // @ts-check
-/** B. Commitment and log matching. */
+/** Bugs in commitment and log matching (keys B). */
 /**
- * Makes the leader back up further than necessary, which Raft allows. Balsa's leader finds the exact last matching entry, so its first
- * accepted append truncates any conflict. That would hide the bugs that use this patch.
+ * A patch that makes the leader lower nextIndex further than necessary, which Raft allows. Balsa's leader finds the exact last matching
+ * entry, so its first accepted append truncates any conflict. That would hide the bugs that use this patch.
  */
 const furtherBack = [
   'raft/core/replication',

@@ -1,5 +1,5 @@
 // @ts-check
-/** I. Safety bugs beyond the published ones, most of them in the store. */
+/** Safety bugs that are not among the published Raft bugs, most of them in the store (keys I). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const safety = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** S. The service layer: forwarding, authorization, the version gate and history identity. */
+/** Bugs in the service layer: forwarding, authorization, cluster version checks and history identity (keys S). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const service = [
   {

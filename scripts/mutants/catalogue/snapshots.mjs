@@ -1,5 +1,5 @@
 // @ts-check
-/** C. Snapshots, compaction, restart. */
+/** Bugs in snapshots, compaction and restarts (keys C). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const snapshots = [
   {

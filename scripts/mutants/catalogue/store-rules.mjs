@@ -1,5 +1,5 @@
 // @ts-check
-/** The order of one client's writes, expired keys, and the cost of long reads. */
+/** Bugs in the order of one client's writes, in key expiry, and in the cost of long reads. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const storeRules = [
   {

@@ -1,4 +1,4 @@
-/** The rules that a user can break. Each is a mutant of scripts/mutants, which the build applies to a copy of the worker. */
+/** The Raft rules that a user can break. To break one, the build applies a mutant from scripts/mutants to a copy of the worker. */
 import type { ScenarioName } from './scenarios.js'
 
 export const RULE_NAMES = ['old-term', 'no-majority', 'stale-read', 'no-dedup'] as const
@@ -7,7 +7,7 @@ export type RuleName = (typeof RULE_NAMES)[number]
 interface Rule {
   readonly label: string
   readonly mutant: string
-  /** The scenario that exposes it. */
+  /** The scenario that shows what goes wrong when this rule is broken. */
   readonly scenario: ScenarioName
 }
 

@@ -21,7 +21,7 @@ export type ScenarioName = (typeof SCENARIO_NAMES)[number]
 
 const ALL = [1, 2, 3, 4, 5]
 const PAPER = { preVote: false, checkQuorum: false }
-/** No timer fires by itself while the script chooses the candidates. */
+/** An election timeout so long that no timer fires by itself, so the script chooses the candidates. */
 const SLOW_TIMERS = { ...PAPER, electionTimeoutMs: 2000 }
 const ELECT_M1 = [started(...ALL), wait(100), on(1, 'timeout'), leads(1), caughtUp(...ALL)]
 const FIRST_WRITE = [...ELECT_M1, put('A', 'x', '1'), answered('A'), caughtUp(...ALL)]
@@ -113,7 +113,7 @@ const partitionedLeader: Scenario = {
   ],
 }
 
-/** The leader has backed up to this index of m1. */
+/** A condition that holds once the leader has lowered its nextIndex for m1 to just after this index of m1's log. */
 const backedUpTo =
   (index: 'lastIndex' | 'commitIndex'): Condition =>
   (cluster) =>

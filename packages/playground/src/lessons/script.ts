@@ -1,4 +1,4 @@
-/** The vocabulary of scenarios. A script holds only actions that a user could take, and conditions to wait for. */
+/** The building blocks of scenario scripts. A script holds only actions that a user could take, and conditions to wait for. */
 import type { WorldOptions } from '@balsa/sim/internal'
 import type { Action, ClientName, MemberActionType } from '../actions.js'
 import type { Cluster } from '../run/cluster.js'
@@ -8,12 +8,12 @@ export type Condition = (cluster: Cluster, waitedMs: number) => boolean
 
 export interface Stage {
   readonly text: string
-  /** Replaces `text` while that rule is broken. */
+  /** For each rule, the text to show instead of `text` when the user has broken that rule. */
   readonly broken?: Partial<Record<RuleName, string>>
   readonly script: readonly (Action | Condition)[]
 }
 
-/** An exported symbol, a method, or a part of a test's title. The build fails unless the file has exactly one. */
+/** A link to source code. `name` is an export, a method or part of a test title. The build fails unless it matches once in `file`. */
 export interface Reference {
   readonly kind: 'code' | 'test'
   readonly file: string
@@ -25,7 +25,7 @@ export interface Scenario {
   readonly title: string
   readonly core: WorldOptions['core']
   readonly references: readonly Reference[]
-  /** The first one sets the scene, and has already run when the scenario opens. */
+  /** The first stage is the introduction, which has already run when the scenario opens. */
   readonly stages: readonly Stage[]
 }
 
@@ -53,7 +53,7 @@ export const answered =
   ({ clients }) =>
     clients.calls.every(({ client, outcome }) => client !== name || outcome !== 'pending')
 
-/** These members have applied the leader's whole log. */
+/** A condition that holds once these members have applied the leader's whole log. */
 export const caughtUp =
   (...ids: number[]): Condition =>
   (cluster) => {

@@ -1,6 +1,6 @@
 /**
- * The simulator's invariants, adapted so that a run continues after a violation and shows its consequences. The invariants share a ledger
- * that the first violation invalidates, so they stop there. The checks for lost entries and for linearizability continue.
+ * Runs the simulator's invariant checks without ending the run at a violation, so that the user sees the consequences. The first violation
+ * invalidates the invariants' shared state, so they stop checking. The checks for lost entries and for linearizability continue.
  */
 import { asIndex, type Configuration, type RaftCore } from '@balsa/raft'
 import { invariantsOf, type Life, type Observer, Violation, World, type WorldOptions } from '@balsa/sim/internal'
@@ -23,12 +23,12 @@ export class CheckedWorld extends World {
 
   override fail(error: unknown): void {
     if (!(error instanceof Violation) || error.invariant === 'no-busy-loop') return super.fail(error)
-    // The rest of the message is a stack trace or a dump of all disks.
+    // Keep only the summary, because the rest of the message is a stack trace or a dump of all disks.
     const [summary = ''] = error.message.slice(`${error.invariant}: `.length).split(/\n| \(m1: /)
     if (this.findings.length === 0) this.report(error.invariant, `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`)
   }
 
-  /** Keeps the first finding of each check. */
+  /** Records a violation, unless the same check has already reported one. */
   report(check: string, text: string): void {
     if (this.findings.some((finding) => finding.check === check)) return
     this.findings.push({ atMs: Math.ceil(this.nowMs), check, text })
@@ -36,7 +36,7 @@ export class CheckedWorld extends World {
   }
 }
 
-/** An invariant reports to the world and then throws. The throw must not reach the member, which would stop. */
+/** Wraps an invariant to swallow its Violation, which it has already reported and which would otherwise stop the member. */
 function untilViolated(invariant: Observer, findings: readonly Finding[]): Observer {
   return new Proxy(invariant, {
     get(target, name): unknown {

@@ -15,12 +15,12 @@ interface Call {
 }
 
 const NEVER_FAILS = { alive: true, paused: false, hold: (): void => undefined }
-/** The session lasts so long that no keep-alive clutters the log. */
+/** Client timeouts. The session TTL is longer than a run, so that no keep-alive entries clutter the log. */
 const TIMEOUTS = { attemptTimeoutMs: 200, connectTimeoutMs: 100, deadlineMs: 5000, sessionTtlMs: 4 * LIMITS.runMs }
 const MAX_SEARCH_STEPS = 50_000
 
 export class Clients {
-  /** A search for a linearization ran out of its budget. */
+  /** Whether a linearizability check has reached MAX_SEARCH_STEPS without a verdict. */
   isUndecided = false
   readonly #calls: Call[] = []
   readonly #clients: Record<ClientName, Client>
@@ -48,7 +48,7 @@ export class Clients {
     return this.#calls.map(({ view }) => view)
   }
 
-  /** Every key that a call has named. */
+  /** The keys that the clients have used so far, sorted. */
   get keys(): string[] {
     return [...new Set(this.#calls.map(({ operation }) => operation.key))].sort()
   }

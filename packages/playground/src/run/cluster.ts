@@ -11,7 +11,7 @@ import { Clients } from './clients.js'
 import { Narrator, type Say } from './narrator.js'
 import { Traffic } from './traffic.js'
 
-/** Followers get entries without a batching delay, and even a small snapshot takes several chunks. */
+/** Raft settings for display: followers learn of commits without delay, and even a small snapshot takes several chunks. */
 const CORE = { commitNotifyMs: 0, snapshotChunkBytes: 128, snapshotWindowBytes: 128 }
 const WORLD = {
   size: 5,
@@ -61,7 +61,7 @@ export class Cluster {
     for (const member of world.members) member.start()
   }
 
-  /** Null unless the member has started. */
+  /** Returns the member's Raft core, or null if the member is not running. */
   core(id: number): RaftCore | null {
     const member = this.world.find(id)
     return member?.running === true ? (member.life?.core?.inner ?? null) : null
@@ -83,7 +83,7 @@ export class Cluster {
     if (scheduler.executed !== executed) await this.settle()
   }
 
-  /** Lets every promise continue. One that was left over would continue during a pause, but later in a replay. */
+  /** Runs all pending promise callbacks. A leftover callback would run while playback is paused, but at a later point in a replay. */
   async settle(): Promise<void> {
     const { scheduler } = this.world
     for (let executed = -1; executed !== scheduler.executed; ) {

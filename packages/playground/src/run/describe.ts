@@ -37,7 +37,7 @@ export function describeEntry({ type, payload }: Entry): EntryLabel {
   }
 }
 
-/** Null for the periodic position reports of rollback detection, which would hide Raft's own messages. */
+/** Decodes a peer message. Returns null for rollback detection's periodic position reports, which would crowd out Raft's messages. */
 export function describeMessage(bytes: Uint8Array): MessageContent | null {
   if (isRepairMessage(bytes)) {
     const { kind, ...fields } = decodeRepairMessage(bytes)

@@ -22,12 +22,12 @@ export class Guide implements GuideView {
     this.#cluster = cluster
   }
 
-  /** The script and its texts no longer describe the run. */
+  /** Stops following the script, because the script and its texts no longer describe the run. */
   leave(): void {
     if (this.state !== 'finished') this.state = 'left'
   }
 
-  /** Called after every tick. */
+  /** Continues the script. The run calls this after every tick. */
   async advance(): Promise<void> {
     if (this.state === 'waiting') {
       this.state = 'running'

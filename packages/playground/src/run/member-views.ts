@@ -1,4 +1,4 @@
-/** Reads the members for display, without changing them: a running one from its core and store, any other from its disk. */
+/** Builds each member's view, read-only: from its core and store if the member is running, and otherwise from its disk. */
 import { KvStateMachine } from '@balsa/kv'
 import { asIndex, type RaftCore } from '@balsa/raft'
 import type { SimMember } from '@balsa/sim/internal'

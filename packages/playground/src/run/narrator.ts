@@ -16,7 +16,7 @@ export class Narrator implements Observer {
     this.#say = say
   }
 
-  /** Describes any entry that a member has ever written. */
+  /** Returns the label of an entry that any member has written during this run. */
   labelOf(index: number, term: number): EntryLabel {
     return this.#labels.get(`${index}/${term}`) ?? { short: '', long: 'unknown command' }
   }
@@ -83,7 +83,7 @@ function onEvent(event: CoreEvent): string | null {
   }
 }
 
-/** `core` has already handled the message. */
+/** Describes how a member reacted to a message. `core` has already handled the message. */
 function onMessage(core: RaftCore, message: Message): string {
   const sender = `m${message.from}`
   switch (message.type) {

@@ -1,4 +1,4 @@
-/** Carries out actions. A refused action throws before it changes anything, because it is not recorded for replay. */
+/** Carries out actions. A refused action is not recorded for replay, so it must throw before it changes anything. */
 import { type MembershipChange, messageOf } from '@balsa/raft'
 import { memberOf, type SimMember } from '@balsa/sim/internal'
 import { type Action, describeGroup, LIMITS, MEMBER_ACTIONS, type MemberActionType, Refusal } from '../actions.js'
@@ -6,12 +6,12 @@ import type { Cluster } from './cluster.js'
 
 interface MemberAction {
   isPossible(member: SimMember, cluster: Cluster): boolean
-  /** Returns the sentence that describes it. */
+  /** Carries out the action, and returns a sentence for the event list. */
   perform(member: SimMember, cluster: Cluster): string
 }
 
 const CHANGE_TIMEOUT_MS = 3000
-/** Inside the first record of a batch. */
+/** The offset of the byte to corrupt within a log batch. It falls inside the batch's first record. */
 const CORRUPTED_BYTE = 60
 
 const isActive = ({ running, life }: SimMember): boolean => running && life?.paused === false
@@ -25,7 +25,7 @@ const ACTIONS: Record<MemberActionType, MemberAction> = {
       isActive(member) && member.life?.core?.role !== 'leader' && member.life?.core?.configuration.voters.includes(member.id) === true,
     perform({ id, life, world }) {
       life?.core?.inner.campaign(life.clock.now())
-      // The replica collects the core's effects only after an input. The core ignores this one.
+      // Send an input that the core ignores, because the replica collects the campaign's effects only after an input.
       world.network.transportOf(id)?.handlers?.onPeerState?.(id, false)
       return `The election timer of m${id} is made to fire now.`
     },
@@ -119,7 +119,7 @@ export async function perform(cluster: Cluster, action: Action): Promise<void> {
   await cluster.settle()
 }
 
-/** Avoids a file's last batch, where recovery cannot tell corruption from a torn write. */
+/** Returns a function that flips a bit in a log entry, or null. It skips a file's last batch, where recovery would assume a torn write. */
 function corruptionOf({ disk }: SimMember): (() => void) | null {
   const segments = disk.durableNames().filter((name) => /\.(?:log|wal)$/.test(name))
   for (const name of segments.sort().reverse()) {
@@ -132,7 +132,7 @@ function corruptionOf({ disk }: SimMember): (() => void) | null {
 
 function addMember(cluster: Cluster): string {
   const { world } = cluster
-  // An earlier attempt may have been refused.
+  // Reuse the member that an earlier, refused attempt left behind.
   const waiting = world.members.find((member) => !isListed(member, cluster) && !isRemoved(member, cluster))
   const id = waiting?.id ?? world.members.length + 1
   if (id > LIMITS.memberId) throw new Refusal(`A run has at most ${LIMITS.memberId} members, including removed ones.`)

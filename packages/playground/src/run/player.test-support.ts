@@ -21,6 +21,6 @@ export async function open(link: Link) {
 export const statesOf = ({ members }: Frame) => members.map(({ state }) => state)
 export const keysOf = ({ members }: Frame) => members.map(({ keys }) => keys.map((pair) => pair.join('=')).join(' '))
 export const eventTexts = ({ events }: Frame) => events.map(({ text }) => text).join('\n')
-/** For each member: the stages of its entries with this label. */
+/** Returns, for each member, the stages (written, fsynced and so on) of its log entries that have this label. */
 export const stagesOf = ({ members }: Frame, label: string) =>
   members.map(({ log }) => log.flatMap((entry) => (entry?.short === label ? entry.stage : [])).join(' '))

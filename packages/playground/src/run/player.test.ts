@@ -6,13 +6,13 @@ import { formatLink, parseLink, startOf } from '../link.js'
 import type { Frame } from '../protocol.js'
 import { keysOf, open, stagesOf, statesOf, eventTexts } from './player.test-support.js'
 
-/** m1 leads, and every member has x=1. */
+/** Opens a run in which m1 leads and every member has x=1. */
 const settled = () => open(startOf('retry'))
 
 it.each([
   ['crash', 'fsynced'],
   ['power', ''],
-] as const)('%s leaves a written entry as "%s"', async (fault, stage) => {
+] as const)('after the fault "%s", an entry that was not yet fsynced has the stage "%s"', async (fault, stage) => {
   const { act, send } = await settled()
   await act(put('A', 'x', '2'))
   expect(stagesOf(await send({ type: 'step' }), 'x=2')[0]).toBe('written')
@@ -65,7 +65,7 @@ it('a rewind keeps later actions until the user acts differently', async () => {
   expect(keysOf(await pass(200))[0]).toBe('x=13')
 })
 
-it('refuses what is impossible or over a limit, and leaves the run as it was', async () => {
+it('refuses an action that is impossible or exceeds a limit, and leaves the run unchanged', async () => {
   const { act, attempt, send } = await settled()
   const refuses = async (action: Action, reason: RegExp) => {
     const frame = await send({ type: 'show' })
@@ -101,7 +101,7 @@ function randomAction(random: SeededRandom, { members, messages }: Frame): Actio
   ])
 }
 
-it.each([1, 2, 3, 4])('random actions of seed %i raise no finding, and their link replays without inexact math', async (seed) => {
+it.each([1, 2, 3, 4])('random actions (seed %i) violate no check, and replay without Math.log, exp or pow', async (seed) => {
   const random = new SeededRandom(seed)
   const { pass, attempt } = await open(startOf('free', null, seed))
   let frame = await pass(500)

@@ -1,4 +1,4 @@
-/** Executes the page's commands, one at a time, and answers each with the frame to show. */
+/** Executes the page's commands, one at a time, and responds to each with the frame to show. */
 import { messageOf } from '@balsa/raft'
 import type { Settle } from '@balsa/sim/internal'
 import { LIMITS, Refusal } from '../actions.js'
@@ -7,7 +7,7 @@ import type { Command, Frame, Request, Response, RunEvent } from '../protocol.js
 import { memberViews } from './member-views.js'
 import { Run } from './run.js'
 
-/** A step in an idle cluster ends after this time. */
+/** The maximum virtual time that one step waits for the next event. */
 const MAX_STEP_MS = 1000
 const SHOWN_EVENTS = 80
 

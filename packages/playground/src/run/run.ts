@@ -22,7 +22,7 @@ export class Run {
     this.#actions = link.actions
   }
 
-  /** Runs the scenario's introduction, and on to the link's time. Throws a Refusal if one of its actions is not possible. */
+  /** Runs the scenario's introduction, then continues to the link's time. Throws a Refusal if an action of the link is not possible. */
   static async open(link: Link, settle: Settle): Promise<Run> {
     const run = new Run(link, settle)
     await run.advance(LIMITS.runMs, () => run.guide.state !== 'running')
@@ -47,7 +47,7 @@ export class Run {
     }
   }
 
-  /** Acting after a rewind discards the later actions. */
+  /** Performs and records a user's action. After a rewind, this discards the recorded actions that came later. */
   async act(action: Action): Promise<void> {
     if (this.#performed >= LIMITS.actions) throw new Refusal(`A run has at most ${LIMITS.actions} actions. Rewind, or start again.`)
     await perform(this.cluster, action)
@@ -64,7 +64,7 @@ export class Run {
       try {
         await perform(this.cluster, next.action)
       } catch (error) {
-        // The link was edited, or made by another version. Its remaining actions were meant for a different run.
+        // Drop the remaining actions: the link was edited or made by another version, so they belong to a different run.
         this.#actions = this.#actions.slice(0, this.#performed)
         throw error
       }

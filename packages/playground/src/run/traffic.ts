@@ -6,12 +6,12 @@ import { describeMessage } from './describe.js'
 
 interface Flight extends Pick<MessageView, 'id' | 'from' | 'to' | 'sentMs' | 'arrivalMs'> {
   readonly bytes: Uint8Array
-  /** Null if the message was sent into a partition. */
+  /** Discards the message. Null if a partition has already discarded it. */
   readonly drop: (() => void) | null
 }
 
 const IDS = Array.from({ length: LIMITS.memberId }, (_, at) => at + 1)
-/** Members with neighbouring ids are closer, so that a broadcast arrives at one member after another. */
+/** Extra delay per unit of difference between two member IDs, so that a broadcast reaches the members one after another. */
 const MS_PER_HOP = 2
 
 export class Traffic {
@@ -29,7 +29,7 @@ export class Traffic {
     network.onTransit = ({ from, to }, bytes, arrivalMs, drop) => this.#add({ from, to, bytes, arrivalMs, drop })
   }
 
-  /** The network discards a message on a cut link at once. The user sees it leave all the same. */
+  /** Records a message sent across a partition, so that the user sees it leave although the network discards it at once. */
   sent(from: number, to: number, bytes: Uint8Array): void {
     if (areConnected(this.groups, from, to)) return
     this.#add({ from, to, bytes, arrivalMs: this.#world.nowMs + this.#world.network.conditions.delayMs, drop: null })

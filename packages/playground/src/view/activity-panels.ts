@@ -1,4 +1,4 @@
-/** The three lists: clients' calls, messages in flight, and events. */
+/** The three list panels: client calls, messages in flight, and events. */
 import { type ComponentChild, h } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { type ClientName, CLIENTS, LIMITS } from '../actions.js'

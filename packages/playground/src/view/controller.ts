@@ -5,10 +5,10 @@ import { formatLink, type Link, parseLink, startOf } from '../link.js'
 import type { Command, Frame, PageData, Request, Response } from '../protocol.js'
 import { WorkerClient } from './worker-client.js'
 
-/** How many times slower than real time. */
+/** The playback speeds, as factors by which playback is slower than real time. */
 export const SLOWDOWNS = [200, 100, 50, 25, 10, 4, 1] as const
 const FIRST_PAGE = startOf('split-vote')
-/** A hidden tab or a slow machine makes the cluster wait instead of jump. */
+/** Caps the real time that one frame covers, so that a hidden tab or a slow machine delays playback instead of making it jump. */
 const MAX_FRAME_MS = 100
 
 export interface Props {
@@ -21,7 +21,7 @@ type Settings = Pick<Controller, 'slowdown' | 'withHeartbeats' | 'member' | 'mes
 export class Controller {
   readonly data: PageData
   frame: Frame | null = null
-  /** The time to draw. While playing or seeking it runs ahead of the frame. */
+  /** The virtual time to draw. During playback or a seek, it is ahead of the time of `frame`. */
   nowMs = 0
   isPlaying = false
   slowdown = 25
@@ -61,7 +61,7 @@ export class Controller {
     }
   }
 
-  /** The browser's Back button returns to the current run. */
+  /** Opens another run, and adds a history entry so that the browser's Back button returns to the current run. */
   navigate(link: Link): void {
     this.#saveLocation()
     history.pushState(null, '', `#${formatLink(link)}`)
@@ -80,7 +80,7 @@ export class Controller {
     this.set({ problem, message: null, dialog: null })
   }
 
-  /** Pauses, then runs the command. */
+  /** Pauses playback, then sends the command to the worker. */
   command(command: Command): void {
     this.isPlaying = false
     if (command.type === 'seek') this.nowMs = command.toMs
@@ -93,7 +93,7 @@ export class Controller {
     this.set({ problem: null })
   }
 
-  /** Pauses to show a message or a dialog. */
+  /** Applies the settings and pauses playback, so that the user can read a message or a dialog. */
   inspect(settings: Partial<Settings>): void {
     this.set(settings)
     this.command({ type: 'show' })
@@ -131,7 +131,7 @@ export class Controller {
     this.frame = frame ?? this.frame
     if (this.isPlaying && isPlayback) return
     if (this.isPlaying || !this.isBusy) this.nowMs = this.frame?.link.atMs ?? 0
-    // A link that was refused stays in the address bar, where the user can correct it.
+    // Keep the URL after `open`, so that a refused link stays in the address bar, where the user can correct it.
     if (command?.type !== 'open') this.#saveLocation()
     this.#render()
   }
@@ -145,7 +145,7 @@ export class Controller {
     try {
       if (location.href !== this.url) history.replaceState(null, '', this.url)
     } catch {
-      // Browsers limit the rate of history updates. The next pause saves the URL, and Share does not depend on it.
+      // Ignore the error: browsers rate-limit history updates. The next pause saves the URL, and Share does not depend on it.
     }
   }
 }

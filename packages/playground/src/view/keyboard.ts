@@ -31,7 +31,7 @@ const ACTIONS: Readonly<Record<string, (app: Controller) => void>> = {
 export function handleKey(app: Controller, event: KeyboardEvent): void {
   const { key, target } = event
   if (event.ctrlKey || event.metaKey || event.altKey || app.dialog !== null || !(target instanceof Element)) return
-  // A focused control keeps the keys that operate it.
+  // Skip the shortcut if the focused control uses this key itself.
   if (target.matches('input[type=text], select')) return
   if (key === ' ' && target.matches('button, summary, [type=checkbox], [role=button]')) return
   if (key.startsWith('Arrow') && target.matches('[type=range], .log-scroll:focus-visible')) return

@@ -11,7 +11,7 @@ const LEGEND = [
   h('li', null, h('span', { class: 'entry bookkeeping narrow committed' }), 'bookkeeping'),
 ]
 
-/** For each index, whether all members hold only bookkeeping there. Such a column is narrow. */
+/** Returns for each log index whether its column is narrow, which it is if it holds only bookkeeping entries. */
 const narrowColumns = (members: readonly MemberView[]): boolean[] =>
   members[0]?.log.map((_, at) => members.every(({ log }) => log[at] === null || log[at]?.isBookkeeping === true)) ?? []
 
@@ -79,7 +79,7 @@ export function LogsPanel({ frame }: Props): ComponentChild {
   useLayoutEffect(() => {
     scroller.current?.scrollTo({ left: scroller.current.scrollWidth })
   }, [endIndex])
-  // Most frames only move messages and timers.
+  // Rebuild the table only when its content changes, because most frames only move messages and timers.
   const content = JSON.stringify(frame.members.map(({ id, state, log, keys }) => [id, state, log, keys]))
   const table = useMemo(() => logTable(frame), [content, endIndex])
   return panel(

@@ -18,7 +18,7 @@ function iconButton(name: keyof typeof ICONS, onClick: () => void, className = '
   return button(icon, onClick, { class: `icon ${className}`, 'aria-label': name, title: name })
 }
 
-/** The most important event of the latest millisecond that had any. */
+/** Returns the sentence for the playback bar: the most important of the latest events, or a note that nothing is changing. */
 function sentenceOf({ events, link }: Frame): string {
   const atMs = events.at(-1)?.atMs ?? 0
   if (link.atMs - atMs > QUIET_AFTER_MS) return `No role, log or key has changed since ${atMs} ms.`

@@ -1,11 +1,11 @@
 import { type RuleName, RULES } from '../lessons/rules.js'
 import type { PageData, Request, Response } from '../protocol.js'
 
-/** A worker with the production build, or with the build that breaks `rule`. It gets one request at a time. */
+/** Runs a Web Worker with the production build, or with the build that breaks `rule`, and sends it one request at a time. */
 export class WorkerClient {
   readonly #worker: Worker
   readonly #url: string
-  /** The first one is in progress. */
+  /** The pending requests. The worker is handling the first one. */
   #queue: Request[] = []
 
   constructor({ worker, variants }: PageData, rule: RuleName | null, onResponse: (response: Response, request?: Request) => void) {
@@ -29,7 +29,7 @@ export class WorkerClient {
   }
 
   send(request: Request): void {
-    // Dragging the timeline asks faster than the worker replays, and only the last position matters.
+    // Replace a queued seek: dragging the timeline seeks faster than the worker replays, and only the last position matters.
     if (this.#queue.length > 1 && request.command.type === 'seek' && this.#queue.at(-1)?.command.type === 'seek') this.#queue.pop()
     if (this.#queue.push(request) === 1) this.#worker.postMessage(request)
   }

@@ -2,7 +2,7 @@
 import type { Request } from '../protocol.js'
 import { Player } from '../run/player.js'
 
-// A message is delivered only after all pending promise callbacks have run, and without a timer's minimum delay.
+// The player waits for pending promise callbacks through this channel. A message arrives after them, without a timer's minimum delay.
 const channel = new MessageChannel()
 const player = new Player((then) => {
   channel.port1.onmessage = then
