@@ -15,7 +15,7 @@ import { build, root, run, signalGroup } from './processes.mjs'
 const TURN_MS = 500
 const DEADLINE_MS = 3_600_000
 const RATES = /** @type {const} */ ([
-  ['puts to popular keys', /([\d,]+) applied puts.*popular/],
+  ['puts to popular keys', /([\d,]+) applied puts.*Zipf/],
   ['puts to random keys', /([\d,]+) applied puts.*random keys/],
 ])
 
