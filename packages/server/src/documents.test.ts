@@ -5,7 +5,7 @@ import { describeFlags } from './config/flags.js'
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
 describe('docs/flags.md', () => {
-  it('lists every flag of balsad as it is declared', () => {
+  it('documents every declared flag of balsad in docs/flags.md', () => {
     const rows = describeFlags().map(({ flag, help }) => `| \`${flag}\` | ${help} |`)
     expect(
       read('docs/flags.md')
@@ -14,7 +14,7 @@ describe('docs/flags.md', () => {
     ).toEqual(rows)
   })
 
-  it('states the rule by which every flag names its variable', () => {
+  it("documents how a flag's environment variable is named, and names every variable that way", () => {
     expect(read('docs/flags.md')).toContain('`--data-dir` overrides `BALSA_DATA_DIR`')
     for (const { flag, environment } of describeFlags())
       expect(environment).toBe(

@@ -13,7 +13,6 @@ export class RawClient {
   #watchers: (() => void)[] = []
   readonly #decoder = new FrameDecoder({ crc32, maxBodyBytes: MAX_CLIENT_FRAME_BYTES, magic: CLIENT_MAGIC })
   readonly responses: ServerResponse[] = []
-  /** The number of chunks received. */
   pieces = 0
 
   private constructor(socket: Socket, decode: boolean) {

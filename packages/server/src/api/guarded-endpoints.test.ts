@@ -39,10 +39,10 @@ beforeAll(async () => {
   for (const user of [ROOT, 'ann']) tokens.set(user, await authenticator.login({ user, password: 'pass', token: '' }))
 })
 
-// The AuthDisable case turns authentication off.
+// Enable authentication again before each test, because the AuthDisable case turns it off.
 beforeEach(() => store.execute({ type: 'auth', change: { type: 'enable', secret: SECRET }, user: ROOT }))
 
-/** Returns the authorization error's text, or null if the caller is admitted, whatever happens to the empty request. */
+/** Calls the endpoint with an empty request. Returns the authorization error's text, or null for any other outcome. */
 async function refusal({ kind, method, handle }: Endpoint, who: string): Promise<string | null> {
   const token = tokens.get(who) ?? ''
   const sink = new TestSink({ token })
@@ -78,7 +78,7 @@ describe('with authentication enabled', () => {
       const callers = callersOf(path)
       // Watch refuses individual watches, not the stream.
       const open = callers === 'everybody' || path === WATCH
-      // An admitted caller gets the same error, because the request's own user name is empty.
+      // UserAdd returns "user name is empty" even to an admitted caller, because the request names no user.
       const inside = NAMES_A_USER.test(path) ? EMPTY : null
       expect(await refusal(endpoint, 'anonymous')).toBe(open ? inside : EMPTY)
       expect(await refusal(endpoint, 'a forger')).toBe(open ? inside : INVALID)
@@ -89,12 +89,12 @@ describe('with authentication enabled', () => {
     },
   )
 
-  it('AuthStatus needs no login', async () => {
+  it('serves AuthStatus without a login', async () => {
     const { handle, method } = endpoints.find((each) => each.method.path === '/etcdserverpb.Auth/AuthStatus') as UnaryEndpoint
     expect(await handle(method.request.decode(new Uint8Array(0)), new TestSink())).toMatchObject({ enabled: true })
   })
 
-  it('expires a token after a day, except for LeaseKeepAlive, and revokes it with its user', async () => {
+  it('expires a token after a day, except for LeaseKeepAlive, and revokes it when its user is deleted', async () => {
     const [list, keepAlive] = ['Lease/LeaseTimeToLive', 'Lease/LeaseKeepAlive'].map((name) =>
       endpoints.find(({ method }) => method.path === `/etcdserverpb.${name}`),
     ) as [Endpoint, Endpoint]

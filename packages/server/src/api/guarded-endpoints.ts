@@ -16,11 +16,11 @@ export interface GuardedEndpointsOptions {
 
 type Table = ReadonlyMap<string, Endpoint>
 
-/** As in etcd, an unauthorized caller has each watch refused instead of the stream. Clients silently reopen a failed stream forever. */
+/** The method that authorizes each watch instead of the stream, as in etcd. Clients would silently reopen a refused stream forever. */
 const AUTHORIZES_ITSELF = '/etcdserverpb.Watch/Watch'
 /**
- * This method accepts expired tokens. A client may do nothing else for months, and some log in again only for other calls, so they would
- * lose their leases on a reconnect. etcd requires no login for it.
+ * The method that accepts expired tokens. A client may only renew leases for months, and some clients log in again only for other calls, so
+ * they would lose their leases on a reconnect. etcd requires no login for this method.
  */
 const OUTLIVES_TOKENS = '/etcdserverpb.Lease/LeaseKeepAlive'
 
@@ -34,7 +34,7 @@ export function guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader
     tables.set(principal, table)
     return table
   }
-  // Each cached store is tied to its user's credentials at the time it was created.
+  // Drop the cached endpoints, because each is tied to its user's credentials at the time it was created.
   guard.onChange(() => {
     for (const principal of tables.keys()) if (principal !== null) tables.delete(principal)
   })

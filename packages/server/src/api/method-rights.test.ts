@@ -8,13 +8,13 @@ const member = etcdMember(new LocalStore())
 const paths = etcdEndpoints(member, balsaEndpoints(member)).map(({ method }) => method.path)
 
 describe('every method', () => {
-  it('declares who may call it', () => {
+  it('declares for every method who may call it', () => {
     expect(paths.length).toBeGreaterThan(50)
     expect(paths.filter((path) => callersOf(path) === null)).toEqual([])
     expect(callersOf('/new.Service/Method')).toBeNull()
   })
 
-  it('that needs no login also needs none in etcd', () => {
+  it('allows anonymous calls only to the methods that etcd also serves without a login', () => {
     expect(paths.filter((path) => callersOf(path) === 'everybody' && !path.startsWith('/grpc.')).sort()).toEqual([
       '/etcdserverpb.Auth/AuthStatus',
       '/etcdserverpb.Auth/Authenticate',

@@ -36,7 +36,7 @@ const METHODS: Readonly<Record<string, Callers>> = {
   'balsa.v1.Node/Verify': 'root',
 }
 
-/** `path` has the form `/package.Service/Method`. */
+/** Returns who may call the method, or null if it has no rule. `path` has the form `/package.Service/Method`. */
 export function callersOf(path: string): Callers | null {
   const name = path.slice(1)
   return METHODS[name] ?? SERVICES[name.split('/')[0] ?? ''] ?? null

@@ -18,7 +18,7 @@ const secretOf = (byte: number): AuthChange => ({ type: 'enable', secret: new Ui
 
 afterAll(() => authenticator.close())
 
-it('keeps a member authenticated until the secret changes', async () => {
+it("keeps a peer authenticated until the cluster's auth secret changes", async () => {
   await change({ type: 'addUser', user: ROOT, passwordHash: new Uint8Array(0) })
   await change({ type: 'grantRole', user: ROOT, role: ROOT })
   await change(secretOf(1))
@@ -26,7 +26,7 @@ it('keeps a member authenticated until the secret changes', async () => {
   const pass = await prove()
   await change({ type: 'addRole', role: 'keys' })
   expect(authenticator.stillHolds(pass)).toBe(true)
-  // The peer could have been an attacker who had obtained the old secret.
+  // A new secret ends the peer's login, because the peer could be an attacker who had obtained the old secret.
   await change(secretOf(2))
   expect(authenticator.stillHolds(pass)).toBe(false)
   expect(authenticator.stillHolds(await prove())).toBe(true)
@@ -76,7 +76,7 @@ it('renews a token on use, because some clients log in only at startup', async (
   await Promise.all([used.close(), other.close()])
 })
 
-it.each(['simple', 'jwt'])('refuses a %s token for another password at the same revision, as after a restore', async (kind) => {
+it.each(['simple', 'jwt'])('refuses a %s token if its user has another password at the same auth revision', async (kind) => {
   const setting = { algorithm: 'ES256', privateKeyFile: pemFile('server.key'), publicKeyFile: null } as const
   const jwtTokens = kind === 'jwt' ? await openJwtTokens(setting) : undefined
   const clusterWith = async (password: string) => {

@@ -8,9 +8,9 @@ import { type Claim, fingerprintOf, isMemberProof, makeToken, memberProof, readT
 export interface AuthenticatorOptions {
   readonly guard: Guard
   readonly clusterId: number
-  /** Default: one day. */
+  /** The lifetime of a login token. Default: one day. */
   readonly tokenTtlMs?: number | undefined
-  /** A password login gets a JWT, and JWTs are accepted. */
+  /** If set, password logins return JWTs, and JWTs are accepted as tokens. */
   readonly jwtTokens?: JwtTokens | undefined
   /** The addresses at which other members call this one. Default: none. */
   readonly ownAddresses?: () => readonly string[]
@@ -22,11 +22,10 @@ export interface AuthenticatorOptions {
 
 /** The default token lifetime. It can be long, because a password change or the user's deletion revokes a token at once. */
 const TOKEN_MS = 24 * 3_600_000
-/** A use renews a token once this share of its lifetime has passed. */
+/** Using a token renews it once this fraction of its lifetime has passed. */
 const RENEWAL_SHARE = 1 / 24
-/** The size of the cache of recently used tokens. */
 const MAX_KNOWN = 10_000
-/** Only `revisionAboveTokens` takes the auth revision this high. */
+/** Auth revisions from this value on come only from `revisionAboveTokens`, never from normal counting. */
 const RAISED_REVISIONS_FROM = 1e12
 
 const unauthenticated = (message: string): BalsaError =>
@@ -40,7 +39,7 @@ export class Authenticator {
   readonly #known = new Map<string, Claim>()
   #secret: Uint8Array
   readonly #nonce = randomBytes(16).toString('base64url')
-  /** The token of connections from other members. It depends on the current secret, and is valid only on this member. */
+  /** The token that other members get when they log in. It depends on the current secret, and is valid only on this member. */
   #memberPass: string
   readonly #unsubscribe: () => void
 
@@ -62,11 +61,11 @@ export class Authenticator {
   }
 
   /**
-   * Returns a token, or '' if authentication is disabled. `from` is the client's address, and `signal` aborts when it disconnects. Rejects
-   * with UNAUTHENTICATED, OVERLOADED, TOO_LARGE, ABORTED or STOPPED.
+   * Checks the credentials and returns a token, or '' if authentication is disabled. `from` is the client's address, and `signal` aborts
+   * when the client disconnects. Rejects with UNAUTHENTICATED, OVERLOADED, TOO_LARGE, ABORTED or STOPPED.
    */
   async login({ user, password, token }: Credentials, challenge = '', from = '', signal?: AbortSignal): Promise<string> {
-    // The user may just have been created, or given a new password, through another member.
+    // Catch up first: the user may just have been created, or given a new password, through another member.
     if (user !== '' && !this.#isProof(token)) await this.catchUp()
     if (!this.enabled) return ''
     if (user === '') {
@@ -82,22 +81,22 @@ export class Authenticator {
     if (!(await this.passwords.isRight({ user, password }, hash, from, signal)))
       throw unauthenticated('authentication failed: invalid user name or password')
     const known = this.#options.guard.state.users.get(user)
-    // The user was deleted, or the password changed, during the check.
+    // Refuse the login if the user was deleted, or the password changed, during the check.
     if (known === undefined || known.passwordHash !== hash) throw unauthenticated('the password has just changed')
     const claim = this.#claimFor(user, known)
     return this.#options.jwtTokens?.sign(claim) ?? makeToken(claim, this.#key)
   }
 
   /**
-   * The auth revision to skip to before a password changes or a user is deleted; null without JWTs. A JWT of etcd or of a release before
-   * 0.3.0 is tied to a password only by its revision, which a restore may have put ahead of the cluster's. The time in milliseconds is
-   * above every counted revision, and unlike a counter it is not rolled back by the next restore.
+   * Returns the value to which the auth revision is raised before a password change or user deletion, or null without JWTs. A JWT from etcd
+   * or a release before 0.3.0 is tied to a password only by its revision, which may exceed the cluster's after a restore. The value is the
+   * time in milliseconds, which exceeds every counted revision and is not rolled back by a restore.
    */
   revisionAboveTokens(): number | null {
     return this.#options.jwtTokens === undefined ? null : Math.max(Math.floor(this.#now()), RAISED_REVISIONS_FROM)
   }
 
-  /** Call this before refusing a caller: its user or rights may just have changed through another member. */
+  /** Waits for earlier changes to users and roles. Call it before refusing a caller, whose rights may just have changed elsewhere. */
   catchUp(): Promise<void> {
     return this.#options.catchUp?.() ?? Promise.resolve()
   }
@@ -125,7 +124,7 @@ export class Authenticator {
     if (claim === null) throw unauthenticated('authentication failed: the token is invalid')
     const { user, endsMs, isJwt = false } = claim
     const hasEnded = endsMs < now
-    // A lifetime that the operator has chosen has no exceptions.
+    // Ignore `mayHaveEnded` if the operator has configured a token lifetime.
     if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined))
       throw unauthenticated('authentication failed: the token has expired')
     if (!isForCurrentPassword(claim, guard.state))
@@ -189,7 +188,7 @@ function isForCurrentPassword({ user: name, passwordRevision, fingerprint, isJwt
   const user = state.users.get(name)
   if (user === undefined || (fingerprint !== undefined && fingerprint !== fingerprintOf(user.passwordHash))) return false
   if (!isJwt) return passwordRevision === user.passwordRevision
-  // Another issuer may claim a revision that the cluster has not reached. Such a token must not outlive a password change.
+  // After a password change, reject a JWT without a fingerprint that claims a future revision, as an external issuer's may.
   const isBounded = fingerprint === undefined && user.passwordRevision >= RAISED_REVISIONS_FROM && user.passwordHash.length > 0
   return passwordRevision >= user.passwordRevision && !(isBounded && passwordRevision > state.revision)
 }

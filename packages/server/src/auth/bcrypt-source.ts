@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 
-/** The bcrypt library as CommonJS text, for the password thread. scripts/bundle inlines it: a bundled application lacks the file. */
+/** Returns the bcrypt library's CommonJS source for the password thread. scripts/bundle inlines it, because a bundle lacks the file. */
 export const bcryptSource = (): string =>
   readFileSync(createRequire(typeof __filename === 'string' ? __filename : import.meta.url).resolve('bcryptjs'), 'utf8')

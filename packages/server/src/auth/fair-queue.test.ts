@@ -7,14 +7,14 @@ function drained(queue: FairQueue<string>): string[] {
   return all
 }
 
-it('serves its owners round-robin', () => {
+it('serves the owners of queued work round-robin', () => {
   const queue = new FairQueue<string>(10)
   for (const work of ['a1', 'a2', 'a3', 'b1', 'c1', 'c2']) expect(queue.add(work[0] ?? '', work)).toBeNull()
   expect(drained(queue)).toEqual(['a1', 'b1', 'c1', 'a2', 'c2', 'a3'])
   expect(queue.next()).toBeNull()
 })
 
-it('makes room by evicting from the owner with the most work', () => {
+it('evicts work from the owner with the most work when the queue is full', () => {
   const queue = new FairQueue<string>(4)
   for (const work of ['a1', 'a2', 'a3', 'a4']) queue.add('a', work)
   expect(queue.add('a', 'a5')).toBe('a5')

@@ -1,7 +1,7 @@
 /** A bounded queue that serves its owners round-robin, so that no owner can crowd out the others. */
 export class FairQueue<Work> {
   readonly #capacity: number
-  /** In serving order. */
+  /** Each owner's queued work. The map's order is the order in which the owners are served. */
   readonly #byOwner = new Map<string, Work[]>()
   #size = 0
 
@@ -30,7 +30,7 @@ export class FairQueue<Work> {
     return null
   }
 
-  /** Returns false if the work is not queued. */
+  /** Removes queued work. Returns false if the work is not queued. */
   remove(owner: string, work: Work): boolean {
     const own = this.#byOwner.get(owner) ?? []
     const at = own.indexOf(work)

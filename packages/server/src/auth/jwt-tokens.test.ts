@@ -6,7 +6,7 @@ const claim = { user: 'ann', passwordRevision: 3, endsMs: 5000, isJwt: true }
 const open = (algorithm: JwtSetting['algorithm'], key: string | null, publicKey: string | null = null) =>
   openJwtTokens({ algorithm, privateKeyFile: key && pemFile(key), publicKeyFile: publicKey && pemFile(publicKey) })
 
-it("signs etcd's claims, and reads only tokens of its key and algorithm", async () => {
+it("signs JWTs with etcd's claims, and accepts only those with the configured key and algorithm", async () => {
   const [signer, verifier] = [await open('ES256', 'server.key'), await open('ES256', null, 'server.pem')]
   const token = signer.sign(claim) ?? ''
   expect(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())).toEqual({ username: 'ann', revision: 3, exp: 5 })
@@ -20,7 +20,7 @@ it("signs etcd's claims, and reads only tokens of its key and algorithm", async 
   expect(others.map((other) => verifier.read(other ?? token))).toEqual([null, null, null, null])
 })
 
-it('refuses keys that do not work together', async () => {
+it('refuses a key pair that does not match, or a key of the wrong algorithm', async () => {
   await expect(open('ES256', 'server.key', 'client.pem')).rejects.toThrow('pub-key does not belong to priv-key')
   await expect(open('RS256', 'server.key')).rejects.toMatchObject({ code: 'CONFIG' })
 })

@@ -22,16 +22,16 @@ export const JWT_ALGORITHMS = [
 
 export interface JwtSetting {
   readonly algorithm: (typeof JWT_ALGORITHMS)[number]
-  /** For HMAC, the shared key. Null: verify only. */
+  /** The signing key, or the shared key for HMAC. If null, tokens are only verified. */
   readonly privateKeyFile: string | null
-  /** Null: derived from the private key. */
+  /** If null, the public key is derived from the private key. */
   readonly publicKeyFile: string | null
 }
 
 export interface JwtTokens {
-  /** Null without a private key. */
+  /** Returns a signed JWT, or null without a private key. */
   sign(claim: Claim): string | null
-  /** Null unless the signature and the claims are valid. The caller checks the expiry. */
+  /** Returns the token's claim, or null if its signature or claims are invalid. The caller checks the expiry. */
   read(token: string): Claim | null
 }
 
@@ -77,7 +77,7 @@ async function readKeys({ algorithm, privateKeyFile, publicKeyFile }: JwtSetting
   }
 }
 
-/** The empty user name stands for a member, so no token may carry it. */
+/** Converts a JWT payload to a claim, or null if it is invalid. The empty user name is invalid, because it stands for a member. */
 const claimOf = ({ username, revision, exp, fingerprint }: Record<string, unknown>): Claim | null =>
   typeof username === 'string' && username !== '' && typeof revision === 'number' && typeof exp === 'number'
     ? {

@@ -15,20 +15,20 @@ beforeEach(() => {
 afterEach(() => passwords.close())
 
 describe('passwords', () => {
-  it('match only their own hash, and are salted', async () => {
+  it('matches a password only with its own hash, which is salted', async () => {
     const [one, two] = await Promise.all([passwords.hash('pass'), passwords.hash('pass')])
     expect(one).not.toEqual(two)
     expect(Buffer.from(one).includes('pass')).toBe(false)
     expect(await Promise.all(['pass', 'Pass', '', 'pass '].map((text) => isRight(text, one)))).toEqual([true, false, false, false])
   })
 
-  it('never match a missing, empty or malformed hash', async () => {
+  it('never matches a password with a missing, empty or malformed hash', async () => {
     expect(await isRight('', null)).toBe(false)
     expect(await isRight('', new Uint8Array(0))).toBe(false)
     expect(await isRight('x', new Uint8Array(50))).toBe(false)
   })
 
-  it('are refused above the queue limit and above the length limit', async () => {
+  it('refuses a password above the length limit, and logins above the queue limit', async () => {
     await expect(passwords.hash('x'.repeat(MAX_PASSWORD_BYTES + 1))).rejects.toMatchObject({ code: 'TOO_LARGE' })
     const all = Promise.allSettled(Array.from({ length: 66 }, () => isRight('x', null)))
     await passwords.close()
@@ -36,7 +36,7 @@ describe('passwords', () => {
     expect(codes.filter((code) => code === 'OVERLOADED')).toHaveLength(2)
   })
 
-  it('from one flooding network do not lock out other clients', async () => {
+  it('does not let a flood of logins from one network lock out other clients', async () => {
     const flood = Array.from({ length: 200 }, (_, at) => isRight('x', null, `2001:db8::${at.toString(16)}`))
     const refused = Promise.allSettled(flood).then((all) => all.filter(({ status }) => status === 'rejected').length)
     const hash = await passwords.hash('pass', '192.0.2.1')
@@ -45,7 +45,7 @@ describe('passwords', () => {
     expect(await refused).toBeGreaterThan(190)
   })
 
-  it('are not checked for clients that have disconnected', async () => {
+  it('skips the password checks of clients that have disconnected', async () => {
     const clients = Array.from({ length: 60 }, () => new AbortController())
     const all = Promise.allSettled(clients.map(({ signal }) => isRight('x', null, '', signal)))
     for (const client of clients) client.abort()
@@ -54,7 +54,7 @@ describe('passwords', () => {
     await expect(isRight('x', null, '', clients[0]?.signal)).rejects.toMatchObject({ code: 'ABORTED' })
   })
 
-  it('are checked once for concurrent logins with the same name and password, whether or not the user exists', async () => {
+  it('hashes once for concurrent logins with the same name and password, whether or not the user exists', async () => {
     const hash = await passwords.hash('pass')
     for (const known of [hash, null]) {
       const order: string[] = []
@@ -68,7 +68,7 @@ describe('passwords', () => {
     }
   })
 
-  it('are refused with STOPPED once the member closes', async () => {
+  it('rejects pending and new hash requests with STOPPED after close', async () => {
     const waiting = passwords.hash('x')
     await Promise.all([expect(waiting).rejects.toMatchObject({ code: 'STOPPED' }), passwords.close()])
     await expect(passwords.hash('x')).rejects.toMatchObject({ code: 'STOPPED' })

@@ -12,7 +12,7 @@ import { networkOf } from '../base/remote.js'
 import { bcryptSource } from './bcrypt-source.js'
 import { FairQueue } from './fair-queue.js'
 
-/** u8 format (1) | u8 log2 of the cost | salt | key */
+/** The layout of a stored hash: u8 format (1) | u8 log2 of the cost | salt | key */
 const FORMAT = 1
 const COST_LOG2 = 15
 const SALT_BYTES = 16
@@ -20,7 +20,6 @@ const KEY_BYTES = 32
 const HEAD_BYTES = 2
 /** The limit on queued hashes, including the running one. Above it, the client with the most queued logins is refused. */
 const MAX_PENDING_JOBS = 64
-/** The length limit for every password. */
 export const MAX_PASSWORD_BYTES = 1024
 
 interface NameAndPassword {
@@ -32,7 +31,7 @@ interface Job {
   readonly password: string
   readonly salt: Uint8Array
   readonly costLog2: number
-  /** Source of the bcrypt library, for a hash that etcd made. `salt` is then the start of that hash, and the result a whole hash. */
+  /** The bcrypt library's source, set only for a bcrypt hash. `salt` is then the hash's prefix, and the result is a whole hash. */
   readonly bcrypt?: string
 }
 
@@ -81,12 +80,11 @@ const abandoned = (): BalsaError => new BalsaError('ABORTED', 'login cancelled: 
 export class Passwords {
   #worker: Worker | null = null
   readonly #waiting = new FairQueue<Waiting>(MAX_PENDING_JOBS - 1)
-  /** The job that the thread is running. */
   #running: Waiting | null = null
   #closed = false
   readonly #decoyKey = randomBytes(SALT_BYTES)
 
-  /** `from` is the client's address, for fair queueing. Rejects with OVERLOADED, TOO_LARGE or STOPPED. */
+  /** Hashes a password. `from` is the client's address, for fair queueing. Rejects with OVERLOADED, TOO_LARGE or STOPPED. */
   async hash(password: string, from = ''): Promise<Uint8Array> {
     const salt = randomBytes(SALT_BYTES)
     const key = await this.#derive({ password, salt, costLog2: COST_LOG2 }, from)
@@ -116,7 +114,7 @@ export class Passwords {
     return known && timingSafeEqual(key, hash.subarray(HEAD_BYTES + SALT_BYTES))
   }
 
-  /** Gives each unknown name its own salt, like a real user. Otherwise the timing of two concurrent logins would reveal who exists. */
+  /** Derives a distinct salt for each unknown user name. With a shared salt, the timing of concurrent logins would reveal who exists. */
   #decoySalt(name: string): Uint8Array {
     return createHmac('sha256', this.#decoyKey).update(name).digest().subarray(0, SALT_BYTES)
   }

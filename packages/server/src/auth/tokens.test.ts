@@ -5,13 +5,13 @@ const key = { secret: new TextEncoder().encode('a secret'), clusterId: 7 }
 const claim = { user: 'Änn.é', passwordRevision: 12, endsMs: 1_800_000_000_000 }
 
 describe('tokens', () => {
-  it('round-trip their claim, using only characters that are safe in a header', () => {
+  it('round-trips a claim through a token that uses only header-safe characters', () => {
     const token = makeToken(claim, key)
     expect(token).toMatch(/^[\w.-]+$/)
     expect(readToken(token, key)).toEqual(claim)
   })
 
-  it('are invalid with a changed character, in another cluster, or under another secret', () => {
+  it('rejects a token with a changed character, in another cluster, or under another secret', () => {
     const token = makeToken(claim, key)
     for (let at = 0; at < token.length - 1; at++) {
       const other = token[at] === 'A' ? 'B' : 'A'
@@ -25,15 +25,15 @@ describe('tokens', () => {
     expect(readToken(token, key)).toBeNull(),
   )
 
-  it('are invalid with trailing characters that a base64 decoder would ignore', () => {
+  it('rejects a token with trailing characters that a base64 decoder would ignore', () => {
     for (const more of ['=', '!', '\n', ' ']) expect(readToken(makeToken(claim, key) + more, key)).toBeNull()
   })
 
-  it('cannot carry the empty user name, which stands for a member', () => {
+  it('rejects a token for the empty user name, which stands for a member', () => {
     expect(readToken(makeToken({ ...claim, user: '' }, key), key)).toBeNull()
   })
 
-  it('are invalid if the secret is empty', () => {
+  it('rejects every token if the secret is empty', () => {
     const none = { ...key, secret: new Uint8Array(0) }
     expect(readToken(makeToken(claim, none), none)).toBeNull()
   })
@@ -42,7 +42,7 @@ describe('tokens', () => {
 describe("a member's proof", () => {
   const proof = memberProof('a:1', 'challenge', key)
 
-  it('is invalid for another connection, address or cluster, or without a secret', () => {
+  it("rejects a member's proof for another connection, address or cluster, or without a secret", () => {
     expect(isMemberProof(proof, 'a:1', 'challenge', key)).toBe(true)
     expect(isMemberProof(proof, 'a:1', 'another', key)).toBe(false)
     expect(isMemberProof(proof, 'b:1', 'challenge', key)).toBe(false)
@@ -52,7 +52,7 @@ describe("a member's proof", () => {
   })
 })
 
-it('writes the fingerprint so that older members still read the expiry', () => {
+it("encodes a token's password fingerprint so that older releases can still parse its expiry", () => {
   const claimed = { user: 'ann', passwordRevision: 1, endsMs: 1_800_000_000_000, fingerprint: '012345678901234' }
   const signing = { secret: new Uint8Array(32), clusterId: 1 }
   const parts = makeToken(claimed, signing).split('.')

@@ -6,13 +6,13 @@ import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 
 export interface Claim {
   readonly user: string
-  /** See `User`. */
+  /** The auth revision of the user's password. See `User`. */
   readonly passwordRevision: number
   /** See {@link fingerprintOf}. Absent in tokens of etcd and of releases before 0.3.0. */
   readonly fingerprint?: string | undefined
   /** The expiry, in Unix milliseconds by the members' clocks. */
   readonly endsMs: number
-  /** Use does not extend a JWT, and its revision may be newer than the password. */
+  /** Whether the token is a JWT. Using a JWT does not renew it, and its revision may be newer than the password's. */
   readonly isJwt?: boolean
 }
 
@@ -26,8 +26,8 @@ const PARTS = 4
 const fingerprints = new WeakMap<Uint8Array, string>()
 
 /**
- * 15 digits that tie a token to one password. The revision alone cannot, because a restored cluster uses revisions again. The hash is
- * salted, so the digits are of no use for guessing the password.
+ * Returns 15 digits that tie a token to one password. The revision alone cannot do that, because a restored cluster reuses revisions. The
+ * hash is salted, so the digits do not help to guess the password.
  */
 export function fingerprintOf(passwordHash: Uint8Array): string {
   let digits = fingerprints.get(passwordHash)
@@ -46,15 +46,15 @@ function isSame(given: string, expected: string): boolean {
   return a.length === b.length && timingSafeEqual(a, b)
 }
 
-/** A token goes into headers, so it holds only letters, digits, `-`, `_` and `.`. */
+/** Encodes and signs a claim. A token is sent in headers, so it holds only letters, digits, `-`, `_` and `.`. */
 export function makeToken({ user, passwordRevision, endsMs, fingerprint }: Claim, key: TokenKey): string {
-  // Older members accept only four parts. They read the fingerprint as a fraction of a millisecond.
+  // Append the fingerprint to the expiry, because older members accept only four parts. They read it as a fraction of a millisecond.
   const end = fingerprint === undefined ? endsMs : `${endsMs}${fingerprint}e-15`
   const claim = `${Buffer.from(user).toString('base64url')}.${passwordRevision}.${end}`
   return `${claim}.${codeOf('token', claim, key)}`
 }
 
-/** Returns null unless a member of this cluster signed the token. */
+/** Returns the token's claim, or null unless a member of this cluster signed it. */
 export function readToken(token: string, key: TokenKey): Claim | null {
   const parts = token.split('.', PARTS + 1)
   const [user = '', passwordRevision, end = '', code = ''] = parts

@@ -4,8 +4,8 @@ const BLOCK_BYTES = 512
 const LENGTH_BYTES = 8
 
 /**
- * Writes the state, then zeros up to whole blocks whose last eight bytes hold the state's length. Resolves to the SHA-256 of all that,
- * with which the caller ends the file. etcd's clients accept a snapshot only in this shape.
+ * Writes the state, then pads it with zeros to whole blocks. The last eight bytes hold the state's length. Resolves to the SHA-256 of
+ * everything written, which the caller appends. etcd's clients accept a snapshot only in this layout.
  */
 export async function writeBackup(
   state: AsyncIterable<Uint8Array>,

@@ -6,7 +6,7 @@ import { clusterIdOf, drawId, formatId, memberIdOf, parseId } from './ids.js'
 const initialMember = (name: string, port: number) => ({ name, address: `127.0.0.1:${port}` })
 
 describe('drawId', () => {
-  it('has 12 digits, and never a leading zero', () => {
+  it('draws IDs that have 12 hexadecimal digits and no leading zero', () => {
     const random = new SeededRandom(5)
     const ids = Array.from({ length: 1000 }, () => drawId(random))
     expect(new Set(ids.map((id) => id % 2 ** 24)).size).toBeGreaterThan(990)
@@ -16,12 +16,12 @@ describe('drawId', () => {
 })
 
 describe('ids', () => {
-  it('never change, because existing data directories depend on them', () => {
+  it('derives the same IDs in every release, because existing data directories depend on them', () => {
     expect(formatId(memberIdOf('balsa-cluster', 'default'))).toBe('6e7b3532385e')
     expect(formatId(clusterIdOf('balsa-cluster', [initialMember('default', 2380)]))).toBe('99140fdd84ad')
   })
 
-  it('are positive 48-bit integers that round-trip through text', () => {
+  it('derives member IDs that are positive 48-bit integers and round-trip through text', () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (token, name) => {
         const id = memberIdOf(token, name)
@@ -31,7 +31,7 @@ describe('ids', () => {
     )
   })
 
-  it('of a cluster depend on every member and address, but not on their order', () => {
+  it('derives a cluster ID from every member and address, but not from their order', () => {
     const [a, b] = [initialMember('a', 1), initialMember('b', 2)]
     const id = clusterIdOf('t', [a, b])
     expect(clusterIdOf('t', [b, a])).toBe(id)
@@ -39,7 +39,9 @@ describe('ids', () => {
     expect(new Set([id, ...others]).size).toBe(4)
   })
 
-  it('of a member depend on where the token ends and the name begins', () => expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
+  it('derives another member ID if the token/name boundary moves', () => expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
 
-  it.each(['', '0', 'xyz', '-1', 'ffffffffffffffff', '1 '])('refuses %j', (text) => expect(() => parseId(text)).toThrow(/is not an id/))
+  it.each(['', '0', 'xyz', '-1', 'ffffffffffffffff', '1 '])('refuses %j as an ID', (text) =>
+    expect(() => parseId(text)).toThrow(/is not an id/),
+  )
 })

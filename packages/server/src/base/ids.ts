@@ -4,7 +4,6 @@ import { asMemberId, fromPublicId, BalsaError, type MemberId } from '@balsa/raft
 export { formatId } from '@balsa/raft'
 export { drawId } from '@balsa/service'
 
-/** A bootstrap member, as the operator specifies it. */
 export interface FoundingMember {
   readonly name: string
   /** The `host:port` at which the other members reach it. */
@@ -19,10 +18,10 @@ function idOf(parts: readonly string[]): number {
   return Math.max(1, hash.digest().readUIntBE(0, 6))
 }
 
-/** Stable over restarts and address changes: the same token and name always give the same member. */
+/** Derives a member's ID from the cluster token and its name, so the ID survives restarts and address changes. */
 export const memberIdOf = (token: string, name: string): MemberId => asMemberId(idOf(['member', token, name]))
 
-/** Bootstrap members derive the same ID only from the same member list, so the first handshake detects a mismatch. */
+/** Derives the cluster ID from the token and the member list, so the first handshake detects members with different lists. */
 export function clusterIdOf(token: string, members: readonly FoundingMember[]): number {
   const lines = members.map(({ name, address }) => JSON.stringify([name, address]))
   return idOf(['cluster', token, ...lines.sort()])

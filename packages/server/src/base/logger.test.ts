@@ -30,7 +30,7 @@ describe('createLogger', () => {
     expect(written.map((line) => (JSON.parse(line) as { message: string }).message)).toEqual(['c', 'd'])
   })
 
-  it.each(['json', 'pretty'] as const)('%s: escapes control characters and truncates long text', (format) => {
+  it.each(['json', 'pretty'] as const)('escapes control characters and truncates long text in the %s format', (format) => {
     const { written, logger } = lines(format)
     const evil = `x\nERROR forged\r\u001b[31mred\u009b31m\u202egnirts\u2028${'y'.repeat(1_000_000)}`
     logger.info({ name: evil, ['k\ney']: 1 }, evil)
@@ -67,5 +67,5 @@ describe('errorFields', () => {
 })
 
 describe('SILENT_LOGGER', () => {
-  it('does not throw', () => expect(() => SILENT_LOGGER.error({}, 'x')).not.toThrow())
+  it('does not throw from the silent logger', () => expect(() => SILENT_LOGGER.error({}, 'x')).not.toThrow())
 })

@@ -20,7 +20,6 @@ export interface LoggerOptions {
 /** The length limit for a string in a log line. Names and reasons are untrusted, and could be megabytes long. */
 const MAX_TEXT = 1000
 
-/** A pino logger that writes whole lines to `write`. */
 export function createLogger(options: LoggerOptions): Logger {
   const write = (line: string): void => options.write(options.format === 'json' ? escapeJson(line) : prettyLine(line))
   const { pino } = requireLibrary('pino') as typeof Pino

@@ -9,4 +9,4 @@ it.each([
   ['::1', '0:0:0:0'],
   ['fe80::1:2:3:4', 'fe80:0:0:0'],
   ['unknown', 'unknown'],
-])('the network of %s is %s', (address, network) => expect(networkOf(address)).toBe(network))
+])('maps the address %s to the network %s', (address, network) => expect(networkOf(address)).toBe(network))

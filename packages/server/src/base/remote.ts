@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { certificateNameOf } from '@balsa/host'
 
-/** The client, as the transport knows it. */
+/** What the transport knows about a client. */
 export interface Remote {
   readonly address: string
   /** The common name of the client's verified certificate, or empty if there is none. */
@@ -11,7 +11,7 @@ export interface Remote {
 
 const IPV6_GROUPS = 8
 
-/** Node.js reports IPv4 as `::ffff:127.0.0.1` on a dual-stack listener. */
+/** Returns the remote IP address, without the `::ffff:` prefix that Node.js gives IPv4 addresses on a dual-stack listener. */
 export const addressOf = (socket: Socket): string => (socket.remoteAddress ?? 'unknown').replace(/^::ffff:/, '')
 
 /** Returns an IPv4 address as it is, and the /64 prefix of an IPv6 address, because one client usually controls the whole prefix. */

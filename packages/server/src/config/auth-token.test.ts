@@ -4,7 +4,7 @@ import { readSettings } from './read-settings.js'
 
 const read = (flag: string) => readAuthToken(readSettings([flag], {}))
 
-it('reads the lifetime of both token types', () => {
+it('reads the token lifetime for simple tokens and for JWTs', () => {
   expect(read('--auth-token=simple')).toEqual({})
   expect(read('--auth-token-ttl=2')).toEqual({ tokenTtlMs: 2000 })
   expect(read('--auth-token-ttl=5m')).toEqual({ tokenTtlMs: 300_000 })

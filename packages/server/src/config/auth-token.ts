@@ -1,13 +1,11 @@
-/** Parses --auth-token and --auth-token-ttl. */
 import { JWT_ALGORITHMS, type JwtSetting } from '../auth/jwt-tokens.js'
 import { parseDuration } from './duration.js'
 import { configError, quoted, type Settings } from './settings.js'
 
-/** etcd's default for a JWT, and its meaning of --auth-token-ttl=0. */
+/** etcd's default lifetime for a JWT. etcd also uses it for --auth-token-ttl=0. */
 const ETCD_TTL_MS = 300_000
 const JWT_OPTIONS = ['sign-method', 'pub-key', 'priv-key', 'ttl']
 
-/** Throws CONFIG. */
 export function readAuthToken(settings: Settings): { readonly tokenTtlMs?: number; readonly jwt?: JwtSetting } {
   const [type = 'simple', ...pairs] = settings.list('auth-token')
   if (type !== 'simple' && type !== 'jwt') throw settings.invalid('auth-token', 'simple, or jwt followed by its options')

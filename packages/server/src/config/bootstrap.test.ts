@@ -4,7 +4,7 @@ import { parseConfig } from './config.js'
 const member = (name: string, urls: string, cluster: string, isRestart = false) =>
   parseConfig([`--name=${name}`, `--initial-advertise-peer-urls=${urls}`, `--initial-cluster=${cluster}`], {}, () => isRestart)
 
-it('agrees on the cluster whatever the order of several peer URLs', () => {
+it("derives the same cluster ID whatever the order of a member's peer URLs", () => {
   const a = member('a', '10.0.1.1:1,10.0.0.1:1', 'a=10.0.1.1:1,a=10.0.0.1:1,b=10.0.0.2:1')
   const b = member('b', '10.0.0.2:1', 'b=10.0.0.2:1,a=10.0.0.1:1,a=10.0.1.1:1')
   expect([a.clusterId, a.advertisePeer]).toEqual([b.clusterId, '10.0.0.1:1'])

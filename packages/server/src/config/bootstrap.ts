@@ -10,14 +10,13 @@ import { formatUrl, isSameAddress, isWildcard, parseUrl, readUrls, type Url } fr
 interface ClusterIdentity {
   readonly clusterId: number
   readonly memberId: MemberId
-  /** The initial members, this one included, sorted by name. */
+  /** The initial members, including this one, sorted by name. */
   readonly members: readonly Member[]
 }
 
 export interface Bootstrap extends ClusterIdentity {
   /** The `host:port` at which the other members reach this one. */
   readonly advertisePeer: string
-  /** All advertised peer URLs. */
   readonly advertisePeerUrls?: readonly string[]
   /** Every address that --initial-cluster gives for each member. */
   readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
@@ -25,7 +24,7 @@ export interface Bootstrap extends ClusterIdentity {
   readonly state: 'new' | 'existing'
   /** Client addresses of the cluster to join. */
   readonly join: readonly string[]
-  /** How long an empty data directory waits for all initial members before it bootstraps. May be Infinity. Default 0. */
+  /** How long a member with an empty data directory waits for all initial members before it bootstraps. May be Infinity. Default 0. */
   readonly waitForAllMembersMs?: number
 }
 
@@ -36,20 +35,20 @@ interface Context {
   readonly hasClientTls: boolean
 }
 
-/** The limit for a DNS name, because kubeadm names a member after its node. */
+/** Member names may be as long as a DNS name, because kubeadm names a member after its node. */
 const MAX_NAME_LENGTH = 253
 const MAX_INITIAL_MEMBERS = 15
 
-/** The identity of an unnamed cluster of one. `openStore` uses the same, so that both can open the same directory. */
+/** The identity of an unnamed single-member cluster. `openStore` uses it too, so that balsad can open the same directory. */
 export const DEFAULT_IDENTITY = { name: 'default', token: 'balsa-cluster', peerAddress: '127.0.0.1:2380' } as const
 
-/** Members and identity of a cluster of one. */
+/** Returns the IDs and member list of the default single-member cluster. */
 export function soleMember(): ClusterIdentity {
   const { name, token, peerAddress: address } = DEFAULT_IDENTITY
   return identityOf(token, name, [{ name, address }])
 }
 
-/** Client addresses are not part of the initial configuration: members exchange them when they connect. */
+/** Derives the IDs and the initial members. Their client addresses stay empty, because members exchange those when they connect. */
 const identityOf = (token: string, own: string, initial: readonly FoundingMember[]): ClusterIdentity => ({
   clusterId: clusterIdOf(token, initial),
   memberId: memberIdOf(token, own),
@@ -68,7 +67,7 @@ export function memberName(name: string, source: string): string {
   return name
 }
 
-/** Throws CONFIG. */
+/** Reads the flags that define the initial cluster. Throws CONFIG. */
 export function readBootstrap(settings: Settings, context: Context): Bootstrap {
   const { name } = context
   const token = settings.text('initial-cluster-token') ?? ''
@@ -106,7 +105,7 @@ function readWaitForAll(settings: Settings): number {
 const addressesOf = (urls: readonly Url[]): readonly string[] =>
   preferredAddresses(urls.map(({ at }) => at).filter(({ port }) => port !== 0))
 
-/** The address that goes into the Raft configuration. A sole member on port 0 has none, and takes the default as etcd does. */
+/** Returns the address for the Raft configuration. A single member that listens on port 0 gets the default address, as in etcd. */
 const mainAddress = (urls: readonly Url[]): string => addressesOf(urls)[0] ?? DEFAULT_IDENTITY.peerAddress
 
 function readState(settings: Settings, { hasClientTls }: Context): Pick<Bootstrap, 'state' | 'join'> {
@@ -125,12 +124,12 @@ type Cluster = ReadonlyMap<string, readonly Url[]>
 function readInitialCluster(settings: Settings, joins: boolean): Cluster {
   const cluster = new Map<string, readonly Url[]>()
   const parts = settings.list('initial-cluster')
-  // An unset shell variable must not turn a member into a cluster of its own.
+  // Refuse an empty value, so that an unset shell variable does not make the member form a cluster of its own.
   if (parts.length === 0 && settings.has('initial-cluster')) throw configError('--initial-cluster: "" is not name=url')
   for (const part of parts) {
     const equals = part.indexOf('=')
     if (equals < 0) throw configError(`--initial-cluster: ${quoted(part)} is not name=url`)
-    // `etcdctl member add` also prints the members that have not started yet, without a name.
+    // Skip entries without a name, which `etcdctl member add` prints for members that have not started yet.
     if (equals === 0 && joins) continue
     const name = memberName(part.slice(0, equals).trim(), '--initial-cluster: a name')
     cluster.set(name, [...(cluster.get(name) ?? []), parseUrl(`--initial-cluster: ${name}`, part.slice(equals + 1).trim(), true)])
@@ -157,7 +156,7 @@ function ownAddress(settings: Settings, listed: Cluster, advertised: readonly Ur
   const candidates = advertised.map(({ at: { host, port } }) => (port === 0 ? parseAddress(DEFAULT_IDENTITY.peerAddress) : { host, port }))
   if (listed.size === 0) return address
   if (own.length > 0 && candidates.some((at) => isSameAddress(at, wanted))) return mainAddress(own)
-  // One of the two is a name, so they may be the same host. The daemon resolves both before it bootstraps.
+  // If the ports match and either host is a DNS name, both may be the same host. The daemon resolves them before it bootstraps.
   const mayBeAlias =
     own.length > 0 && candidates.some(({ host, port }) => port === wanted.port && (isIP(host) === 0 || isIP(wanted.host) === 0))
   if (mayBeAlias) return address

@@ -10,7 +10,7 @@ it.each([
   ['TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256', 'ECDHE-RSA-CHACHA20-POLY1305'],
   ['TLS_RSA_WITH_AES_256_CBC_SHA,TLS_RSA_WITH_3DES_EDE_CBC_SHA', 'AES256-SHA'],
   ['TLS_CHACHA20_POLY1305_SHA256', 'TLS_CHACHA20_POLY1305_SHA256'],
-])('translates %s', (suites, expected) => expect(read(suites)).toBe(expected))
+])("translates %s to OpenSSL's name", (suites, expected) => expect(read(suites)).toBe(expected))
 
 it.each(['ALL', 'TLS_RSA_WITH_NULL_SHA', 'TLS_RSA_WITH_RC4_128_SHA'])('refuses %s', (suites) =>
   expect(() => read(suites)).toThrow('--cipher-suites'),

@@ -2,7 +2,7 @@
 import { getCiphers } from 'node:tls'
 import { configError, quoted, type Settings } from './settings.js'
 
-/** TLS 1.3 suites have the same name in both. */
+/** Returns OpenSSL's name for an IANA suite name. TLS 1.3 suites need no translation. */
 function openSslName(suite: string): string {
   if (!suite.includes('_WITH_')) return suite
   return suite
@@ -12,7 +12,7 @@ function openSslName(suite: string): string {
     .replaceAll('_', '-')
 }
 
-/** An OpenSSL cipher list; empty for the default. Throws CONFIG. */
+/** Returns --cipher-suites as an OpenSSL cipher list, or '' for the default. Throws CONFIG. */
 export function readCipherSuites(settings: Settings): string {
   const suites = settings.list('cipher-suites')
   const names = suites.flatMap((suite) => {

@@ -35,7 +35,7 @@ it.each([
   ['plain', FILE],
   ['with a byte order mark and CRLF', `\ufeff${FILE.replaceAll('\n', '\r\n')}`],
   ['as UTF-16', Buffer.from(`\ufeff${FILE}`, 'utf16le')],
-])('reads a file saved %s', (_how, content) => {
+])('reads a config file (%s)', (_how, content) => {
   expect(parse(content)).toMatchObject({
     name: '007',
     advertiseClient: '10.0.0.1:2379',
@@ -48,7 +48,7 @@ it.each([
   })
 })
 
-it("replaces etcd's flags and variables, but not Balsa's own, and reports what it ignores", () => {
+it("lets a config file replace etcd's flags and variables but not Balsa's own, and warns about ignored settings", () => {
   const config = parse('{"name": "file",\n"logger": "zap", "vendor-extension": 1}', ['--name=flag', '--insecure'], {
     ETCD_DATA_DIR: 'x',
     BALSA_LOG_LEVEL: 'warn',
@@ -83,7 +83,7 @@ it.each([
   expect(() => parse(content)).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
 })
 
-it('starts with a repeated key and an empty discovery section, as etcd does', () => {
+it('accepts a repeated key and an empty discovery section, as etcd does', () => {
   expect(parse('name: a\nname: b\ndiscovery-config: {}')).toMatchObject({
     name: 'b',
     warnings: [expect.stringContaining('line 2: "name" is repeated')],

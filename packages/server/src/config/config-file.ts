@@ -37,7 +37,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['socket-options', new Map(['reuse-port', 'reuse-address'].map((key) => [key, `socket-${key}`]))],
 ])
 
-/** Throws CONFIG with the file, the line and the cause. */
+/** Reads the settings from the file. Throws CONFIG with the file, the line and the cause. */
 export function readConfigFile(file: string, warnings: string[]): readonly Setting[] {
   let text: string
   try {
@@ -69,7 +69,7 @@ class ConfigFile {
     throw configError(`${this.#at(this.#startOf(error))}: invalid YAML: ${cause}`)
   }
 
-  /** The parser notices an unclosed quote where the scalar ends, which may be many lines later. */
+  /** Returns the offset at which to report an error. For an unclosed quote this is the scalar's start, not its end many lines later. */
   #startOf({ code, pos: [offset] }: Yaml.YAMLError): number {
     let start = offset
     if (code === 'MISSING_CHAR')
@@ -85,7 +85,7 @@ class ConfigFile {
     return this.#at(this.#yaml.isNode(node) ? (node.range?.[0] ?? 0) : 0)
   }
 
-  /** Follows an alias. Null for an empty value. */
+  /** Returns the node, or its target if it is an alias. Returns null for an empty value. */
   #resolve(given: unknown): unknown {
     const node = this.#yaml.isAlias(given) ? given.resolve(this.#document) : given
     if (node === undefined) throw configError(`${this.#location(given)}: the alias has no anchor`, 'Quote a value that starts with *.')
@@ -119,7 +119,7 @@ class ConfigFile {
     const origin = { name, source: `--${name}`, location }
     if (isFlagName(name)) return [{ ...origin, text: this.#text(name, value, location) }]
     if (foreignFlag(name) !== null) return [{ ...origin, text: this.#yaml.isScalar(value) ? value.toString() : 'true' }]
-    // etcd ignores unknown keys, but a misspelt data-dir or client-cert-auth is not safe to ignore.
+    // Refuse a key that looks misspelt. etcd ignores unknown keys, but ignoring data-dir or client-cert-auth is unsafe.
     const meant = nearest(key.toLowerCase(), section === null ? [...FLAG_NAMES, ...SECTIONS.keys()] : [...section.keys()])
     if (meant !== null) throw configError(`${location}: unknown key ${quoted(key)}: did you mean ${meant}?`)
     if (section !== null) throw configError(`${location}: unknown key ${quoted(key)} in this section`, 'Check its indentation.')
@@ -137,7 +137,7 @@ class ConfigFile {
         throw configError(`${location}: ${name} must be ${isList ? 'a value or a list of values' : 'a single value'}`)
       const { value, source = '' } = item
       if (kind === 'boolean' && typeof value === 'boolean') return String(value)
-      // Go writes durations as nanoseconds.
+      // A plain number in a duration setting means nanoseconds, as in Go.
       if (kind === 'integer' && typeof value === 'number') return unit === 'duration' ? `${value}ns` : String(value)
       return source.trim()
     })

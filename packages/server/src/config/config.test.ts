@@ -122,7 +122,7 @@ describe('parseConfig', () => {
     expect(members.map(({ name }) => name)).toEqual(['n3', 'n5'])
   })
 
-  it('warns about what is allowed but unwise', () => {
+  it('warns about a misspelt variable, an even member count and a short election timeout', () => {
     const two = ['--name=n1', '--initial-cluster=n1=127.0.0.1:2380,n2=127.0.0.1:2480', '--election-timeout=200']
     const forBalsactl = { BALSA_ENDPOINTS: 'a:2379', BALSA_USER: 'root', BALSA_PASSWORD: 'secret' }
     expect(parseConfig(two, { BALSA_ELECTON_TIMEOUT: '1', ...forBalsactl }).warnings).toEqual([
@@ -196,7 +196,7 @@ describe('invalid flags', () => {
     [['--name=n1', '--initial-cluster=n1=127.0.0.1:2380,n2=localhost:2380'], /gives n1 and n2 the same address localhost:2380/],
     [['--initial-cluster=default'], /is not name=url/],
     [['--initial-cluster='], /is not name=url/],
-  ])('%j: %s', (flags, message, environment = {}) => {
+  ])('refuses %j with the one-line error %s', (flags, message, environment = {}) => {
     const attempt = () => parseConfig(flags, environment)
     expect(attempt).toThrow(expect.objectContaining({ code: 'CONFIG', message: expect.stringMatching(message) }))
     expect(attempt).not.toThrow(/\n/)
@@ -204,13 +204,13 @@ describe('invalid flags', () => {
 })
 
 describe('flags', () => {
-  it('all have help text, a --help entry and an environment variable', () => {
+  it('gives every flag help text, a --help entry and an environment variable', () => {
     expect(describeFlags().map(({ environment }) => environment)).toEqual(FLAG_NAMES.map(environmentName))
     for (const { help } of describeFlags()) expect(help.length).toBeGreaterThan(20)
     expect(environmentName('listen-peer-urls')).toBe('BALSA_LISTEN_PEER_URLS')
   })
 
-  it('have defaults that the parser itself accepts', () => {
+  it("accepts every flag's default when it is passed explicitly", () => {
     const withDefaults = FLAG_NAMES.flatMap((name) => (FLAGS[name].default !== undefined ? [`--${name}=${FLAGS[name].default}`] : []))
     expect(parseConfig(withDefaults, {})).toEqual(parseConfig([], {}))
   })

@@ -36,10 +36,9 @@ export interface ServerConfig extends Bootstrap {
   readonly electionTimeoutMs: number
   /** Null turns lease reads off. */
   readonly leaseReads: { readonly maxClockDrift: number } | null
-  /** Whether a slow leader transfers its leadership. */
   readonly automaticTransfer: boolean
   readonly maxClusterVersion?: number
-  /** -1 turns snapshots off. */
+  /** The log size that triggers a snapshot. -1 turns snapshots off. */
   readonly maxLogBytes: number
   readonly waitForDataDirMs?: number
   readonly maxHistoryBytes?: number
@@ -48,12 +47,11 @@ export interface ServerConfig extends Bootstrap {
   readonly maxTxnOperations: number
   readonly clientLimits: Pick<ClientLimits, 'maxConnections' | 'maxConnectionsPerAddress'>
   readonly grpcLimits?: Partial<GrpcLimits>
-  /** Infinity means no limit. */
+  /** The storage quota. Infinity means no limit. */
   readonly quotaBackendBytes: number
   /** Null means the default retention. */
   readonly autoCompaction: AutoCompactionSetting | null
   readonly watchProgressIntervalMs: number
-  /** Web origins; `*` means all. */
   readonly corsOrigins: readonly string[]
   readonly allowedHttpHosts?: readonly string[]
   readonly gateway?: boolean
@@ -63,18 +61,14 @@ export interface ServerConfig extends Bootstrap {
   readonly logFormat: LogFormat
   /** `stderr`, `stdout` or file paths. */
   readonly logOutputs?: readonly string[]
-  /** Absent: log files are not rotated. */
   readonly logRotation?: LogRotation
-  /** The format in which the member serves backups. Default `balsa`. */
   readonly snapshotFormat?: 'balsa' | 'etcd'
   /** Null means no TLS. */
   readonly clientTlsSetting: TlsSetting | null
   readonly peerTlsSetting: TlsSetting | null
   readonly peerSecretFile?: string
   readonly peerPreviousSecretFile?: string
-  /** Allows unauthenticated listeners beyond loopback. */
   readonly insecure: boolean
-  /** To be logged at start. */
   readonly warnings: readonly string[]
 }
 
@@ -151,7 +145,7 @@ function configOf(settings: Settings, hasData: (dataDir: string) => boolean): Se
   }
 }
 
-/** Refuses to start empty beside etcd's default data directory. An operator who swaps only the binary expects etcd's data. */
+/** Refuses to create an empty store if etcd's default data directory exists. An operator who swaps only the binary expects etcd's data. */
 function checkEtcdDirectory(settings: Settings, name: string): void {
   if (!existsSync(`${name}.etcd/member`)) return
   const message = `${name}.etcd holds the data of etcd, which Balsa does not read`
@@ -178,7 +172,7 @@ function readLimits(settings: Settings): Pick<ServerConfig, 'maxRequestBytes' | 
       maxConnectionsPerAddress: settings.integer('max-connections-per-address'),
     },
     grpcLimits: {
-      // Some clients read the setting as a signed integer.
+      // Cap the value at 2^31 - 1, because some clients read this HTTP/2 setting as a signed integer.
       maxConcurrentStreams: Math.min(settings.integer('max-concurrent-streams') || Infinity, 2 ** 31 - 1),
       keepAliveMs: keepAliveTimeoutMs === 0 ? 0 : keepAliveMs,
       keepAliveTimeoutMs,
@@ -209,7 +203,7 @@ function readOrigins(settings: Settings): readonly string[] {
   return origins
 }
 
-/** As in etcd, 0 means the default and the minimum is 100 ms. */
+/** Reads the interval of watch progress notifications. As in etcd, 0 means the default and the minimum is 100 ms. */
 function readProgressInterval(settings: Settings): number {
   const intervalMs = settings.integer('watch-progress-notify-interval') || 600_000
   if (intervalMs < 100) settings.warnings.push('--watch-progress-notify-interval is below the minimum: 100ms is used')
@@ -222,7 +216,7 @@ function readTimes(settings: Settings): Times {
   const heartbeatIntervalMs = settings.integer('heartbeat-interval')
   const electionTimeoutMs = settings.integer('election-timeout')
   if (electionTimeoutMs < 2 * heartbeatIntervalMs) {
-    // etcd's longer default timeout leaves room for a slow heartbeat.
+    // If only the heartbeat interval is set, scale the timeout instead of failing: etcd's longer default timeout allows such intervals.
     if (!settings.has('election-timeout')) return { heartbeatIntervalMs, electionTimeoutMs: 5 * heartbeatIntervalMs }
     throw configError(
       `--election-timeout (${electionTimeoutMs} ms) must be at least twice --heartbeat-interval (${heartbeatIntervalMs} ms)`,

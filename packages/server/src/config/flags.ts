@@ -4,7 +4,7 @@ import { DEFAULT_ELECTION_TIMEOUT_MS, DEFAULT_HEARTBEAT_INTERVAL_MS } from '@bal
 import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/logger.js'
 
-/** What a number counts. `ms`, `seconds` and `bytes` also accept a unit suffix; `duration` requires one. */
+/** The unit of a numeric flag. `ms`, `seconds` and `bytes` accept a suffix such as `1s` or `2GB`, and `duration` requires one. */
 type Unit = 'ms' | 'seconds' | 'duration' | 'bytes' | 'count' | 'percent' | 'years' | 'version'
 
 export type Flag = {
@@ -13,7 +13,7 @@ export type Flag = {
   readonly default?: string | undefined
   /** The placeholder in --help. */
   readonly value: string
-  /** etcd has no such flag, so it still applies beside --config-file. */
+  /** Whether etcd lacks this flag. Such a flag still applies when --config-file is set. */
   readonly balsaOnly?: boolean
 } & (
   | { readonly kind: 'text' | 'boolean' }
@@ -43,7 +43,7 @@ const own = (flag: Flag): Flag => ({ ...flag, balsaOnly: true })
 const MIB = 1024 * 1024
 const TIB = MIB * MIB
 const ANY = Number.MAX_SAFE_INTEGER
-/** About one gigabit per second. Sending at this rate takes about a tenth of the leader's event loop. */
+/** The default snapshot rate, about one gigabit per second. Sending at this rate takes about a tenth of the leader's event loop. */
 export const DEFAULT_SNAPSHOT_BYTES_PER_SECOND: number = 120 * MIB
 export const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'] as const
 
@@ -246,7 +246,6 @@ export const isFlagName = (name: string): name is FlagName => Object.hasOwn(FLAG
 
 export const environmentName = (flag: FlagName): string => `BALSA_${flag.toUpperCase().replaceAll('-', '_')}`
 
-/** The table for --help and the documentation. */
 export function describeFlags(): readonly {
   readonly flag: string
   readonly environment: string

@@ -3,7 +3,7 @@
 export interface ForeignFlag {
   /** Why the flag has no effect, or what to do instead. */
   readonly reason: string
-  /** When enabling this flag is a startup error. If absent, the flag only causes a warning. */
+  /** In which case enabling this flag is a startup error. If absent, the flag only causes a warning. */
   readonly refused?: 'always' | 'atBootstrap'
 }
 
@@ -14,7 +14,7 @@ export const NEW_NAMES: ReadonlyMap<string, string> = new Map([
   ['log-output', 'log-outputs'],
 ])
 
-/** Space-separated names, by the reason for ignoring them. */
+/** Maps each reason for ignoring a flag to the space-separated names of the flags that it covers. */
 const IGNORED: Readonly<Record<string, string>> = {
   'the Raft log is compacted by size, see --max-log-bytes':
     'snapshot-count max-snapshots max-wals snapshot-catchup-entries snapshot-catch-up-entries',
@@ -63,5 +63,5 @@ const FOREIGN: ReadonlyMap<string, ForeignFlag> = new Map<string, ForeignFlag>([
   ['proxy', { refused: 'always', reason: 'there is no proxy mode; connect clients to the members' }],
 ])
 
-/** Null if etcd has no such flag either. A flag that began as an experiment has both names. */
+/** Looks up an unimplemented etcd flag, with or without the `experimental-` prefix. Returns null if there is none of this name. */
 export const foreignFlag = (name: string): ForeignFlag | null => FOREIGN.get(name.replace(/^experimental-/, '')) ?? null

@@ -3,7 +3,7 @@ import { parseConfig } from './config.js'
 
 const MTLS = ['--cert-file=c', '--key-file=k', '--trusted-ca-file=ca', '--client-cert-auth']
 
-it('gives each URL its own scheme and scope', () => {
+it('gives each listen URL its own scheme and set of served protocols', () => {
   const flags = ['--listen-client-urls=unix:///run/b.sock,https://10.0.0.1:2379', '--listen-metrics-urls=http://localhost:2381']
   const config = parseConfig([...flags, ...MTLS], {})
   expect([config.listenClient, ...(config.moreClientListeners ?? [])]).toEqual([
@@ -14,7 +14,7 @@ it('gives each URL its own scheme and scope', () => {
   expect(config.advertiseClient).toBe('10.0.0.1:2379')
 })
 
-it('opens one socket for URLs that cover each other', () => {
+it('opens one socket for listen URLs with overlapping addresses', () => {
   const flags = [
     '--listen-client-urls=http://localhost:1,http://0.0.0.0:1,http://[::]:1',
     '--advertise-client-urls=http://a:1',
@@ -41,7 +41,7 @@ it('counts a peer secret as authentication', () => {
   expect(parseConfig(['--listen-peer-urls=http://10.0.0.1:2380', '--peer-secret-file=s'], {}).peerSecretFile).toBe('s')
 })
 
-it('opens a metrics listener without weakening the client listener', () => {
+it('opens a public metrics listener while the client listener still requires certificates', () => {
   const flags = ['--listen-client-urls=https://10.0.0.1:2379', ...MTLS.slice(0, 3), '--listen-metrics-urls=http://0.0.0.0:2381']
   const { clientTlsSetting, warnings } = parseConfig(flags, {})
   expect(clientTlsSetting?.demandCertificate).toBe(true)

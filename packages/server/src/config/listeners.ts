@@ -1,4 +1,3 @@
-/** The listen flags: which sockets a member opens, and whether each is safe to open. */
 import { formatAddress, isLocalListener, type Listener } from '@balsa/host'
 import type { ClientListener } from '../listener/client-port.js'
 import type { FlagName } from './flags.js'
@@ -20,7 +19,7 @@ interface ListenUrl extends Url {
   readonly alsoTls?: true
 }
 
-/** Throws CONFIG. */
+/** Reads and validates the listen flags and their TLS settings. Throws CONFIG. */
 export function readListeners(settings: Settings, dataDir: string): Listeners {
   const read = (flag: FlagName): readonly ListenUrl[] => withoutCovered(readUrls(settings, flag)).map((url) => ({ ...url, flag }))
   const peers = read('listen-peer-urls')
@@ -37,7 +36,7 @@ export function readListeners(settings: Settings, dataDir: string): Listeners {
   return { listenPeer, listenClient, morePeerListeners, moreClientListeners, clientTlsSetting, peerTlsSetting }
 }
 
-/** Drops URLs that another one serves already, such as localhost beside 127.0.0.1, or either beside 0.0.0.0. */
+/** Drops each URL whose address another URL already covers. For example, 0.0.0.0 covers 127.0.0.1, which covers localhost. */
 function withoutCovered(urls: readonly Url[]): readonly Url[] {
   const widestFirst = urls.toSorted((a, b) => Number(isWildcard(b.at.host)) - Number(isWildcard(a.at.host)))
   return urls.filter((url) => (widestFirst.find((other) => other.tls === url.tls && overlaps(other.at, url.at)) ?? url) === url)
@@ -92,7 +91,7 @@ function requireDistinct(urls: readonly ListenUrl[]): void {
   }
 }
 
-/** `advertiseClient` is the address that other members name in redirects. It is empty if there are only Unix sockets. */
+/** Reads the advertised client URLs. `advertiseClient` is the address used in redirects, and is empty if there are only Unix sockets. */
 export function readAdvertisedClient(settings: Settings): {
   readonly advertiseClient: string
   readonly advertiseClientUrls: readonly string[]

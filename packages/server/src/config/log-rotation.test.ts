@@ -3,7 +3,7 @@ import { parseConfig } from './config.js'
 
 const read = (json: string) => parseConfig(['--enable-log-rotation', `--log-rotation-config-json=${json}`], {}).logRotation
 
-it("reads etcd's keys and defaults", () => {
+it("reads etcd's log rotation keys and applies its defaults", () => {
   expect(read('{"MaxSize":1,"maxage":1,"compress":true}')).toEqual({
     maxBytes: 2 ** 20,
     maxAgeMs: 86_400_000,

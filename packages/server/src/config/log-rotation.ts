@@ -1,4 +1,3 @@
-/** etcd's flags for log rotation. */
 import type { Settings } from './settings.js'
 
 export interface LogRotation {
@@ -11,7 +10,6 @@ export interface LogRotation {
   readonly compress: boolean
 }
 
-/** Throws CONFIG. */
 export function readLogRotation(settings: Settings): { readonly logRotation?: LogRotation } {
   if (!settings.boolean('enable-log-rotation')) return {}
   const invalid = (expected: string): Error => settings.invalid('log-rotation-config-json', expected)

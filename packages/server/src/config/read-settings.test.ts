@@ -22,7 +22,7 @@ it.each(['enable-v2', 'unsafe-no-fsync', 'pre-vote', 'experimental-memory-mlock'
   },
 )
 
-it('refuses discovery only where ignoring it would split the cluster', () => {
+it('refuses discovery flags at bootstrap, where ignoring them would split the cluster, and only warns on a restart', () => {
   expect(() => parseConfig([], { ETCD_DISCOVERY_SRV: 'example.org' })).toThrow('ETCD_DISCOVERY_SRV is not supported')
   expect(parseConfig(['--discovery-srv=example.org'], {}, () => true).warnings).toHaveLength(1)
 })

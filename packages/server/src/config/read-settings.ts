@@ -1,4 +1,3 @@
-/** Collects the settings from the command line, the environment and the config file. */
 import { nearest } from '@balsa/raft'
 import { readConfigFile } from './config-file.js'
 import { environmentName, FLAG_NAMES, FLAGS, isFlagName } from './flags.js'
@@ -7,12 +6,12 @@ import { configError, quoted, type Setting, Settings } from './settings.js'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** These cause no warning, because one environment file often serves both balsad and balsactl. */
+/** balsad does not warn about these variables, because one environment file often serves both balsad and balsactl. */
 const VARIABLES_OF_BALSACTL = ['BALSA_ENDPOINTS', 'BALSA_USER', 'BALSA_PASSWORD']
 
 /**
- * Precedence: command line, BALSA_ variables, ETCD_ variables. A config file replaces etcd's flags and variables, as it does in etcd,
- * so that a deployment which has both gets the same data directory and listeners. Throws CONFIG.
+ * Reads all settings. The command line overrides BALSA_ variables, which override ETCD_ variables. As in etcd, a config file replaces
+ * etcd's flags and variables, so that a deployment with both gets the same data directory and listeners. Throws CONFIG.
  */
 export function readSettings(args: readonly string[], environment: Environment): Settings {
   const warnings: string[] = []
@@ -32,7 +31,7 @@ export function readSettings(args: readonly string[], environment: Environment):
   return new Settings([...readConfigFile(file, warnings), ...given.filter(applies)], warnings)
 }
 
-/** Refused rather than trimmed: an earlier start may have put data into a directory whose name ends in a carriage return. */
+/** Refuses a value with a line break instead of trimming it: an earlier start may have used a directory name that ends in one. */
 function requireCleanText({ name, text, source }: Setting): void {
   // Lists are trimmed item by item, so they may span lines.
   if (!isFlagName(name) || FLAGS[name].value.endsWith('...') || !/[\r\n]/.test(text)) return
@@ -45,15 +44,15 @@ function requireCleanText({ name, text, source }: Setting): void {
 function fromEnvironment(environment: Environment, prefix: 'ETCD_' | 'BALSA_', warnings: string[]): readonly Setting[] {
   const settings: Setting[] = []
   for (const [variable, text] of Object.entries(environment)) {
-    // A byte order mark in an environment file becomes part of the first name.
+    // Strip a byte order mark, which an environment file adds to its first variable name.
     const source = variable.replace(/^\ufeff/, '')
-    // etcd skips empty variables, and its sample files list them all.
+    // Skip empty ETCD_ variables, as etcd does: its sample files list every variable.
     if (text === undefined || !source.startsWith(prefix) || (text === '' && prefix === 'ETCD_')) continue
     const written = source.slice(prefix.length).toLowerCase().replaceAll('_', '-')
     const name = NEW_NAMES.get(written) ?? written
     if (name !== written) settings.unshift({ name, text, source })
     else if (isFlagName(name) || (prefix === 'ETCD_' && foreignFlag(name) !== null)) settings.push({ name, text, source })
-    // Kubernetes adds NAME_PORT and NAME_SERVICE variables for every Service.
+    // Do not warn about the NAME_PORT and NAME_SERVICE variables that Kubernetes adds for every Service.
     else if (!VARIABLES_OF_BALSACTL.includes(source) && !/_(?:PORT|SERVICE)(?:_|$)/.test(source)) {
       const meant = nearest(
         source,
@@ -61,7 +60,7 @@ function fromEnvironment(environment: Environment, prefix: 'ETCD_' | 'BALSA_', w
           environmentName(flag).replace('BALSA_', prefix),
         ),
       )
-      // Container images have ETCD_ variables of their own.
+      // Warn about an unknown ETCD_ variable only if it looks misspelt, because container images define their own.
       if (meant !== null || prefix === 'BALSA_')
         warnings.push(`environment variable ${source} is not known${meant === null ? '' : `: did you mean ${meant}?`}`)
     }
@@ -98,7 +97,7 @@ function takesNext(name: string, next: string | undefined): boolean {
   return true
 }
 
-/** Warns about every etcd flag that has no effect, and throws CONFIG for one that is unsafe to ignore. Values may be secret. */
+/** Warns about every etcd flag that has no effect, and throws CONFIG for one that is unsafe to ignore. Never prints the values. */
 export function checkForeignFlags(settings: Settings, isRestart: boolean): void {
   for (const { name, text, source } of settings.all) {
     const foreign = foreignFlag(name)

@@ -1,4 +1,3 @@
-/** Typed access to the settings from the command line, the environment and the config file. */
 import { BalsaError, invariant } from '@balsa/raft'
 import { parseDuration } from './duration.js'
 import { type FlagName, FLAGS } from './flags.js'
@@ -39,7 +38,7 @@ function parseNumber(text: string, unit: string): number | null {
   return unit === 'ms' || unit === 'duration' ? ms : null
 }
 
-/** The getters throw CONFIG with the flag, the value and what is expected. */
+/** The parsed settings. For an invalid value, the getters throw CONFIG with the flag, the value and what is expected. */
 export class Settings {
   /** Warnings about input that did not become a setting. */
   readonly readWarnings: readonly string[]
@@ -61,7 +60,7 @@ export class Settings {
     return this.#given.has(name)
   }
 
-  /** Null if the flag is neither given nor has a default. */
+  /** Returns the flag's value or its default, or null if it has neither. */
   text(name: FlagName): string | null {
     return this.#given.get(name)?.text ?? FLAGS[name].default ?? null
   }
@@ -76,7 +75,7 @@ export class Settings {
     return [...new Set(items.filter((item) => item !== ''))]
   }
 
-  /** Durations are returned in ms. */
+  /** Returns a numeric flag's value after checking its range. Durations are in ms. */
   integer(name: FlagName): number {
     const flag = FLAGS[name]
     invariant(flag.kind === 'integer', 'the flag is numeric', { name })
@@ -87,7 +86,7 @@ export class Settings {
     throw this.invalid(name, `an integer ${range} (${EXAMPLES[flag.value] ?? flag.value})`)
   }
 
-  /** Ignores case. `aliases` are other spellings, in lower case. An empty value means the default, as in etcd. */
+  /** Returns the matching choice, ignoring case. `aliases` are other lower-case spellings. An empty value means the default, as in etcd. */
   choice<const C extends string>(name: FlagName, choices: readonly C[], aliases: Readonly<Record<string, C>> = {}): C {
     const text = (this.path(name) ?? FLAGS[name].default ?? '').toLowerCase()
     const choice = Object.hasOwn(aliases, text) ? aliases[text] : choices.find((candidate) => candidate.toLowerCase() === text)
@@ -96,7 +95,7 @@ export class Settings {
   }
 
   boolean(name: FlagName): boolean {
-    // An unset shell variable in --client-cert-auth=$X must not turn the check off.
+    // Refuse an empty value, so that an unset shell variable in --client-cert-auth=$X does not turn the check off.
     if (this.text(name) === '') throw this.invalid(name, 'true or false')
     return this.choice(name, ['true', 'false'], { 1: 'true', t: 'true', 0: 'false', f: 'false' }) === 'true'
   }

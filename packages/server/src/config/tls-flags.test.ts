@@ -11,7 +11,7 @@ const PEER = [
 const REQUIRE_CERTIFICATE = ['--client-cert-auth', '--trusted-ca-file=c-ca.pem']
 
 describe('the TLS flags', () => {
-  it('configure client and peer TLS independently, and require peer certificates if a peer CA is set', () => {
+  it('configures client and peer TLS independently, and requires peer certificates if a peer CA is set', () => {
     const client = { files: { cert: 'c.pem', key: 'c.key', ca: null }, demandCertificate: false }
     const peer = { files: { cert: 'p.pem', key: 'p.key', ca: 'p-ca.pem' }, demandCertificate: true }
     expect(parseConfig([], {})).toMatchObject({ clientTlsSetting: null, peerTlsSetting: null })
@@ -23,7 +23,7 @@ describe('the TLS flags', () => {
     })
   })
 
-  it('warn where etcd differs: a CA without --client-cert-auth, and an advertised wildcard', () => {
+  it('warns about a CA without --client-cert-auth, and about an advertised wildcard address', () => {
     const warnings = (...flags: string[]) => parseConfig([...CLIENT, ...flags], {}).warnings
     expect(warnings('--trusted-ca-file=ca.pem')).toEqual([expect.stringMatching(/alone does not require client certificates/)])
     expect(warnings('--advertise-client-urls=https://0.0.0.0:2379')).toEqual([expect.stringMatching(/names no host/)])
@@ -32,7 +32,7 @@ describe('the TLS flags', () => {
     )
   })
 
-  it('allow a non-loopback listener if client certificates are required', () => {
+  it('allows a non-loopback listener if client certificates are required', () => {
     const everywhere = ['--listen-client-urls=https://0.0.0.0:2379', '--advertise-client-urls=https://db.example.org:2379']
     const config = parseConfig([...everywhere, ...CLIENT.slice(1), ...REQUIRE_CERTIFICATE], {})
     expect(config).toMatchObject({ insecure: false, advertiseClient: 'db.example.org:2379' })

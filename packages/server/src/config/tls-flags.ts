@@ -1,4 +1,3 @@
-/** The TLS flags of the client listeners and of the peer listeners. */
 import { join } from 'node:path'
 import { isLocalListener, type TlsFileNames, type TlsPolicy } from '@balsa/host'
 import { readCipherSuites } from './cipher-suites.js'
@@ -33,7 +32,7 @@ function flagsOf(side: Side) {
   } as const satisfies Record<string, FlagName>
 }
 
-/** Null means no TLS. Throws CONFIG for an incomplete setting: a check that the operator asked for is never dropped. */
+/** Reads the client or peer TLS setting, or null for no TLS. Throws CONFIG if it is incomplete, so no requested check is dropped. */
 export function readTlsSetting(
   settings: Settings,
   side: Side,
@@ -50,7 +49,7 @@ export function readTlsSetting(
   if (hasSecret && pair !== null) throw configError('--peer-secret-file cannot be combined with peer certificates', 'Remove one of them.')
   if (secure !== undefined && pair === null && !hasSecret)
     throw configError(`--${secure.flag} ${formatUrl(secure)} needs --${flags.cert} and --${flags.key}, or --${flags.auto}`)
-  // Peer certificates beside an http URL are the first step of a move to TLS.
+  // Client TLS needs an https URL. Peer certificates also apply with an http URL, which is the first step of a migration to TLS.
   if (pair === null || (secure === undefined && side === 'client')) return withoutTls(settings, side)
   if (given !== null && settings.boolean(flags.auto)) settings.warnings.push(`--${flags.auto} is ignored because --${flags.cert} is set`)
   for (const url of urls)
@@ -94,7 +93,7 @@ function withoutTls(settings: Settings, side: Side): null {
   const { cert, ca, outgoingCert, auto, demand } = flagsOf(side)
   const cause = `no ${side} listener uses certificates`
   const restriction = restrictionOf(settings, side)
-  // Release 0.1.0 starts with --peer-client-cert-auth and no TLS.
+  // Only warn about --peer-client-cert-auth, because release 0.1.0 accepts it without TLS.
   if (restriction !== undefined && restriction !== 'peer-client-cert-auth')
     throw configError(`--${restriction} cannot be enforced: ${cause}`, `Use https in --listen-${side}-urls, or remove the flag.`)
   const unused = [
@@ -113,7 +112,7 @@ function requiresCertificate(settings: Settings, side: Side, urls: readonly Url[
     return false
   }
   if (side === 'peer' || restriction !== undefined || settings.path('config-file') !== null) return true
-  // In etcd a CA alone requires certificates. Release 0.1.0 did not, so the flags that it accepted keep their meaning.
+  // As in etcd, a CA alone requires client certificates, except on loopback or with --insecure, where release 0.1.0 required none.
   if (!settings.boolean('insecure') && urls.some(({ at }) => !isLocalListener(at))) return true
   if (!settings.has(demand))
     settings.warnings.push(

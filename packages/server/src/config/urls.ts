@@ -1,4 +1,3 @@
-/** The URLs in listen and advertise flags. */
 import { formatAddress, type ListenAddress, parseAddress } from '@balsa/host'
 import { canonicalHost } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
@@ -7,11 +6,11 @@ import { configError, quoted, type Settings } from './settings.js'
 
 export interface Url {
   readonly at: ListenAddress
-  /** Null if the text has no scheme. */
+  /** Whether the scheme uses TLS, or null if the URL has no scheme. */
   readonly tls: boolean | null
 }
 
-/** Throws CONFIG. `anyPort` allows port 0. */
+/** Parses a listen or advertise URL. `anyPort` allows port 0. Throws CONFIG. */
 export function parseUrl(source: string, text: string, anyPort = false): Url {
   const [, scheme, rest = ''] = /^(https?|unixs?(?=:\/)):(?:\/\/)?(.*)$/i.exec(text) ?? []
   const tls = scheme === undefined ? null : /s$/i.test(scheme)
@@ -33,7 +32,7 @@ export function parseUrl(source: string, text: string, anyPort = false): Url {
 export const readUrls = (settings: Settings, flag: FlagName): readonly Url[] =>
   settings.list(flag).map((text) => parseUrl(`--${flag}`, text, true))
 
-/** `tlsByDefault` decides for a URL that was written without a scheme. */
+/** Formats a URL. `tlsByDefault` selects the scheme if the URL was written without one. */
 export const formatUrl = ({ at, tls }: Url, tlsByDefault = false): string =>
   `${at.path === undefined ? 'http' : 'unix'}${(tls ?? tlsByDefault) ? 's' : ''}://${at.path ?? formatAddress(at)}`
 

@@ -283,7 +283,7 @@ describe('bad input', () => {
     ['a request with id 0', [CLIENT_MAGIC, hello, frames(get(0))], '0 is not a request'],
     ['a magic with a wrong ending', [Buffer.from('BALSACxx')], 'framing version'],
     ['a frame larger than the limit', [CLIENT_MAGIC, hello, header(DEFAULT_CLIENT_LIMITS.maxFrameBytes + 1)], 'larger than the limit'],
-  ])('%s gets an error response, and the connection is closed', async (_, pieces, reason) => {
+  ])('responds to %s with an error and closes the connection', async (_, pieces, reason) => {
     const made = await client(await open())
     made.send(...pieces)
     await made.closed
@@ -293,7 +293,7 @@ describe('bad input', () => {
     expect(cut('malformed') + cut('version')).toBe(1)
   })
 
-  it('names both versions when there is none in common', async () => {
+  it('reports both protocol version ranges when they do not overlap', async () => {
     const made = await client(await open())
     made.send(CLIENT_MAGIC, frames({ type: 'hello', protocol: { min: 7, max: 9 } }))
     await made.closed
@@ -325,7 +325,7 @@ describe('bad input', () => {
     ['a TLS hello', Buffer.from('16030100a5010000a10303', 'hex')],
     ['a corrupt HTTP/2 preface', Buffer.from('PRI * HTTP/2.1\r\n\r\nSM\r\n\r\n')],
     ['the peers’ protocol', Buffer.from('BALSAP\0\u0001')],
-  ])('%s gets at most a 400, and the connection is closed', async (_, bytes) => {
+  ])('responds to %s with at most an HTTP 400 and closes the connection', async (_, bytes) => {
     const address = await open()
     const made = await RawClient.connect(address)
     clients.push(made)
@@ -417,9 +417,9 @@ describe('limits', () => {
     expect([silent.isClosed, late.isClosed]).toEqual([true, false])
   })
 
-  it('keeps serving clients without partial frames while that memory is exhausted', async () => {
+  it('keeps serving clients that send whole frames while the partial-frame memory is exhausted', async () => {
     const made = await client(await open({ maxPartialBytes: 100_000 }), 'balsa')
-    // Memory held by a connection that is being closed.
+    // Simulate memory held by a connection that is being closed.
     const other = { evict: () => undefined }
     native.partialFrames.hold(other, 100_001)
     made.send(frames(get(1)))
@@ -462,7 +462,7 @@ describe('limits', () => {
     ask()
     await until(() => metrics.requests.get({ type: 'get', outcome: 'ok' }) >= 4)
     const [before, resident] = [handler.seen, process.memoryUsage().arrayBuffers]
-    // The kernel may buffer tens of megabytes before the socket blocks.
+    // Keep sending requests, because the kernel may buffer tens of megabytes before the socket blocks.
     await until(() => {
       if (!made.isClosed) ask()
       clock.advance(20)
@@ -489,7 +489,7 @@ describe('limits', () => {
 })
 
 describe('HTTP on the same port', () => {
-  it('is recognized in one chunk or byte by byte, and keeps the connection alive', async () => {
+  it('recognizes HTTP sent in one chunk or byte by byte, and keeps the connection alive', async () => {
     const address = await open()
     const made = await RawClient.connect(address)
     clients.push(made)
@@ -501,7 +501,7 @@ describe('HTTP on the same port', () => {
     expect(port.connections('http')).toBe(1)
   })
 
-  it('and the Balsa protocol are served side by side', async () => {
+  it('serves HTTP and the native protocol on the same port', async () => {
     const address = await open()
     const made = await client(address, 'balsa')
     const response = await fetch(`http://${address}/metrics`)
@@ -514,7 +514,7 @@ describe('HTTP on the same port', () => {
 describe('a login', () => {
   const login = (id: number, password: string) => ({ type: 'login', id, user: 'ann', password, token: '' }) as const
 
-  it('sets the user for later requests, unless it fails', async () => {
+  it('runs later requests as the logged-in user, unless the login fails', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(login(1, 'wrong'), get(2)))
     await made.until(() => made.responses.length === 3)
@@ -527,7 +527,7 @@ describe('a login', () => {
     expect(Buffer.from((made.responses[4] as { record: { value: Uint8Array } }).record.value).toString()).toBe('for ann')
   })
 
-  it('is aborted when its connection closes', async () => {
+  it('aborts a login when its connection closes', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(login(1, 'slow'), get(2)))
     await made.until(() => made.responses.length === 2)
@@ -535,14 +535,14 @@ describe('a login', () => {
     while (!handler.gone) await new Promise((resolve) => setImmediate(resolve))
   })
 
-  it('is refused while another login is in flight on the connection', async () => {
+  it('refuses a login while another is in flight on the connection', async () => {
     const made = await client(await open(), 'balsa')
     made.send(frames(login(1, 'slow'), login(2, 'right')))
     await made.until(() => made.responses.length === 2)
     expect(made.responses[1]).toMatchObject({ id: 2, type: 'error', error: { code: 'OVERLOADED' } })
   })
 
-  it('is needed for full throughput: an unauthenticated client gets a few responses per time slice', async () => {
+  it('limits an unauthenticated client to a few responses per time slice', async () => {
     handler.hasUsers = true
     const made = await client(await open(), 'balsa')
     made.send(frames(...Array.from({ length: 100 }, (_, at) => get(at + 1))))
@@ -553,7 +553,7 @@ describe('a login', () => {
     await made.until(() => made.responses.length === 102)
   })
 
-  it('is needed before a large request is processed', async () => {
+  it('refuses a large request from a client that has not logged in', async () => {
     handler.hasUsers = true
     const made = await client(await open(), 'balsa')
     const command = encodeCommand({ type: 'put', stamp: null, key: Buffer.from('k'), value: new Uint8Array(10_000) })
@@ -562,7 +562,7 @@ describe('a login', () => {
     expect([made.responses[1], handler.seen]).toMatchObject([{ id: 7, type: 'error', error: { code: 'UNAUTHENTICATED' } }, 0])
   })
 
-  it('keeps its connection on a recheck, while unauthenticated ones finish their requests and close', async () => {
+  it('keeps logged-in connections when auth is enabled, and closes the others after their pending requests', async () => {
     const address = await open()
     const [known, unknown] = [await client(address, 'balsa'), await client(address, 'balsa')]
     known.send(frames(login(1, 'right')))
@@ -629,7 +629,7 @@ describe('listening', () => {
 })
 
 describe('stopping', () => {
-  it('refuses new requests and connections, and completes those in flight', async () => {
+  it('refuses new requests and connections while draining, and completes requests in flight', async () => {
     handler.held = true
     const address = await open()
     const made = await client(address, 'balsa')

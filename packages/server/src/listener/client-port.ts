@@ -20,17 +20,15 @@ import { restrictToProbes } from './http.js'
 import { createWebSocketServer, isWebSocketRequest } from './websocket.js'
 import { addressOf, remoteOf } from '../base/remote.js'
 
-/** The TLS settings of the client port. */
 export interface ClientTls {
   readonly source: TlsSource
-  /** Whether clients must present a certificate from a trusted CA. */
   readonly demandCertificate: boolean
 }
 
 export interface ClientListener extends Listener {
-  /** `http`: no gRPC or native protocol. `metrics`: health checks and metrics only. Default: everything. */
+  /** Restricts the listener: `http` excludes gRPC and the native protocol, and `metrics` allows only health checks and metrics. */
   readonly serves?: 'http' | 'metrics'
-  /** With `plain`: also accepts TLS on the same port. */
+  /** Whether a `plain` listener also accepts TLS on the same port. */
   readonly alsoTls?: boolean
 }
 
@@ -38,9 +36,7 @@ export interface ClientPortOptions {
   readonly listen: ClientListener
   /** More listeners, which share the limits of the first. */
   readonly alsoListen?: readonly ClientListener[] | undefined
-  /** Default: null, no TLS. */
   readonly tls?: ClientTls | null
-  /** Allows a non-loopback address without authentication. */
   readonly insecure: boolean
   /** Offer only HTTP/1.1 in the TLS handshake. */
   readonly http1Only?: boolean
@@ -65,7 +61,7 @@ const TLS_HANDSHAKE_RECORD = 0x16
 /** How long a closing connection may take to flush its last responses before it is destroyed. */
 const LINGER_MS = 1000
 const TLS_WARNING_INTERVAL_MS = 60_000
-/** Metrics listeners may exceed the connection limits by this much, so that a busy member still passes its liveness probe. */
+/** Metrics listeners may exceed the connection limits by this many connections, so that a busy member still passes its liveness probe. */
 const PROBE_CONNECTIONS = 8
 
 type Kind = 'new' | 'balsa' | 'grpc' | 'http'
@@ -116,7 +112,7 @@ export class ClientPort {
     this.#webSockets = createWebSocketServer(options.http)
     this.#servers = [options.listen, ...(options.alsoListen ?? [])].map((listener) => {
       const server = options.tls && listener.plain !== true ? this.#tlsServer(options.tls, listener) : this.#plainServer(listener)
-      // Runs before TLS, so that a connection above the limit costs no handshake.
+      // Check the limits before TLS starts, so that a refused connection costs no handshake.
       server.prependListener('connection', (socket: Socket) => this.#admit(socket, listener))
       return { listener, server }
     })
@@ -130,7 +126,7 @@ export class ClientPort {
 
   #tlsServer({ source, demandCertificate }: ClientTls, listener: ClientListener): Server {
     const { handshakeTimeoutMs } = this.limits
-    // A proxy offers both protocols, and can carry gRPC only if it gets h2.
+    // Prefer h2, because a proxy offers both protocols and can carry gRPC only over h2.
     const protocols = listener.serves === undefined && this.#options.http1Only !== true ? ['h2', 'http/1.1'] : ['http/1.1']
     const options = { demandCertificate, allowHalfOpen: true, handshakeTimeoutMs, protocols }
     const server = createTlsServer(source, options, (socket) => this.#accept(socket, listener))
@@ -150,7 +146,7 @@ export class ClientPort {
     this.#options.logger[level]({ remote, reason: 'tls', detail }, 'TLS handshake with a client failed (logged once a minute)')
   }
 
-  /** Throws CONFIG for an unauthenticated non-loopback address without `insecure`, or if listening fails. */
+  /** Opens all listeners. Throws CONFIG for an unauthenticated non-loopback address without `insecure`, or if listening fails. */
   async listen(): Promise<void> {
     const { insecure, tls } = this.#options
     for (const { listener, server } of this.#servers) {
@@ -232,7 +228,7 @@ export class ClientPort {
     socket.once('close', () => this.#untrack(socket, remote))
   }
 
-  /** Starts to serve a connection. With TLS, `socket` wraps the one that was admitted. */
+  /** Starts to serve a connection. With TLS, `socket` wraps the TCP socket that `#admit` counted. */
   #accept(socket: Socket, { serves }: ClientListener, secure?: Server): void {
     if (socket.destroyed) return
     if ('encrypted' in socket) this.#logErrors(socket)
@@ -243,7 +239,7 @@ export class ClientPort {
     this.#sniff(client, serves, secure)
   }
 
-  /** A socket error must not crash the process. The close event follows it. */
+  /** Logs socket errors, which would otherwise crash the process. The socket then emits its close event. */
   #logErrors(socket: Socket): void {
     const remote = addressOf(socket)
     socket.on('error', (error) => this.#options.logger.debug({ remote, error: error.message }, 'client connection failed'))

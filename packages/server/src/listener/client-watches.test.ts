@@ -95,7 +95,7 @@ afterEach(async () => {
 })
 
 describe('watches on the client port', () => {
-  it('report their start position, then events until they are cancelled', async () => {
+  it('sends a watch its start position, then events until it is cancelled', async () => {
     await open()
     put('a')
     client.send(watch(1), watch(2, { startRevision: 0 }), watch(3, { key: bytes('b'), rangeEnd: new Uint8Array(0) }))
@@ -116,7 +116,7 @@ describe('watches on the client port', () => {
     expect(machine.watches.size).toBe(2)
   })
 
-  it('pause when their credit is used up, and resume with more', async () => {
+  it('pauses a watch when its flow-control credit is used up, and resumes it with more credit', async () => {
     await open()
     for (let at = 0; at < 10; at++) put(`k${at}`, new Uint8Array(1000))
     client.send(watch(1, {}, 2500))
@@ -127,7 +127,7 @@ describe('watches on the client port', () => {
     expect(seen(1).slice(1)).toEqual(Array.from({ length: 10 }, (_, at) => `k${at}`))
   })
 
-  it('lose no events when a slow reader resumes', async () => {
+  it('loses no events when a slow reader resumes', async () => {
     await open({ pauseAboveBytes: 64 * 1024, maxQueuedBytes: 128 * 1024 })
     client.socket.pause()
     client.send(watch(1, {}, 0xffff_ffff))
@@ -141,7 +141,7 @@ describe('watches on the client port', () => {
     expect(seen(1).filter((one) => typeof one === 'string')).toEqual(Array.from({ length: 300 }, (_, at) => `k${at}`))
   })
 
-  it('report progress while their keys do not change', async () => {
+  it('reports progress to a watch whose keys do not change', async () => {
     await open()
     client.send(watch(1, { key: bytes('x'), rangeEnd: new Uint8Array(0) }))
     await client.until(() => seen(1).length === 1)
@@ -152,7 +152,7 @@ describe('watches on the client port', () => {
     expect(seen(1).at(-1)).toBe(3)
   })
 
-  it('fail on compacted history, a long time without a leader, shutdown and the watch limit', async () => {
+  it('fails watches on compacted history, a long time without a leader, shutdown and the watch limit', async () => {
     await open({ maxWatchesPerConnection: 2 })
     put('a')
     put('b')
@@ -190,7 +190,7 @@ describe('watches on the client port', () => {
     await draining
   })
 
-  it('are refused by a member that holds no data', async () => {
+  it('refuses watches on a member that holds no data', async () => {
     holdsData = false
     await open()
     client.send(watch(1), watch(2, { startRevision: 0 }))
@@ -198,7 +198,7 @@ describe('watches on the client port', () => {
     expect([error(1), error(2), machine.watches.size]).toEqual(['UNAVAILABLE', 'UNAVAILABLE', 0])
   })
 
-  it('are closed with their connection', async () => {
+  it("closes a connection's watches when it disconnects", async () => {
     await open()
     client.send(watch(1))
     await client.until(() => seen(1).length === 1)

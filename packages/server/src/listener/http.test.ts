@@ -136,14 +136,14 @@ it('ignores an h2c upgrade offer, and keeps serving the connection over HTTP/1.1
 describe('an Expect header', () => {
   beforeEach(() => open(undefined, { handle: (_path, _query, request, response) => request.pipe(response) === response }))
 
-  it('closes the connection if its value is unknown, because Node would send thousands of responses at once', async () => {
+  it('closes a connection with an unknown Expect header, because Node would send thousands of responses at once', async () => {
     const client = await RawClient.connect(address)
     client.send('GET / HTTP/1.1\r\nHost: x\r\nExpect: wonders\r\n\r\n'.repeat(3))
     await client.until(() => client.isClosed || client.text !== '')
     expect(client.text).toBe('')
   })
 
-  it('gets 100 Continue, which curl waits for before a large body', async () => {
+  it('responds to Expect: 100-continue, which curl waits for before a large body', async () => {
     const client = await RawClient.connect(address)
     client.send('POST / HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 8\r\n\r\n')
     await client.until(() => client.text === 'HTTP/1.1 100 Continue\r\n\r\n')
@@ -160,7 +160,7 @@ describe('slow requests', () => {
     ['headers that never end', 'GET /healthz HTTP/1.1\r\nHost: x\r\nA: b'],
     ['a body that never comes', 'POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nx'],
     ['an idle connection after a response', 'GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n'],
-  ])('%s is ended by a timeout', async (_, request) => {
+  ])('times out on %s', async (_, request) => {
     const client = await RawClient.connect(address)
     client.send(request)
     await client.closed
@@ -177,7 +177,7 @@ describe('the console', () => {
   }
   const BROWSER = 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8'
 
-  it('is served at /console, and at / to browsers, while other clients get a list of pages at /', async () => {
+  it('serves the console at /console, and at / to browsers, while other clients get a list of pages at /', async () => {
     const shown = await page('/console', '*/*')
     expect([shown.code, shown.headers.get('content-type')]).toEqual([200, 'text/html; charset=utf-8'])
     expect(shown.text).toMatch(/^<!doctype html>/)
@@ -192,7 +192,7 @@ describe('the console', () => {
     expect(metrics.httpRequests.get({ path: '/console' })).toBe(5)
   })
 
-  it('forbids framing and sniffing, and allows only its own script and style', async () => {
+  it('forbids framing and sniffing of the console, and allows only its own script and style', async () => {
     const { headers, text } = await page('/console', BROWSER)
     const policy = headers.get('content-security-policy') ?? ''
     expect(policy).toMatch(/^default-src 'none'; /)
@@ -233,7 +233,7 @@ describe('a response in progress', () => {
   }
   beforeEach(() => open(SHORT, echo))
 
-  it('may stream for longer than the request timeout', async () => {
+  it('lets a response stream for longer than the request timeout', async () => {
     const stream = await RawClient.connect(address)
     stream.send('POST /stream HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\none\r\n')
     await stream.until(() => stream.text.includes('one'))
@@ -246,7 +246,7 @@ describe('a response in progress', () => {
     await stream.closed
   })
 
-  it('is disconnected if its client does not read', async () => {
+  it('disconnects a client that does not read its response', async () => {
     const slow = await RawClient.connect(address, { reads: false })
     slow.send('POST /long HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n')
     await expect.poll(() => cut).toBe(true)
@@ -262,7 +262,7 @@ describe('pipelined requests', () => {
     return open(undefined, { handle: (path, _query, _request, response) => path === '/wait' && asked.push(response) > 0 })
   })
 
-  it('are served one at a time, without blocking other connections', async () => {
+  it('serves pipelined requests one at a time, without blocking other connections', async () => {
     const client = await RawClient.connect(address)
     client.send(REQUEST.repeat(3))
     for (const answered of [0, 1, 2]) {
@@ -275,7 +275,7 @@ describe('pipelined requests', () => {
     client.socket.destroy()
   })
 
-  it('close their connection if too many are queued', async () => {
+  it('closes a connection that pipelines too many requests', async () => {
     const client = await RawClient.connect(address)
     client.send(REQUEST.repeat(200))
     await client.closed
@@ -294,7 +294,7 @@ describe('requests from many connections in one event-loop iteration', () => {
     return open(undefined, { handle: (path) => asked.push(path) > 0 })
   })
 
-  /** Uses a fake connection, because with real sockets the kernel decides what arrives in the same iteration. */
+  /** Sends a request on a fake connection, because with real sockets the kernel decides what arrives in one event-loop iteration. */
   function arrive(path: string): Duplex {
     const connection = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() })
     server.emit('connection', connection)
@@ -313,7 +313,7 @@ describe('requests from many connections in one event-loop iteration', () => {
     return turns.filter(({ length }) => length > 0)
   }
 
-  it('are started until the time slice is used up, and the rest are deferred', async () => {
+  it('starts requests until the time slice is used up, and defers the rest', async () => {
     costMs = 15
     for (const path of ['/a', '/b', '/c', '/d']) arrive(path)
     expect(await turnsUntil('/d')).toEqual([
@@ -325,7 +325,7 @@ describe('requests from many connections in one event-loop iteration', () => {
   it.each([
     ['without a host', 'GET / HTTP/1.1\r\n\r\n'],
     ['with a host', 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'],
-  ])('are not answered by Node itself when thousands are pipelined: %s', async (_, request) => {
+  ])('keeps Node from answering thousands of pipelined requests %s', async (_, request) => {
     const answers = vi.spyOn(ServerResponse.prototype, 'writeHead')
     onTestFinished(() => answers.mockRestore())
     const connection = arrive('/first')
@@ -334,7 +334,7 @@ describe('requests from many connections in one event-loop iteration', () => {
     expect(answers.mock.calls.length).toBeLessThan(2)
   })
 
-  it('are skipped if their client disconnects while they are queued', async () => {
+  it('skips a queued request whose client has disconnected', async () => {
     costMs = 25
     const [, gone] = ['/a', '/gone', '/c'].map(arrive)
     await turnsUntil('/a')

@@ -21,7 +21,7 @@ export interface HttpSource {
   /** The /status document. It must contain no secrets. */
   status(): object
   metricsText(): string
-  /** Host names that requests without TLS may use, against DNS rebinding. None, or `*`, allows all. */
+  /** The host names that requests without TLS may use, to prevent DNS rebinding. An empty list or `*` allows all. */
   readonly allowedHosts?: readonly string[] | undefined
   /** The status of all members, for the console. It must contain no secrets. */
   cluster(): Promise<object>
@@ -73,7 +73,7 @@ const json = (code: number, body: object): Page => ({ code, type: 'application/j
 const PROBE_PATH = /^\/(?:metrics|healthz?|(?:livez|readyz)(?:\/\w+)?)$/
 const probesOnly = new WeakSet<Socket>()
 
-/** This connection gets only health checks and metrics. */
+/** Restricts a connection to health checks and metrics. */
 export const restrictToProbes = (socket: Socket): void => void probesOnly.add(socket)
 
 function isAllowedHost({ socket, headers }: IncomingMessage, { allowedHosts = [] }: HttpSource): boolean {
@@ -86,8 +86,8 @@ function isAllowedHost({ socket, headers }: IncomingMessage, { allowedHosts = []
 }
 
 /**
- * Health, readiness, metrics, status and the console. It never listens: connections are handed to it with `emit('connection')`. Close it
- * with `closeAllConnections()` and `close()`.
+ * Creates the server for health, readiness, metrics, status and the console. It never listens: pass it connections with
+ * `emit('connection')`. Close it with `closeAllConnections()` and `close()`.
  */
 export function createHttpServer(
   source: HttpSource,
@@ -104,7 +104,7 @@ export function createHttpServer(
       connectionsCheckingInterval: limits.checkIntervalMs,
       maxHeaderSize: MAX_HEADER_BYTES,
       insecureHTTPParser: false,
-      // Checked below instead, because Node would refuse thousands of pipelined requests at once, as with `maxRequestsPerSocket`.
+      // The handler below checks the Host header instead, because Node would respond to thousands of pipelined requests at once.
       requireHostHeader: false,
       joinDuplicateHeaders: false,
     },
@@ -122,9 +122,9 @@ export function createHttpServer(
   enforceTimeouts(server, answers)
   // There is no 'upgrade' listener, so a client that offers h2c, as Java's does, gets an HTTP/1.1 response.
   server.on('connect', (_request, socket) => socket.destroy())
-  // Without this listener, Node would respond to thousands of pipelined requests at once.
+  // Close the connection on an unknown Expect header. By default Node would respond to thousands of pipelined requests at once.
   server.on('checkExpectation', ({ socket }: IncomingMessage) => socket.destroy())
-  // Node enforces the timeouts above only after the 'listening' event.
+  // Emit 'listening' by hand, because Node enforces the timeouts above only after this event.
   server.emit('listening')
   return server
 }
@@ -180,7 +180,7 @@ function enforceTimeouts(server: Server, answers: Answers): void {
     if (socket.writable && !isAnswering(socket)) socket.write(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`)
     socket.destroy()
   })
-  // The connection is idle. Keep it if its response is still being computed, for example while it waits for a lock.
+  // Close an idle connection unless its response is still being computed, for example while it waits for a lock.
   server.on('timeout', (socket: Socket) => {
     const isWaiting = answers.get(socket)?.writableEnded === false
     if (!isWaiting || socket.writableLength > 0) socket.destroy()
@@ -206,7 +206,7 @@ function answer(
   void page.catch(failed).then((answered) => send(request, response, answered))
 }
 
-/** Storage that has failed throws on every access. That must not end the process, which may be about to repair it. */
+/** Renders a page, or a 503 if rendering throws. Failed storage throws on every access, and the process must survive to repair it. */
 function orUnavailable(render: () => Page): Page {
   try {
     return render()
@@ -263,7 +263,7 @@ function pageOf(request: IncomingMessage, asked: string, query: string, source: 
       const code = fatal === null ? 200 : 503
       const alarm = source.alarm?.() ?? null
       if (wantsJson) return json(code, { healthy: fatal === null, reason: fatal ?? 'alive', ...(alarm === null ? {} : { alarm }) })
-      // An alarm keeps status 200, because a restart by the supervisor would not fix it.
+      // Respond with 200 even during an alarm, because a restart by the supervisor would not fix it.
       const alive = alarm === null ? 'ok' : `ok, but: ${alarm}`
       return text(code, fatal === null ? alive : `fatal: ${fatal}`)
     }

@@ -1,25 +1,25 @@
 /**
- * The JSON gateway over a WebSocket, as etcd has it: each message is a request, and each line of the response a message. The call is
- * relayed to the HTTP server in memory, which checks origin, host and token as for any other request.
+ * The JSON gateway over a WebSocket, as in etcd. Each incoming message is a request, and each response line is sent as a message. The call
+ * is relayed in memory to the HTTP server, which checks origin, host and token as for any other request.
  */
 import { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { duplexPair } from 'node:stream'
 import type { WebSocket, WebSocketServer } from 'ws'
 
-/** Partial messages do not count towards the gateway's memory limit, so they must be small. */
+/** The size limit for an incoming message. It is small because partial messages do not count towards the gateway's memory limit. */
 const MAX_MESSAGE_BYTES = 48 * 1024
 const TAKES_MANY_REQUESTS = /\/(?:watch|lease\/keepalive)(?:\?|$)/
 const INTERNAL_ERROR = 1011
 
-/** Node.js hands over either all upgrades or none, and a client that offers h2c must get a plain response. So the first bytes decide. */
+/** Detects a WebSocket request from its first bytes. An 'upgrade' listener would also capture h2c offers, which need a plain response. */
 export function isWebSocketRequest(head: Buffer): boolean {
   const text = head.toString('latin1', 0, 16 * 1024)
   const end = text.indexOf('\r\n\r\n')
   return end > 0 && text.startsWith('GET /v3') && /^upgrade: *websocket$/im.test(text.slice(0, end))
 }
 
-/** Never listens: give it connections with `emit('connection')`. */
+/** Creates the WebSocket server. It never listens: pass it connections with `emit('connection')`. */
 export function createWebSocketServer(http: Server): Server {
   let loaded: Promise<WebSocketServer> | undefined
   const server = createServer((_request, response) => response.writeHead(400, { Connection: 'close' }).end())
@@ -52,7 +52,7 @@ function relay(client: WebSocket, { url = '', headers, socket }: IncomingMessage
     .on('error', fail)
     .on('drain', () => client.resume())
     .flushHeaders()
-  // Pongs must not pile up for a client that does not read.
+  // Send a pong only if nothing is queued, so that pongs do not pile up for a client that does not read.
   client.on('ping', (data) => client.bufferedAmount === 0 && client.pong(data))
   client.on('message', (message: Buffer) => {
     if (call.writableEnded) return
@@ -61,7 +61,7 @@ function relay(client: WebSocket, { url = '', headers, socket }: IncomingMessage
   })
 }
 
-/** A long line leaves as fragments of one message, at the pace of the client. */
+/** Sends each response line as one WebSocket message, with backpressure. A long line is sent in fragments. */
 async function sendLines(response: IncomingMessage, client: WebSocket): Promise<void> {
   let isInLine = false
   const send = (text: string, fin: boolean): Promise<void> => {

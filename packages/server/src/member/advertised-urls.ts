@@ -12,11 +12,11 @@ const ATTEMPTS = 20
 const RETRY_MS = 500
 const isTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every((item) => typeof item === 'string')
 
-/** A program may add certificates to options that it parsed from flags without TLS. */
+/** Changes http URLs to https if all listeners use TLS. A program may add certificates to options parsed from flags without TLS. */
 const withScheme = (hasTls: boolean, listeners: readonly Listener[], urls: readonly string[] = []): readonly string[] =>
   hasTls && listeners.every(({ plain }) => plain !== true) ? urls.map((url) => url.replace(/^http:/, 'https:')) : urls
 
-/** Returns a look-up by member id. It has nothing for 0.1.0 members and for those that this process has not met. */
+/** Exchanges URL lists with peers, and returns a lookup by member ID. It lacks 0.1.0 members and peers that have not yet connected. */
 export function exchangeUrls(
   replica: Pick<Replica, 'id' | 'on' | 'callPeer' | 'handlePeerCalls'>,
   connected: ReadonlySet<MemberId>,
@@ -33,7 +33,7 @@ export function exchangeUrls(
     const { peer, client } = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>
     if (isTexts(peer) && isTexts(client)) known.set(id, { peer, client })
   }
-  // A peer counts as up once one direction is connected, so the first calls may be lost.
+  // Retry the call, because a peer counts as up once one direction is connected, so the first calls may be lost.
   const exchange = (id: MemberId, attemptsLeft = ATTEMPTS): void => {
     replica
       .callPeer(id, METHOD, encoded, { timeoutMs: RETRY_MS })

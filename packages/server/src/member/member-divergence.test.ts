@@ -7,7 +7,7 @@ import { eventually, MemberCluster } from './member-cluster.test-support.js'
 
 const bytes = (text: string) => new TextEncoder().encode(text)
 
-/** Stores one value differently from all others, as broken memory would. */
+/** A state machine that can be made to corrupt one value, as faulty memory would. */
 class BreakableMachine extends KvStateMachine {
   broken = false
   verifications = 0
@@ -59,7 +59,7 @@ async function ownerAt({ store }: Pick<Member, 'store'>): Promise<string> {
 
 const owners = () => Promise.all(cluster.members.map((member) => ownerAt(member).catch(() => null)))
 
-it.each(['leader', 'follower'] as const)('a %s that the majority contradicts stops serving and fetches the state', async (role) => {
+it.each(['leader', 'follower'] as const)('a %s that diverges from the majority stops serving and fetches the state', async (role) => {
   await start(3)
   const bad = cluster[role]()
   const { replica, service } = bad
@@ -75,7 +75,7 @@ it.each(['leader', 'follower'] as const)('a %s that the majority contradicts sto
   await eventually(() => cluster.members.every(({ divergence }) => divergence === null))
 })
 
-it('without a majority, both members report the divergence and verify their data, and the corrupt one repairs itself', async () => {
+it('two diverged members both report it and verify their data, and the corrupt one repairs itself', async () => {
   await start(2)
   const [good, bad] = [cluster.leader(), cluster.follower()]
   let findDamage = (): void => undefined
@@ -90,7 +90,7 @@ it('without a majority, both members report the divergence and verify their data
   await eventually(async () => (await owners()).every((owner) => owner === 'first'))
 })
 
-it('members agree again after an unnoticed rollback has split their history', async () => {
+it("members converge again after one member's data directory was silently rolled back", async () => {
   await start(3, false)
   const stop = () => Promise.all(cluster.members.map((member) => member.replica.close().then(() => member.close())))
   const { dataDir } = memberAt(2)

@@ -7,7 +7,7 @@ import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
 import { eventually, MemberCluster } from './member-cluster.test-support.js'
 import type { Member } from './member.js'
 
-/** No spurious election on a busy machine. */
+/** Long timeouts, which prevent spurious elections on a busy machine. */
 const STEADY = { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 }
 const key = keyFromString('k')
 const put: WriteCommand = { type: 'put', stamp: null, key, value: keyFromString('v') }
@@ -45,7 +45,7 @@ describe('forwarding between real members', () => {
   const post = async ({ clientAddress }: Member, path: string, body: object): Promise<unknown> =>
     (await fetch(`http://${clientAddress}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })).json()
 
-  it('needs no client port of another member for writes, admin calls or the cluster view', async () => {
+  it("forwards writes, admin calls and console queries without using another member's client port", async () => {
     const [closed] = await freePorts(1)
     cluster = await MemberCluster.start(3, { ...STEADY, advertiseClient: `127.0.0.1:${closed}` })
     await cluster.ready()
@@ -59,7 +59,7 @@ describe('forwarding between real members', () => {
       const view: unknown = await (await fetch(`http://${member.clientAddress}/console/cluster`)).json()
       expect(view).toMatchObject({ members: [{ error: null }, { error: null }, { error: null }] })
     }
-    // The leader disconnects a member when it removes it, but the member still owes its client a response.
+    // A member that removes itself must still respond to its client, although the leader disconnects it.
     for (const [leaving, left] of [
       [cluster.follower(), 2],
       [cluster.leader(), 1],
@@ -84,7 +84,7 @@ describe('forwarding between real members', () => {
     expect(rounds(), 'a linearizable read is counted').toBeGreaterThan(before)
   })
 
-  it('at cluster version 1, gives up on a silent former leader once there is a new one', async () => {
+  it('at cluster version 1, abandons a write forwarded to an unresponsive leader once a new leader is elected', async () => {
     // Each member is reached through its own proxy, which can drop traffic without closing the connection.
     const silent = new Set<number>()
     const lines: Server[] = []

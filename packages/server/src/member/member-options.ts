@@ -34,22 +34,22 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly peerPreviousSecret?: string | Uint8Array | undefined
   /** The format of the backups that the client port serves. Default `balsa`. */
   readonly snapshotFormat?: 'balsa' | 'etcd'
-  /** Lets `name` replace the name in the data directory, if the member is alone or still has its peer address. Default false. */
+  /** Lets `name` replace the stored name, if this is the only member or its peer address is unchanged. Default false. */
   readonly allowRename?: boolean
   /** The cluster's id, the same on every member. */
   readonly clusterId: number
   /** This member's id. */
   readonly memberId: MemberId
   /**
-   * The initial members, including this one; empty for a member that joins a cluster. An existing data directory has its own
-   * membership, and these addresses are then only additional ones to try.
+   * The initial members, including this one. Empty for a member that joins a cluster. If the data directory already has a membership, that
+   * membership is used, and these addresses are only tried in addition.
    */
   readonly members: readonly ConfiguredMember[]
   /** The advertised peer `host:port`. Default: this member's entry in `members`, or the listen address. */
   readonly advertisePeer?: string
   /** Which ports to open; the other listen address is ignored. Only a cluster of one works without a peer port. Default 'all'. */
   readonly ports?: 'all' | 'peer' | 'client' | 'none'
-  /** Polls instead of sleeping while a single read waits for peers. Default true. */
+  /** Whether to poll the network instead of sleeping while a single read waits for peers. Default true. */
   readonly busyPolling?: boolean
   /** Where to listen for the other members. */
   readonly listenPeer: Listener
@@ -96,7 +96,7 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly automaticTransfer?: boolean
   /** Log size that triggers a snapshot; -1 = never. */
   readonly maxLogBytes?: number
-  /** Rate limit of all state transfers together, per second. Default 120 MiB. */
+  /** The rate limit for all snapshot transfers together, in bytes per second. Default 120 MiB. */
   readonly snapshotBytesPerSecond?: number
   /** The storage quota. Above it, all members refuse writes that add data with NO_SPACE. Default: no limit. */
   readonly quotaBackendBytes?: number
@@ -114,7 +114,7 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly logger?: Logger
   /** How often the state is compared with that of the other members. Default 5000. */
   readonly divergenceCheckMs?: number
-  /** For fault injection in tests; must not be shared. Default: a new instance. */
+  /** The state machine to use, for fault injection in tests. Members must not share one. Default: a new instance. */
   readonly stateMachine?: KvStateMachine
   /** The file system for the log and the tables. Default: that of the operating system. */
   readonly fileSystem?: FileSystem
@@ -140,7 +140,6 @@ const DEFAULTS = {
   divergenceCheckMs: 5000,
 } as const satisfies Partial<MemberOptions>
 
-/** `MemberOptions` with the defaults filled in. */
 export type MemberSettings = MemberOptions & Required<Pick<MemberOptions, keyof typeof DEFAULTS>>
 
 export const hasPeerPort = ({ ports }: MemberSettings): boolean => ports === 'all' || ports === 'peer'
@@ -148,12 +147,12 @@ export const hasClientPort = ({ ports }: MemberSettings): boolean => ports === '
 
 export const withDefaults = (options: MemberOptions): MemberSettings => ({ ...DEFAULTS, ...options })
 
-/** Where peers are told to dial this member. */
+/** Returns the address at which peers dial this member. */
 export function advertisedPeerAddress({ advertisePeer, members, memberId, listenPeer }: MemberOptions): string {
   return advertisePeer ?? members.find(({ id }) => id === memberId)?.address ?? (listenPeer.port === 0 ? '' : formatAddress(listenPeer))
 }
 
-/** The client address that peers are told. It is empty for port 0, which is not yet bound when peers connect, so they request it later. */
+/** Returns the client address that is sent to peers. For port 0, which is bound later, it is empty, and peers request it afterwards. */
 export function advertisedClientAddress({ advertiseClient, listenClient }: MemberOptions): string {
   return advertiseClient ?? (listenClient.port === 0 ? '' : formatAddress(listenClient))
 }

@@ -39,11 +39,11 @@ import { type StartOptions, withProbes } from './slow-start.js'
 
 /** What `openStore` and `balsad` pass to `Member.start` besides their public options. */
 export type EmbeddingOptions = Pick<MemberPorts, 'growth' | 'discovery'> & {
-  /** The lock on `dataDir`, if the caller has taken it. The member releases it when it closes; the caller does if the start fails. */
+  /** The lock on `dataDir`, if the caller already holds it. The member releases it on close. If the start fails, the caller must. */
   readonly heldLock?: DataDirectory
 }
 
-/** What lasts as long as the member, even when its parts are reopened after corruption. */
+/** The objects that live as long as the member, even when its `Parts` are reopened after corruption. */
 interface MemberHost {
   readonly options: MemberSettings
   readonly clock: Clock
@@ -74,7 +74,7 @@ export interface StartedMember {
   readonly lock: DataDirectory
 }
 
-/** Connects the transport, which the lifecycle asks for, with the parts that are being opened. */
+/** The metrics and transport of the `Parts` being opened. The lifecycle creates the transport separately, so both are shared here. */
 interface Newest {
   metrics?: MemberMetrics
   transport?: TcpTransport
@@ -100,7 +100,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
     return {
       ...host,
       fileSystem,
-      // The paths of another file system need not be those of real files.
+      // Use `holdFile` only with the default file system, because a custom one may not use real files.
       holdFile: options.fileSystem === undefined ? holdFile : undefined,
       kind: 'store',
       isStoreCommand,
@@ -159,7 +159,7 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
       'the heap limit is below 256 MB, which large commands can exhaust; set --max-old-space-size=256 or more in NODE_OPTIONS',
     )
   const settings = { clock, crc32, maxClusterVersion, maxReadHeapBytes: heapBytes / 4 }
-  // Open the tables before the log, because this step refuses the state of a newer release.
+  // Open the tables before the log, so that a state written by a newer release is refused first.
   const tables = options.stateMachine === undefined ? { backend: await openMemberTables(host, context, metrics) } : undefined
   const machine = options.stateMachine ?? new KvStateMachine({ ...settings, ...tables })
   const hooks: ReplicaHooks = { service: null }

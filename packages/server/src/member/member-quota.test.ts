@@ -50,7 +50,7 @@ it('enforces the quota on every member across a leader change, until keys are de
   const before = cluster.leader()
   await before.replica.transferLeadership()
   await eventually(() => cluster.members.some((member) => member !== before && member.status().role === 'leader'))
-  // No delay is needed: the alarm is replicated, and the new leader knows its own size.
+  // Writes are refused at once: the alarm is replicated, and the new leader knows its own data size.
   for (const member of cluster.members) expect(refusalOf(await put(member, 'again'))).toBe('NO_SPACE')
   expect(cluster.leader().status().keys).toBe(taken)
   await deleteAndCompact()

@@ -6,29 +6,26 @@ import type { MemberSettings } from './member-options.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { meteredStateMachine } from '../base/metrics/metered-ports.js'
 
-/** The most that a command adds to the size of its keys and values. */
+/** An upper bound on a command's encoded size beyond its keys and values. */
 const COMMAND_OVERHEAD_BYTES = 1024
 /** The most entries applied in one batch, at about 20 µs each. A slow batch yields to the event loop earlier. */
 const MAX_APPLY_ENTRIES = 256
 
-/**
- * The group commit delay, at the smallest value that a timer supports. Most batches fill sooner, and waits that gain nothing are tried
- * rarely.
- */
+/** The group commit delay, set to the timer's minimum. Most batches fill sooner, and a wait that gains nothing is rarely tried again. */
 const GROUP_COMMIT_MS = 1
 /**
- * How long appends to a follower outside the quorum may be delayed. With one sequential writer, one member in three then idles three
- * quarters of the time. A read or watch on that member makes it catch up at once.
+ * How long appends may be delayed to a follower that the quorum does not need. With three members and one sequential writer, that follower
+ * then idles three quarters of the time. A read or watch on it makes it catch up at once.
  */
 const SPARE_DELAY_MS = 20
-/** How long the leader retains log entries for an unreachable follower. This outlasts a restart, and is small beside a full snapshot. */
+/** How long the leader retains log entries for an unreachable follower. That covers a restart, and costs less than a full snapshot. */
 export const ABSENCE_MS = 10_000
-/** A chunk of this size takes less than a millisecond of the event loop. */
+/** The snapshot chunk size. Handling one chunk takes less than a millisecond of the event loop. */
 const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
 /** The snapshot bytes in flight: enough that the round-trip time does not limit a transfer of gigabytes. */
 const SNAPSHOT_WINDOW_BYTES = 16 * 1024 * 1024
 
-/** The replica calls back into the service, which can only be created after it. */
+/** A late-bound reference for the replica's callbacks into the service, which can only be created after the replica. */
 export interface ReplicaHooks {
   service: Pick<MemberService, 'firstCommand'> | null
 }
@@ -60,7 +57,7 @@ export function replicaOptions(
       maxApplyEntries: MAX_APPLY_ENTRIES,
       snapshotBytesPerSecond: options.snapshotBytesPerSecond,
     },
-    // Without a network all callers share the event loop, so their writes arrive together anyway.
+    // Skip the group commit delay without a network: all callers share the event loop, so their writes arrive together anyway.
     gatherMs: options.ports === 'none' ? 0 : GROUP_COMMIT_MS,
     busyPolling: options.busyPolling ?? true,
     ...(options.automaticTransfer ? {} : { slowness: null }),

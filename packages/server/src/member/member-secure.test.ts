@@ -47,7 +47,7 @@ function ask(member: Member, path: string, body: string | null, tls: TlsOptions 
 const cuts = (member: Member): number => member.metrics.connectionsCut.get({ reason: 'tls' })
 
 describe('with a certificate', () => {
-  it('serves the gateway and the native protocol, even through a follower', async () => {
+  it('serves the gateway and the native protocol over TLS, even through a follower', async () => {
     const follower = cluster.follower()
     expect(JSON.parse(await ask(follower, '/v3/kv/put', '{"key":"YQ==","value":"MQ=="}'))).toMatchObject({ header: { revision: '2' } })
     expect(await ask(follower, '/health', null)).toContain('"true"')
@@ -89,14 +89,14 @@ describe('an unauthenticated client', () => {
   it.each([
     ['without a certificate', { ca: pem('ca.pem') }],
     ['with a self-signed certificate', { ...credentials('stranger') }],
-  ])('is refused and counted %s', async (_who, tls) => {
+  ])('refuses and counts a client %s', async (_who, tls) => {
     const member = cluster.leader()
     const before = cuts(member)
     await expect(ask(member, '/health', null, tls)).rejects.toThrow()
     await eventually(() => cuts(member) > before)
   })
 
-  it('is logged, with a rate limit', async () => {
+  it('logs failed TLS handshakes, with a rate limit', async () => {
     for (let at = 0; at < 2; at++) await expect(ask(cluster.leader(), '/health', null, { ca: pem('ca.pem') })).rejects.toThrow()
     await eventually(() => cuts(cluster.leader()) > 1)
     const reported = logged.filter((line) => 'message' in line && String(line.message).startsWith('TLS handshake'))
@@ -104,7 +104,7 @@ describe('an unauthenticated client', () => {
     expect(reported.length).toBeLessThanOrEqual(cluster.members.length)
   })
 
-  it('is refused and counted if it sends plain text or nothing', async () => {
+  it('refuses and counts a client that sends plain text or nothing', async () => {
     const member = cluster.leader()
     const [host = '', port = ''] = member.clientAddress.split(':')
     for (const words of ['GET /health HTTP/1.1\r\n\r\n', '']) {

@@ -18,7 +18,7 @@ afterAll(() => cluster.close())
 
 const leading = (): Member | undefined => cluster.members.find((member) => member.replica.status().role === 'leader')
 
-/** Retries each batch, because a busy machine occasionally changes the leader. */
+/** Writes the keys in batches. Retries each batch, because a busy machine occasionally changes the leader. */
 async function write(from: number, to: number): Promise<void> {
   const put = (at: number): Uint8Array =>
     encodeCommand({ type: 'put', stamp: null, key: bytes(`k${at}`), value: new Uint8Array(50).fill(at) })

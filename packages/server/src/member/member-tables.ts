@@ -1,4 +1,4 @@
-/** The store's tables in a member: how they are opened, observed and set aside by a repair. */
+/** Opens a member's on-disk tables, logs their progress, and provides their repair operations. */
 import { type DataDirectory, openTables, ValuePatcher, verifyTables } from '@balsa/host'
 import { dropDamagedHistory, quarantineTables, rewindTables } from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/kv'
@@ -9,7 +9,7 @@ import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 
 const PROGRESS_INTERVAL_MS = 5000
 
-/** The member keeps its lock when the tables are closed. */
+/** Wraps the path as a DataDirectory whose `close` does nothing, so that the member keeps its lock when the tables are closed. */
 const borrowed = (path: string): DataDirectory => ({ path, close: () => Promise.resolve() })
 
 export async function openMemberTables(
@@ -27,7 +27,7 @@ export async function openMemberTables(
     clock,
   })
   context.onClose(() => directory.close())
-  // A failure in the background stops even an idle member.
+  // Stop the member if background work on the tables fails, even if the member is idle.
   void backend.failed.then(context.fail)
   return backend
 }

@@ -43,7 +43,7 @@ async function put(member: Member, from: number, to: number): Promise<void> {
   for (let at = from; at < to; at += 100) await Promise.all(Array.from({ length: Math.min(100, to - at) }, (_, step) => write(at + step)))
 }
 
-/** Keeps writing, because only an applied entry starts a snapshot, and none does while the previous one is in flight. */
+/** Writes until the log is compacted past `index`. Only an applied entry can start a snapshot, so waiting alone would not suffice. */
 const compactPast = (member: Member, index: number): Promise<void> =>
   eventually(async () => {
     await put(member, 0, 10)
@@ -71,7 +71,7 @@ async function copyOf(path: string): Promise<string> {
 }
 
 describe('a directory that was written before the tables were on disk', () => {
-  it('is migrated at the first start from its snapshot and log, keeping its keys and revision', async () => {
+  it("migrates an in-memory store's snapshot and log to on-disk tables, keeping its keys and revision", async () => {
     const cluster = await started(1, { maxLogBytes: 20_000, stateMachine: new KvStateMachine({ clock: new NodeClock() }) })
     await put(sole(cluster), 0, 1500)
     await put(sole(cluster), 0, 500)
@@ -98,7 +98,7 @@ describe('a directory that was written before the tables were on disk', () => {
 })
 
 describe('tables that do not belong to the log', () => {
-  it('are refused if they are ahead of the log', async () => {
+  it('refuses to start if the tables are ahead of the log', async () => {
     const cluster = await started(1, {})
     await put(sole(cluster), 0, 100)
     await sole(cluster).close()
@@ -115,7 +115,7 @@ describe('tables that do not belong to the log', () => {
     })
   })
 
-  it('are rebuilt from a complete log if they are outdated or missing', async () => {
+  it('rebuilds outdated or missing tables from a complete log', async () => {
     const cluster = await started(1, { maxLogBytes: 20_000 })
     await put(sole(cluster), 0, 100)
     await sole(cluster).close()
@@ -135,7 +135,7 @@ describe('tables that do not belong to the log', () => {
     }
   })
 
-  it('are quarantined and rebuilt if their files are corrupt', async () => {
+  it('quarantines and rebuilds tables whose files are corrupt', async () => {
     const cluster = await started(1, {})
     await put(sole(cluster), 0, 10)
     await sole(cluster).close()
@@ -152,7 +152,7 @@ describe('tables that do not belong to the log', () => {
     }
   })
 
-  it('are detected by the state hash and replaced if they come from another cluster', async () => {
+  it("detects another cluster's tables by the state hash, and replaces them", async () => {
     const other = await started(1, {})
     await put(sole(other), 0, 50)
     await sole(other).close()
@@ -170,7 +170,7 @@ describe('tables that do not belong to the log', () => {
     const seen: { closed?: unknown; stopped?: unknown } = {}
     void replica.closed.then((error) => (seen.closed = error))
     void back.stopped.then((error) => (seen.stopped = error))
-    // Polled as a whole, so that a timeout shows how far the member has come.
+    // Poll all fields together, so that a timeout shows how far the member got.
     const progress = () => ({ ...seen, isReopened: back.replica !== replica, keys: back.status().keys })
     await expect.poll(progress, { timeout: 120_000 }).toEqual({
       closed: expect.objectContaining({ code: 'CORRUPT', message: expect.stringContaining('diverged') }),

@@ -36,7 +36,7 @@ it('refuses a peer certificate that other members would reject', async () => {
   await expect(open({}, 'none')).rejects.toThrow(/none\.pem cannot be read/)
 })
 
-it('reloads a replaced certificate, and keeps the old one if the new one does not fit', async () => {
+it('reloads a replaced certificate, and keeps the previous one if the new one is for another host', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'balsa-tls-'))
   try {
     const names = { cert: join(folder, 'cert'), key: join(folder, 'key'), ca: null }

@@ -46,7 +46,7 @@ export async function openMemberTls(config: Config, context: Context): Promise<M
     ...(previous === undefined ? {} : { peerPreviousSecret: await readSecret('--peer-previous-secret-file', previous, context.logger) }),
     ...(jwt === undefined ? {} : { jwtTokens: await openJwtTokens(jwt) }),
   }
-  // Clients may well use another name than the advertised one.
+  // Only warn if the client certificate does not match the advertised host, because clients may use another name.
   const clientUsage: Usage = { flag: '--cert-file', address: config.advertiseClient, purposes: ['server'], mustFit: false }
   const peerUsage: Usage = {
     flag: '--peer-cert-file',
@@ -84,7 +84,7 @@ async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, t
   let { mustFit } = usage
   const files = await TlsFiles.read(names, (cert) => {
     const fault = certificateFault(cert, { host, purposes: usage.purposes, nowMs: today() })
-    // A reload never replaces a certificate that fits with one that does not.
+    // Once a certificate has matched the host and purpose, every reloaded certificate must match too.
     if (fault === null) mustFit = true
     else if (mustFit || timeFault(cert) !== null) throw new BalsaError('CONFIG', `${usage.flag} ${file}: ${fault}`)
     else logger.warn({ file }, `${usage.flag} will be rejected at the advertised address: ${fault}`)
@@ -98,7 +98,7 @@ async function open(setting: TlsSetting | null, usage: Usage, { clock, logger, t
   return files
 }
 
-/** Surrounding white space is not part of the secret: editors differ in whether they end a file with a newline. */
+/** Reads a secret file and trims white space, because editors differ in whether they end a file with a newline. */
 async function readSecret(flag: string, file: string, logger: Logger): Promise<string> {
   try {
     const secret = (await readTextFile(file)).trim()

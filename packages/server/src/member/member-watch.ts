@@ -123,7 +123,7 @@ export const metersOf = (metrics: MemberMetrics, clock: Clock, lateHeartbeats?: 
   transport: (inner) => new MeteredTransport(inner, metrics, lateHeartbeats),
 })
 
-/** The counts outlive a set of metrics, so they are copied at each scrape. */
+/** Copies the storage health counts into the metrics at each scrape. The counts persist when the metrics are recreated. */
 export function exportHealth(health: StorageHealth, metrics: MemberMetrics): void {
   const copy = (): void => {
     const { corruptions, repairs, diskFull } = health.status

@@ -42,7 +42,7 @@ const http = async (member: Member, path: string) => {
   return { code: response.status, text: await response.text() }
 }
 
-/** Waits for a new leader's wall-clock entry, which is the last one that it writes on its own. */
+/** Waits until a new leader has written its wall-clock entry, after which it appends nothing on its own. */
 const untilIdle = (member: Member) =>
   eventually(async () => sampleOf((await http(member, '/metrics')).text, 'balsa_downtime_counted') === 1)
 
@@ -53,7 +53,7 @@ afterEach(async () => {
 })
 
 describe('three members', () => {
-  it('replicate writes, serve linearizable reads on every member, and redirect writes to the leader', async () => {
+  it('replicates writes, serves linearizable reads on every member, and redirects writes to the leader', async () => {
     const { ready, members } = { ready: (await start(3)).ready(), members: cluster?.members ?? [] }
     await ready
     const leader = cluster?.leader()
@@ -75,7 +75,7 @@ describe('three members', () => {
     expect(welcomed).toMatchObject({ welcome: { clusterId: leader.status().clusterId, leaderAddress: leader.clientAddress } })
   })
 
-  it('batch concurrent reads on a follower into few ReadIndex rounds', async () => {
+  it('batches concurrent reads on a follower into few ReadIndex rounds', async () => {
     const { members } = await start(3)
     await cluster?.ready()
     const follower = members.find((member) => member.status().role !== 'leader')
@@ -89,7 +89,7 @@ describe('three members', () => {
     expect(rounds() - before).toBeLessThan(20)
   })
 
-  it('serve lease reads only if they are enabled, and stale reads only within maxStaleMs', async () => {
+  it('serves lease reads only if they are enabled, and stale reads only within maxStaleMs', async () => {
     await start(3, { leaseReads: { maxClockDrift: 0.1 } })
     await cluster?.ready()
     const [leader, follower] = [cluster?.leader(), cluster?.follower()]
@@ -114,7 +114,7 @@ describe('three members', () => {
     }
   })
 
-  it('fail writes and reads by their deadline without a majority, still serve stale reads, and report why they are not ready', async () => {
+  it('without a majority, fails writes and linearizable reads, serves stale reads, and reports why it is not ready', async () => {
     const { members } = await start(3, { requestTimeoutMs: 400 })
     await cluster?.ready()
     const leader = cluster?.leader()
@@ -136,7 +136,7 @@ describe('three members', () => {
     expect((await http(leader, '/healthz')).code).toBe(200)
   })
 
-  it('transfer leadership when the leader stops, and keep accepting writes', async () => {
+  it('transfers leadership when the leader stops, and keeps accepting writes', async () => {
     const { members } = await start(3)
     await cluster?.ready()
     const leader = cluster?.leader()
@@ -146,7 +146,7 @@ describe('three members', () => {
     const rest = members.filter((member) => member !== leader)
     await eventually(() => rest.some((member) => member.status().role === 'leader'))
     const next = rest.find((member) => member.status().role === 'leader')
-    // One election is enough; a busy machine may make it two.
+    // Do not expect an exact term: a busy machine may need more than one election.
     expect(next?.status().term).toBeGreaterThan(term)
     await expect(RawClient.connect(leader.clientAddress || '127.0.0.1:1')).rejects.toThrow()
     const made = await client(next ?? leader)
@@ -270,7 +270,7 @@ describe('one member', () => {
 })
 
 describe('a disk that fails', () => {
-  it("stops the member: the write's outcome is unknown, /healthz gives the cause, and later requests are refused", async () => {
+  it('stops after a failed fsync, reports an unknown outcome, shows the cause on /healthz and refuses later requests', async () => {
     let broken = false
     const real = new NodeFileSystem()
     const fileSystem: FileSystem = {
@@ -304,7 +304,7 @@ describe('a disk that fails', () => {
   })
 })
 
-/** Other test files run in threads of this process, so only the files in one directory can be counted. */
+/** Lists this process's open files in one directory. Other test files run in threads of this process and open their own files. */
 async function openFilesIn(directory: string): Promise<string[]> {
   const descriptors = process.platform === 'linux' ? await readdir('/proc/self/fd') : []
   const paths = await Promise.all(descriptors.map((name) => readlink(`/proc/self/fd/${name}`).catch(() => '')))
@@ -313,7 +313,7 @@ async function openFilesIn(directory: string): Promise<string[]> {
 }
 
 describe('starting', () => {
-  it('refuses a second member on the same data directory, and leaves the first running', async () => {
+  it('refuses to start a second member on the same data directory, and leaves the first running', async () => {
     const { members, options } = await start(1)
     await cluster?.ready()
     if (options[0] === undefined || members[0] === undefined) throw new Error('no member')
@@ -325,7 +325,7 @@ describe('starting', () => {
     expect(await ask(await client(members[0]), put(1, 'a'))).toMatchObject({ type: 'result' })
   })
 
-  it('refuses a port in use, a wrong identity, an open listener or a bad directory, and leaks no timer or file', async () => {
+  it('fails to start on a used port, a wrong identity, an insecure listener or a bad directory, and leaks no timer or file', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-member-'))
     const { members, options } = await start(1)
     const [own] = options
@@ -344,7 +344,7 @@ describe('starting', () => {
     await expect(Member.start({ ...own, name: 'other' })).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
     const open = { listenClient: { host: '0.0.0.0', port: 0 }, autoCompaction: { mode: 'periodic', retentionMs: 3_600_000 } } as const
     await expect(Member.start({ ...own, ...open })).rejects.toMatchObject({ code: 'CONFIG' })
-    // Timers of other tests may still expire meanwhile. vi.waitFor is not used, because its own two timers would be counted.
+    // Poll until the timer count drops. vi.waitFor is not used, because its own two timers would be counted.
     for (let attempt = 0; attempt < 50 && timers() > before; attempt++) await new Promise((resolve) => setTimeout(resolve, 20))
     expect(timers()).toBeLessThanOrEqual(before)
     await eventually(async () => (await openFilesIn(own.dataDir)).length === 0)
@@ -352,7 +352,7 @@ describe('starting', () => {
       code: 'DATA_DIRECTORY',
       message: expect.stringContaining('not a directory'),
     })
-    // The start that failed on its port bootstrapped nothing, so the directory can serve another cluster.
+    // The start that failed with EADDRINUSE did not bootstrap this directory, so another cluster can use it.
     const again = await Member.start({ ...own, dataDir, clusterId: own.clusterId + 1 })
     await again.close()
     await rm(directory, { recursive: true, force: true })
@@ -363,7 +363,7 @@ it('stops if its data directory is removed, instead of acknowledging writes that
   skip(process.platform === 'win32', 'Windows refuses to remove a directory that is in use')
   await (await start(1)).ready()
   const member = cluster?.leader()
-  // The member may create a file meanwhile.
+  // Retry the removal, because the running member may create a file meanwhile.
   await rm(member?.dataDir ?? '', { recursive: true, maxRetries: 5 })
   expect(await member?.stopped).toMatchObject({ code: 'DATA_DIRECTORY', message: expect.stringContaining('while the member ran') })
 })

@@ -79,7 +79,7 @@ export class Member implements AsyncDisposable {
     return this.#running.readiness
   }
 
-  /** Null unless the state of some member is known to differ from this one at the same log index. */
+  /** Describes the members whose state differs from this member's at the same log index. Null if none is known to differ. */
   get divergence(): Divergence | null {
     return this.service.divergence
   }
@@ -96,7 +96,7 @@ export class Member implements AsyncDisposable {
     if (this.#running !== running) await this.whenReady()
   }
 
-  /** Whether another member has announced a different peer address than the configuration has. */
+  /** Whether the member `id` has announced a peer address that differs from its address in the configuration. */
   hasMoved(id: MemberId): boolean {
     return this.#running.parts.transport?.hasMoved(id) ?? false
   }

@@ -6,7 +6,7 @@ import { DEFAULT_CLIENT_LIMITS } from '@balsa/service'
 import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
 
 describe('openFileLimit', () => {
-  it('returns the soft limit, or null if it is unknown', () => {
+  it('reads the soft limit on open files, or returns null if it is unknown', () => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-limits-'))
     const file = join(folder, 'limits')
     const read = (text: string): number | null => {
@@ -24,20 +24,20 @@ describe('openFileLimit', () => {
 })
 
 describe('requireOpenFiles', () => {
-  it('throws with a hint if the limit is too low for a member', () => {
+  it('throws with a hint if the open file limit is too low for a member', () => {
     expect(() => requireOpenFiles(20)).toThrow(expect.objectContaining({ code: 'CONFIG', hint: expect.stringContaining('ulimit -n') }))
     for (const files of [128, Number.POSITIVE_INFINITY, null]) expect(() => requireOpenFiles(files)).not.toThrow()
   })
 })
 
 describe('withinOpenFiles', () => {
-  it('reserves descriptors for the log on both ports, and warns how to raise the limit', () => {
+  it('lowers the connection limits of both ports to reserve descriptors for the log, and warns', () => {
     const { limits, peerConnections, warning } = withinOpenFiles(DEFAULT_CLIENT_LIMITS, 1024)
     expect([limits.maxConnections, limits.maxConnectionsPerAddress, peerConnections]).toEqual([672, 672, 64])
     expect(warning).toMatch(/may open 1024 files: clients get 672 connections .*ulimit -n/)
   })
 
-  it('takes the descriptors for the file watch from the peer port, so that clients keep what 0.3.0 gave them', () => {
+  it("takes extra file descriptors from the peer port's share, so that the client limit stays as in 0.3.0", () => {
     for (const [files, clients, peers] of [
       [128, 16, 16],
       [129, 17, 16],
@@ -51,7 +51,7 @@ describe('withinOpenFiles', () => {
     expect(withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, maxConnections: 500 }, 1024).peerConnections).toBe(204)
   })
 
-  it('changes nothing if the limit is high enough or unknown', () => {
+  it('keeps the connection limits if the open file limit is high enough or unknown', () => {
     for (const files of [1_000_000, Number.POSITIVE_INFINITY, null])
       expect(withinOpenFiles(DEFAULT_CLIENT_LIMITS, files)).toEqual({ limits: DEFAULT_CLIENT_LIMITS, peerConnections: 256, warning: null })
   })

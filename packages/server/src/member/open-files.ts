@@ -4,13 +4,13 @@ import type { ClientLimits } from '@balsa/service'
 
 /** Descriptors reserved for the log, snapshots, tables, outgoing peer connections and the runtime. */
 const MIN_OWN_FILES = 96
-/** A large store has about a hundred data files, and the file watch holds a second descriptor of each. */
+/** The descriptors to reserve if possible. A large store has about a hundred data files, and the file watch opens each a second time. */
 const OWN_FILES = 320
-/** The minimum per port, so that an operator can still connect and diagnose the member. */
+/** The lowest connection limit per port, so that an operator can still connect and diagnose the member. */
 const MIN_CONNECTIONS = 16
-/** The limit for the peer port, which unauthenticated hosts can connect to as well. */
+/** The highest connection limit for the peer port, which unauthenticated hosts can connect to as well. */
 const MAX_PEER_CONNECTIONS = 256
-/** Each peer opens three connections, so this serves a cluster of twenty members. */
+/** Enough peer connections for a cluster of twenty members: each peer opens three. */
 const ENOUGH_PEER_CONNECTIONS = 64
 const MIN_FILES: number = MIN_OWN_FILES + 2 * MIN_CONNECTIONS
 
@@ -35,7 +35,6 @@ export function requireOpenFiles(openFiles: number | null): void {
 
 export interface AllowedConnections {
   readonly limits: ClientLimits
-  /** The connection limit of the peer port. */
   readonly peerConnections: number
   /** Tells the operator why the configured limit was lowered. Null if it was not. */
   readonly warning: string | null
@@ -49,7 +48,7 @@ export function withinOpenFiles(limits: ClientLimits, openFiles: number | null):
   const total = openFiles ?? Number.POSITIVE_INFINITY
   const peerShare = Math.min(MAX_PEER_CONNECTIONS, Math.max(MIN_CONNECTIONS, Math.floor((total - MIN_OWN_FILES) / 2)))
   const allowed = Math.max(MIN_CONNECTIONS, total - MIN_OWN_FILES - peerShare)
-  // Further descriptors for files come from the peer port, which members never fill, and not from the clients.
+  // Take the extra descriptors for OWN_FILES from the peer port's share, which members never use up, and not from the clients' share.
   const left = Number.isFinite(total) ? total - Math.min(allowed, limits.maxConnections) - OWN_FILES : total
   const peerConnections = Math.min(peerShare, Math.max(ENOUGH_PEER_CONNECTIONS, left))
   if (limits.maxConnections <= allowed) return { limits, peerConnections, warning: null }

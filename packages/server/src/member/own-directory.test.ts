@@ -16,16 +16,16 @@ describe('a member that is the only one in its configuration', () => {
   const reachable = '10.0.0.1:2380'
   const bootstrapped = directory(options(`http://${reachable}`))
 
-  it('waits for former peers before it leads, but only while its log is empty', () => {
+  it('makes a sole member wait for former peers before it leads, but only while its log is empty', () => {
     expect(aloneAfterMs(bootstrapped, met(), reachable)).toBeGreaterThan(2000)
     expect(aloneAfterMs(directory(options(`http://${reachable}`), asIndex(1)), met(), reachable)).toBe(0)
   })
 
-  it.each(['127.0.0.1:2380', 'localhost:2380', '[::1]:2380'])('does not wait at %s, which no other machine can reach', (address) => {
+  it.each(['127.0.0.1:2380', 'localhost:2380', '[::1]:2380'])('does not make a sole member wait at the local address %s', (address) => {
     expect(aloneAfterMs(bootstrapped, met(), address)).toBe(0)
   })
 
-  it('waits even on loopback if it has met a peer that is not in its configuration', () => {
+  it('makes a sole member wait even on loopback if it has met a peer that is not in its configuration', () => {
     const local = options('http://127.0.0.1:2380')
     const log = directory(local, asIndex(9))
     expect(aloneAfterMs(log, met(asMemberId(7)), '127.0.0.1:2380')).toBeGreaterThan(2000)

@@ -7,15 +7,15 @@ type Recovered = Pick<Storage, 'recovered'>
 const configurationIn = ({ recovered }: Recovered): Configuration =>
   recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration
 
-/** Peers redial a lost member within the maximum backoff. The extra second covers the return connection and their message. */
+/** How long former peers need to reach this member: their maximum redial backoff, plus a second for the return connection and a message. */
 const HEARD_WITHIN_MS = DEFAULT_LIMITS.maxBackoffMs + 1000
 
 /**
- * How long a member that is alone in its configuration waits before it leads. `address` is its peer address.
+ * Returns how long a member that is alone in its configuration waits before it leads. `address` is its peer address.
  *
- * A member that bootstrapped a cluster alone does so again after losing its disk, even if the cluster has grown since. Writes that it
- * acknowledged would be lost once the others reject it. It does not know them, so it waits for them to connect. It skips the wait if its
- * log is not empty or its address is local, unless it has met a peer that is not in its configuration.
+ * A member that bootstrapped a cluster alone bootstraps again after losing its disk, even if the cluster has grown since. Writes that it
+ * then acknowledged would be lost once the other members reject it, so it waits for them to connect. It skips the wait if its log is not
+ * empty or its address is local, unless it has met a peer that is not in its configuration.
  */
 export function aloneAfterMs(storage: Recovered, memory: Pick<IncarnationTable, 'hasOthersThan'>, address: string): number {
   const { members } = configurationIn(storage)

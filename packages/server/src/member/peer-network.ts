@@ -1,4 +1,3 @@
-/** Builds the peer listeners and dialer from a member's options. */
 import { PeerPort, pskPeerSockets, type TcpTransportOptions, tlsPeerSockets } from '@balsa/host'
 import { viewJson } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
@@ -7,7 +6,7 @@ import type { PeerMetrics } from '../base/metrics/peer-metrics.js'
 import type { MemberOptions, MemberSettings } from './member-options.js'
 import { transportLog } from './member-watch.js'
 
-/** `members` supplies the list that joining members ask for. */
+/** Creates the peer port. `members` supplies the member list that joining members request. */
 export function peerPortOf(options: MemberOptions, clock: Clock, members: () => object | null = () => null): PeerPort {
   const { listenPeer, morePeerListeners = [], peerTls, peerSecret, insecure = false } = options
   const secure =
@@ -15,7 +14,7 @@ export function peerPortOf(options: MemberOptions, clock: Clock, members: () => 
   return new PeerPort({ listeners: [listenPeer, ...morePeerListeners], secure, insecure, clock, members })
 }
 
-/** `metrics` is absent while the transport runs without a replica. */
+/** Returns the network options of the peer transport. `metrics` is absent while the transport runs without a replica. */
 export function peerNetwork(options: MemberSettings, clock: Clock, view: TransportParts['view'], metrics?: PeerMetrics) {
   const port = peerPortOf(options, clock, () => viewJson(view()))
   const log = transportLog(options.logger)

@@ -1,4 +1,4 @@
-/** Answers probes on the client listeners while a member has no service: during verification, repair and a wait for disk space. */
+/** Serves health probes on the client listeners while the member is verifying or repairing its storage, or waiting for disk space. */
 import { freeDiskBytes } from '@balsa/host'
 import type { Clock } from '@balsa/raft'
 import type { StorageHealth } from '@balsa/raft/internal'
@@ -12,7 +12,7 @@ import type { MemberSettings } from './member-options.js'
 import { exportHealth } from './member-watch.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 
-/** The other series have no value yet, and a zero would mislead. */
+/** The metrics that are already known before the member serves. The others are omitted, because a zero would mislead. */
 const KNOWN_SERIES = /^(?:# \w+ )?balsa_(?:ready|has_leader|disk_full|disk_free_bytes|corruptions_total|repairs_total)\b.*\n/gm
 const SERVED_AS_USUAL: ReadonlySet<string> = new Set(['/livez', '/healthz', '/readyz', '/metrics'])
 
@@ -25,24 +25,24 @@ function metricsText(source: StorageHealth, dataDir: string): string {
   return metrics.registry.render().match(KNOWN_SERIES)?.join('') ?? ''
 }
 
-/** One body serves as etcd's health page, as a gateway error and as a short status. */
+/** Responds to all other paths with one JSON body that is valid as etcd's health page, as a gateway error and as a short status. */
 const unavailable = (source: StorageHealth): HttpFront => ({
   handle(path, query, _request, response) {
     if (SERVED_AS_USUAL.has(path)) return false
-    // Manifests for etcd use these as liveness probes.
+    // Let these two paths succeed, because Kubernetes manifests for etcd use them as liveness probes.
     const isLiveness =
       path === '/livez/serializable_read' || (path === '/health' && new URLSearchParams(query).get('serializable') === 'true')
     const reason = source.activity
     const error = isLiveness ? {} : { code: GrpcCode.UNAVAILABLE, message: reason }
     const storage = path === '/status' ? source.status : undefined
-    // The next request should reach the real listener.
+    // Close the connection, so that the next request can reach the real listener.
     response.writeHead(isLiveness ? 200 : 503, { 'Content-Type': 'application/json', 'Cache-Control': 'no-store', Connection: 'close' })
     response.end(`${JSON.stringify({ health: String(isLiveness), ready: false, reason, ...error, storage })}\n`)
     return true
   },
 })
 
-/** Has the TLS settings and limits of the real port. gRPC and native connections are closed before their handshake, so clients move on. */
+/** Creates the probe listener, with the real port's TLS and limits. It closes gRPC and native connections, so clients try elsewhere. */
 export function createProbePort(settings: MemberSettings, clock: Clock, source: StorageHealth): ClientPort {
   const metrics = createMemberMetrics()
   const pages = {
@@ -58,7 +58,7 @@ export function createProbePort(settings: MemberSettings, clock: Clock, source: 
     alsoListen: settings.moreClientListeners,
     insecure: settings.insecure,
     tls: settings.clientTls,
-    // An HTTPS probe would choose HTTP/2 if it were offered.
+    // Offer only HTTP/1.1, because an HTTPS probe would choose HTTP/2, which this port does not serve.
     http1Only: true,
     logger: settings.logger,
     clock,

@@ -3,8 +3,8 @@ import type { Configuration } from '@balsa/raft'
 import type { MemberOptions } from './member-options.js'
 
 /**
- * etcd takes a member's name from its flags at every start, and restore runbooks rely on that. But in a cluster, a new name together with
- * a new address is more likely a copy of a running member's directory, which would vote twice.
+ * Whether the member may take a new name from its flags, as etcd does at every start and restore runbooks expect. In a cluster, a new name
+ * together with a new address is refused: the directory is probably a copy of a running member's, which would vote twice.
  */
 export function mayRename(
   { members }: Pick<Configuration, 'members'>,
@@ -12,7 +12,7 @@ export function mayRename(
 ): boolean {
   if (members.some(({ name }) => name === own.name)) return false
   const logged = members.find(({ id }) => id === own.memberId)
-  // The flags say that the directory's name is that of another member.
+  // Refuse if the flags still list the stored name, because the directory then belongs to that member.
   if (own.members.some(({ name }) => name === logged?.name)) return false
   return members.length === 1 || (logged !== undefined && sameAddress(logged.address, own.advertisePeer ?? ''))
 }

@@ -7,7 +7,7 @@ import { collectConsensus } from '../base/metrics/collect.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 import { exportHealth, metersOf, watchReplica } from './member-watch.js'
 
-/** The series that apply to such a member. The others would always be zero. */
+/** The series that apply to a member without a store. The others would always be zero. */
 const SERIES =
   /^(?:# \w+ )?balsa_(?:role|members|has_leader|term|(?:commit|applied|snapshot)_index|log_|follower_lag|elections|pre_votes|leader_changes|automatic_transfers|peer|disk_|corruptions|repairs|snapshots_).*\n/gm
 
@@ -26,7 +26,7 @@ export class ReplicaMetrics {
     })
   }
 
-  /** Called for each replica that the member opens. */
+  /** Starts logging and measuring a replica. Call it for each replica that the member opens. */
   watch(replica: Replica, logger: Logger): void {
     const peersUp = watchReplica(replica, this.#metrics, logger)
     this.#collect = () => {
@@ -37,7 +37,6 @@ export class ReplicaMetrics {
     }
   }
 
-  /** Renders the metrics in the Prometheus text format. */
   render(): string {
     return this.#metrics.registry.render().match(SERIES)?.join('') ?? ''
   }

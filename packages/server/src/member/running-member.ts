@@ -10,7 +10,7 @@ import type { ClientEndpoint } from './client-endpoint.js'
 import { VERSION } from '../base/version.js'
 import { hasClientPort } from './member-options.js'
 
-/** A member from the opening of its parts until they are closed: service, authenticator and client endpoint. */
+/** The service, authenticator and client endpoint of a member. They are recreated whenever its `Parts` are reopened. */
 export class RunningMember implements MemberFront {
   readonly parts: Parts
   readonly service: MemberService
@@ -73,7 +73,7 @@ export class RunningMember implements MemberFront {
   async #listen(): Promise<void> {
     // Loaded on demand: this is most of the server's code, and an embedded member without a client port never needs it.
     const { ClientEndpoint } = await import('./client-endpoint.js')
-    // Corruption starts a repair, which a restart would only interrupt.
+    // Do not report corruption as fatal on /healthz: it starts a repair, which a restart would only interrupt.
     const fatal = (): string | null => {
       const code = this.#fatal?.code ?? null
       return isDamage(this.#fatal) ? null : code

@@ -1,4 +1,4 @@
-/** Options for a start that takes long. The member responds to health probes meanwhile. */
+/** Options for a start that has to wait, for example for peers or disk space. The member responds to health probes meanwhile. */
 import type { Clock } from '@balsa/raft'
 import type { StorageHealth } from '@balsa/raft/internal'
 import { errorFields } from '../base/logger.js'
@@ -12,10 +12,10 @@ export interface StartOptions {
   readonly waitForSpace?: boolean
 }
 
-/** A normal start finishes sooner, so that its port serves real clients from the moment it opens. */
+/** The delay before the probe listener opens. A normal start finishes sooner, so its first open port already serves clients. */
 const PROBE_DELAY_MS = 1000
 
-/** Answers probes until `work` ends. The client listeners are free again afterwards. */
+/** Runs `work`, and serves health probes on the client addresses until it ends. The addresses are free again afterwards. */
 export async function withProbes<Result>(
   { settings, clock }: { readonly settings: MemberSettings; readonly clock: Clock },
   source: StorageHealth,

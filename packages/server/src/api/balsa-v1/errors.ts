@@ -32,12 +32,12 @@ const STATUS: Partial<Record<ErrorCode, GrpcCode>> = {
 
 function grpcCodeOf({ code, family }: BalsaError): GrpcCode {
   if (family === 'refused') return STATUS[code] ?? GrpcCode.FAILED_PRECONDITION
-  // Clients retry UNAVAILABLE automatically. A write that may have been applied must be retried by the caller, with the same stamp.
+  // Do not report UNAVAILABLE, which clients retry automatically. The write may have been applied, so a retry must reuse its request ID.
   if (family === 'unknown') return GrpcCode.UNKNOWN
   return code === 'CORRUPT' ? GrpcCode.DATA_LOSS : GrpcCode.UNAVAILABLE
 }
 
-/** Converts an error from a check shared with the etcd API to a BalsaError. Returns null for other statuses, such as a cancellation. */
+/** Converts a GrpcError from code shared with the etcd API to a BalsaError. Returns null unless it is INVALID_ARGUMENT or UNAVAILABLE. */
 function ofCheck({ code, message }: GrpcError): BalsaError | null {
   const text = message.replace(/^etcdserver: /, '')
   if (code === GrpcCode.INVALID_ARGUMENT) return new BalsaError('INVALID', text)

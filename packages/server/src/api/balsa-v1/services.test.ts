@@ -26,7 +26,7 @@ let cluster: MemberCluster
 let clients: Client[]
 
 beforeAll(async () => {
-  // These calls are not retried, so a busy machine must not trigger an election.
+  // Use a long election timeout: the tests do not retry calls, so a busy machine must not trigger an election.
   cluster = await MemberCluster.start(3, { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 })
   await cluster.ready()
   clients = cluster.members.map(({ clientAddress }) => new Client(clientAddress, credentials.createInsecure()))
@@ -80,7 +80,7 @@ describe('append', () => {
 })
 
 describe('sessions', () => {
-  it('can be reopened by nonce, kept alive and closed', async () => {
+  it('reopens a session by its nonce, keeps it alive and closes it', async () => {
     const clientNonce = b('sixteen bytes !!')
     const { session, ttlMs } = await call(0, Open, { ttlMs: 60_000, clientNonce })
     expect(ttlMs).toBe(60_000)
@@ -93,7 +93,7 @@ describe('sessions', () => {
     expect(await failureOf(call(0, Close, { session: 0 }))).toEqual([GrpcCode.INVALID_ARGUMENT, 'INVALID', 'refused'])
   })
 
-  it('apply every kind of write once, even if it is retried on other members', async () => {
+  it('applies every kind of write in a session once, even if it is retried on other members', async () => {
     const { session } = await call(0, Open, { ttlMs: 60_000 })
     const put = { key: b('once'), value: b('v'), prevKv: true }
     const operations: readonly NonNullable<WriteRequestInit['operation']>[] = [
@@ -118,7 +118,7 @@ describe('sessions', () => {
     ).toEqual([GrpcCode.FAILED_PRECONDITION, 'STALE_REQUEST', 'refused'])
   })
 
-  it('mark the response to a retry as shortened if it was too long to cache', async () => {
+  it('marks the response to a retried write as shortened if the original was too long to cache', async () => {
     const { session } = await call(0, Open, { ttlMs: 60_000 })
     await call(0, KVService.methods.Put, { key: b('long'), value: new Uint8Array(20_000) })
     const request: WriteRequestInit = {
@@ -130,7 +130,7 @@ describe('sessions', () => {
     expect([first.shortened, again.shortened, again.header?.revision]).toEqual([false, true, first.header?.revision])
   })
 
-  it('refuse invalid stamps and empty writes', async () => {
+  it('refuses a write that has an invalid request ID (stamp), no operation or no key', async () => {
     const operation = { case: 'put', value: { key: b('x') } } as const
     const stamps = [
       { session: 0, sequence: 1, firstUnanswered: 1 },
@@ -252,7 +252,7 @@ describe('JSON and reflection', () => {
 })
 
 describe('errors', () => {
-  it('distinguish a definite refusal from an unknown outcome', () => {
+  it('distinguishes a definite refusal from an unknown outcome in the gRPC status', () => {
     const of = (error: unknown): readonly unknown[] => {
       const { code, trailers } = balsaStatus(error)
       return [code, Object.fromEntries(trailers)['balsa-family']]

@@ -14,7 +14,6 @@ import type { EtcdMember } from '../etcd/member.js'
 import { rethrow } from './errors.js'
 import { expectResult } from './results.js'
 
-/** Implements balsa.v1.Sessions. */
 export class SessionsService {
   readonly #member: EtcdMember
 

@@ -13,7 +13,7 @@ describe('against real members', () => {
   afterEach(() => cluster.close())
 
   it("reports every member's status and the leader's view from any member, and says why a member is unreachable", async () => {
-    // The members are queried one after another, so a busy machine must not trigger an election.
+    // Use a long election timeout: the members are queried one after another, so the leader must not change meanwhile.
     cluster = await MemberCluster.start(3, { electionTimeoutMs: 2000, heartbeatIntervalMs: 200 })
     await cluster.ready()
     for (const member of cluster.members) {
@@ -84,7 +84,7 @@ describe('ClusterView', () => {
     expect(alarms).toEqual([{ kind: 'full', member: 'n2', byHand: false }])
   })
 
-  it('shares one round of queries among concurrent requests', async () => {
+  it('queries each member only once for concurrent report requests', async () => {
     const { watched, clock, counts } = view({})
     await Promise.all([watched.report(), watched.report()])
     await watched.report()

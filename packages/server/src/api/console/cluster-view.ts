@@ -37,7 +37,7 @@ export interface MemberReport {
   readonly toLeader: Pick<MemberDetail, 'lag' | 'healthy' | 'heardMsAgo' | 'sending' | 'stage'> | null
 }
 
-/** IDs are hexadecimal, as in all human-readable output. */
+/** The state of the whole cluster. IDs are hexadecimal, as in all human-readable output. */
 export interface ClusterReport {
   readonly clusterId: string
   /** The member that assembled this report. */
@@ -61,7 +61,7 @@ export interface ClusterViewOptions {
   readonly peers: Pick<PeerClient, 'status' | 'admin'>
 }
 
-/** A member that takes longer is shown as unresponsive. */
+/** The query timeout. A member that takes longer is shown as unresponsive. */
 const TIMEOUT_MS = 1000
 /** A report is cached for this long, so that many open pages cost the cluster as much as one. */
 const REUSE_MS = 500
@@ -121,7 +121,7 @@ export class ClusterView {
     }
   }
 
-  /** Returns null if there is no leader or its request fails. The rest of the report is still useful. */
+  /** Returns the leader's view of the members, or null if there is no leader or the request to it fails. */
   async #leadersView({ memberId, leaderId }: MemberStatus): Promise<MembersView | null> {
     try {
       if (leaderId === null) return null

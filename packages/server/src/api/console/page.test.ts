@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from './page.js'
 
 describe('the console page', () => {
-  it('is small', () => expect(Buffer.byteLength(CONSOLE_HTML)).toBeLessThan(82_000))
+  it('keeps the page below 82,000 bytes', () => expect(Buffer.byteLength(CONSOLE_HTML)).toBeLessThan(82_000))
 
-  it('is self-contained and refers to no other host', () => {
+  it('embeds all resources in the page and refers to no other host', () => {
     expect(CONSOLE_HTML.match(/<(?:link|script|img|iframe)[^>]* (?:src|href)="(?!data:)/g)).toBeNull()
     expect([...new Set(CONSOLE_HTML.match(/https?:\/\/[\w.]+/g))]).toEqual(['http://www.w3.org'])
   })
 
-  it('has no inline handlers or style attributes, which its content security policy would block', () => {
+  it('uses no inline handlers or style attributes, which the content security policy would block', () => {
     const markup = CONSOLE_HTML.replace(/<(script|style)[^>]*>[\s\S]*?<\/\1>/g, '')
     expect(markup).not.toMatch(/ (?:on\w+|style)=/)
     expect(CONSOLE_HEADERS['Content-Security-Policy']).not.toContain('unsafe')

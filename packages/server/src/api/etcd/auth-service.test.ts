@@ -27,13 +27,16 @@ beforeEach(async () => {
   await call(AuthMethods.methods.RoleAdd.path, { name: 'r' })
 })
 
-it.each(['UserList', 'RoleList'] as const)('authorizes %s on the state that it lists', async (method) => {
-  await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
-  await call(AuthMethods.methods.UserGrantRole.path, { user: 'root', role: 'root' })
-  await service.enable()
-  // An anonymous caller reaches the service when the member has not yet applied the command that enables authentication.
-  await expect(call(AuthMethods.methods[method].path, {})).rejects.toMatchObject({ code: 16 })
-})
+it.each(['UserList', 'RoleList'] as const)(
+  'refuses %s to an anonymous caller once the member sees that auth is enabled',
+  async (method) => {
+    await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
+    await call(AuthMethods.methods.UserGrantRole.path, { user: 'root', role: 'root' })
+    await service.enable()
+    // An anonymous caller reaches the service when the member has not yet applied the command that enables authentication.
+    await expect(call(AuthMethods.methods[method].path, {})).rejects.toMatchObject({ code: 16 })
+  },
+)
 
 it('reports a failed login for an empty user name, because "user name is empty" makes clients log in again', async () => {
   await call(AuthMethods.methods.UserAdd.path, { name: 'root', password: 'pass' })
@@ -45,7 +48,7 @@ it('reports a failed login for an empty user name, because "user name is empty" 
 it.each([
   ['changes its own password', 'UserChangePassword', { name: 'root', password: 'new' }],
   ['deletes itself', 'UserDelete', { name: 'ann' }],
-] as const)('responds to a user who %s', async (_what, method, request) => {
+] as const)('returns a successful response to a user who %s', async (_what, method, request) => {
   for (const name of ['root', 'ann']) {
     await call(AuthMethods.methods.UserAdd.path, { name, password: 'pass' })
     await call(AuthMethods.methods.UserGrantRole.path, { user: name, role: 'root' })
@@ -83,12 +86,12 @@ describe("a role's permission", () => {
     ['everything before a key, without the first one', '', 'b'],
     ['a range that ends before it begins', 'b', 'a'],
     ['a range that ends where it begins', 'a', 'a'],
-  ])('is refused for %s', async (_, key, rangeEnd) => {
+  ])('refuses to grant a permission for %s', async (_, key, rangeEnd) => {
     await expect(grant(key, rangeEnd)).rejects.toThrow(ETCD_ERRORS.invalidAuthManagement[1])
     expect(await ranges()).toEqual([])
   })
 
-  it('covers one key, a range, or all keys from a given key on', async () => {
+  it('grants a permission for one key, a range, or all keys from a given key on', async () => {
     await grant('a', '')
     await grant('b', 'c')
     await grant('\0', '\0')
@@ -121,7 +124,7 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
       'a new user of that name',
       () => call(UserDelete.path, { name: 'ann' }).then(() => call(UserAdd.path, { name: 'ann', password: 'new' })),
     ],
-  ])('is invalidated by %s, whatever revision it claims', async (_, change) => {
+  ])('rejects a JWT after %s, whatever auth revision it claims', async (_, change) => {
     const { authenticator, tokenAt } = await clusterAt(4)
     const earlier = [2, 3, 4, 5, 1e9, Number.MAX_SAFE_INTEGER].map((revision) => tokenAt(revision))
     for (const token of earlier) expect(authenticator.principalOf(token)).toBe('ann')
@@ -131,7 +134,7 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
     expect(authenticator.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
   })
 
-  it('still admits new users at a fixed revision after changes that invalidated no login token', async () => {
+  it("accepts a new user's JWT with a fixed auth revision if earlier changes had no token to invalidate", async () => {
     const { authenticator, tokenAt } = await clusterAt(4)
     const add = (name: string) => call(UserAdd.path, { name, options: { noPassword: true } })
     await add('bob')
@@ -141,7 +144,7 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
     expect(authenticator.principalOf(tokenAt(1e9, 'cy'))).toBe('cy')
   })
 
-  it('does not skip revisions while an earlier release may be a member', async () => {
+  it('does not raise the auth revision while a member may run an earlier release', async () => {
     await clusterAt(3)
     await call(UserChangePassword.path, { name: 'ann', password: 'new' })
     const skip = await store.execute({ type: 'auth', change: { type: 'raiseRevision', revision: 99 } })

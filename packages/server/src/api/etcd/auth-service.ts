@@ -76,7 +76,7 @@ export class AuthService {
 
   async status(): Promise<AuthStatusResponseInit> {
     const { authenticator, guard } = this.#member
-    // This call needs no login, so the caller may lack the right to read through the store.
+    // Catch up without the caller's store if auth is enabled: this call needs no login, so the caller may lack read permission.
     await (authenticator.enabled ? authenticator.catchUp() : this.#member.synchronise())
     const { enabled, revision } = guard.state
     return { header: this.#member.header(), enabled, authRevision: revision }
@@ -92,7 +92,7 @@ export class AuthService {
 
   async authenticate({ name, password }: AuthenticateRequest, from: string, signal?: AbortSignal): Promise<AuthenticateResponseInit> {
     const { authenticator } = this.#member
-    // A client that gets authNotEnabled continues without a token, so catch up before saying so.
+    // Catch up before reporting authNotEnabled, because a client that gets this error continues without a token.
     if (!authenticator.enabled) await authenticator.catchUp()
     if (!authenticator.enabled) throw etcdError('authNotEnabled')
     // Clients treat "user name is empty" as a missing token and log in again, so report a failed login instead.
@@ -107,7 +107,7 @@ export class AuthService {
     }
   }
 
-  /** Root may read any user. Other users may read only themselves. */
+  /** Returns a user's roles. Root may read any user. Other users may read only themselves. */
   async user(name: string): Promise<AuthUserGetResponseInit> {
     const header = await this.#now()
     if (this.#member.principal !== name) this.#requireRoot()
@@ -147,7 +147,7 @@ export class AuthService {
     if (revision === null || !hasRule(this.#member.clusterVersion(), 'raisedAuthRevision')) return this.#change(change)
     await this.#member.synchronise()
     const user = this.#member.guard.state.users.get(change.user)
-    // A raise locks every later user out of an outside issuer that claims a fixed revision, so it needs a password to protect.
+    // Raise the auth revision only to protect a password: a raise locks later users out if an external JWT issuer claims a fixed revision.
     if (user !== undefined && (change.type === 'setPassword' || user.passwordHash.length > 0))
       await this.#change({ type: 'raiseRevision', revision })
     return this.#change(change)
@@ -179,7 +179,7 @@ export class AuthService {
   }
 
   async #change(change: AuthChange, notGranted: 'roleNotGranted' | 'permissionNotGranted' = 'roleNotGranted'): Answer {
-    // addUser and addRole have already refused an empty name with their own errors.
+    // Report an empty name as "not found". addUser and addRole have already refused it with their own errors.
     if ('user' in change && change.user === '') throw etcdError('userNotFound')
     if ('role' in change && change.role === '') throw etcdError('roleNotFound')
     const result = await this.#member.execute({ type: 'auth', change }).catch(rethrow)
@@ -190,7 +190,7 @@ export class AuthService {
     return { header: this.#member.header() }
   }
 
-  /** The caller was authorized on the state before catching up, which may have lacked a revocation. */
+  /** Catches up, then checks again that the caller is root, because the first check may have missed a revocation. */
   async #nowAsRoot(): Answer {
     const response = await this.#now()
     this.#requireRoot()

@@ -21,7 +21,7 @@ import { type Endpoint, unary } from './endpoint.js'
 import { etcdError, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
 
-/** What a member advertises. */
+/** The URLs that a member advertises. */
 export interface MemberUrls {
   readonly peer: readonly string[]
   readonly client: readonly string[]
@@ -51,7 +51,7 @@ export class ClusterService {
     return this.#answer()
   }
 
-  /** A new member always catches up as a learner. Unless `isLearner` is set, it is then promoted automatically. */
+  /** Adds a member, which first catches up as a learner. Unless `isLearner` is set, it is then promoted automatically. */
   async add({ peerURLs, isLearner }: MemberAddRequest): Promise<MemberAddResponseInit> {
     const address = this.#addressFor(null, peerURLs)
     const member = { id: asMemberId(0), name: '', address, clientAddress: '' }
@@ -100,7 +100,7 @@ export class ClusterService {
     return this.#member.store.status().members
   }
 
-  /** Picks the address for the Raft configuration. The member will pick the same one from its flags. */
+  /** Picks the URL whose address goes into the Raft configuration. The member picks the same address from its flags. */
   #addressFor(id: number | null, urls: readonly string[]): string {
     const addresses = preferredAddresses(urls.map(hostPortOf))
     if (addresses[0] === undefined) throw etcdError('badMemberUrls')
@@ -128,7 +128,7 @@ export class ClusterService {
     return answer.type === 'changed' ? answer.ids : []
   }
 
-  /** The response headers of this service carry no revision. */
+  /** Returns the member list, and a header with revision 0: responses of this service carry no revision. */
   #answer(): { readonly header: ResponseHeaderInit; readonly members: readonly MemberInit[] } {
     const members = [...this.#members()].sort((a, b) => a.id - b.id).map((member) => memberOf(member, this.#member))
     return { header: this.#member.header(0), members }
@@ -137,7 +137,7 @@ export class ClusterService {
 
 function memberOf({ id, name, address, clientAddress, role }: MemberSummary, { schemes, urlsOf }: EtcdMember): MemberInit {
   const advertised = urlsOf?.(id)
-  /** The advertised list, unless the address has changed since. */
+  /** Returns the advertised URLs, or a URL made from the current address if they do not include it. */
   const urls = (side: keyof MemberUrls, current: string): readonly string[] => {
     const list = advertised?.[side] ?? []
     return current === '' || list.some((url) => url.endsWith(`://${current}`)) ? list : [`${schemes[side]}://${current}`]
@@ -151,7 +151,7 @@ function memberOf({ id, name, address, clientAddress, role }: MemberSummary, { s
   }
 }
 
-/** Any scheme is accepted: a member's own flags decide whether it uses TLS. */
+/** Extracts a URL's host and port. The scheme is ignored, because a member's own flags decide whether it uses TLS. */
 function hostPortOf(url: string): HostPort {
   try {
     return parseAddress(/^(?:https?|unixs?):\/\/([^/]+)$/.exec(url)?.[1] ?? '')

@@ -3,7 +3,7 @@ import type { OperationOutcome } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { metricHeader } from '../../base/metrics/registry.js'
 
-/** After this time etcd repeats a ReadIndex request. */
+/** A read that takes longer counts as slow. etcd repeats a ReadIndex request after this time. */
 const SLOW_READ_MS = 500
 const NO_QUORUM: ReadonlySet<string> = new Set(['DEADLINE', 'NO_LEADER', 'NOT_LEADER', 'LEADERSHIP_LOST', 'UNAVAILABLE'])
 

@@ -87,13 +87,13 @@ export class ElectionService {
     }
   }
 
-  /** Stops `observe` explicitly, because a stream that ends for lack of a Raft leader does not abort the sink's signal. */
+  /** Runs `observe`, and aborts it explicitly at the end: a stream that ends for lack of a Raft leader does not abort the sink's signal. */
   async #observeUntilEnd(request: LeaderRequest, sink: Sink<LeaderResponseInit>): Promise<void> {
     const end = new AbortController()
     await whileUpToDate(this.#member, sink, this.observe(request, sink, end.signal)).finally(() => end.abort())
   }
 
-  /** Resigning is not an error for a candidate that is no longer the leader. */
+  /** Gives up leadership. The call also succeeds if the candidate is no longer the leader. */
   async resign({ leader }: ResignRequest): Promise<ResignResponseInit> {
     const { key, rev } = given(leader)
     return { header: this.#member.header(await giveUp(this.#member, { key, createRevision: rev })) }

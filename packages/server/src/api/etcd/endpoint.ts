@@ -5,7 +5,6 @@ import { GrpcCode, GrpcError } from '../../transport/grpc/status.js'
 import { MAX_REQUEST_FIELDS, type MessageType, type MethodType, Reader } from '@balsa/proto'
 import { etcdError } from './errors.js'
 
-/** The client of one call. */
 export interface Caller {
   /** Aborted when the call is cancelled. */
   readonly signal: AbortSignal
@@ -19,7 +18,6 @@ export interface Caller {
   readonly address: string
 }
 
-/** The destination of a response stream's messages. */
 export interface Sink<Init> extends Caller {
   /** Returns false if data is queued for the client. Wait for `writable` before sending more. */
   send(message: Init | EncodedAnswer): boolean
@@ -43,7 +41,7 @@ export class EncodedAnswer {
 
 export interface UnaryEndpoint<Request = object, Init = object> {
   readonly kind: 'unary'
-  /** Replaces the default bounds on the protobuf fields and JSON values of a request. */
+  /** The limit on protobuf fields or JSON values in a request. It overrides the default limits. */
   readonly maxFields?: number | undefined
   readonly method: MethodType
   readonly handle: (request: Request, caller: Caller) => Init | EncodedAnswer | Promise<Init | EncodedAnswer>
@@ -95,7 +93,7 @@ function decode(type: MessageType, bytes: Uint8Array, maxFields = MAX_REQUEST_FI
   }
 }
 
-/** A streamed request needs at most two keys. An idle stream retains its last request, which no memory budget counts. */
+/** The size limit for a streamed request, which needs at most two keys. An idle stream retains its last request outside any budget. */
 const MAX_STREAMED_REQUEST_BYTES = 32 * 1024
 
 const streamedTooLarge = (): GrpcError =>

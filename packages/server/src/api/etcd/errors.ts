@@ -71,7 +71,7 @@ export const ETCD_ERRORS = {
 
 export type EtcdErrorName = keyof typeof ETCD_ERRORS
 
-/** `limit` is only for limits that etcd lacks: its clients compare the whole text. */
+/** Creates an etcd error. Pass `limit` only for limits that etcd lacks, because etcd's clients compare the whole message. */
 export function etcdError(name: EtcdErrorName, limit?: string): GrpcError {
   const [code, message] = ETCD_ERRORS[name]
   return new GrpcError(code, limit === undefined ? message : `${message} (${limit})`)

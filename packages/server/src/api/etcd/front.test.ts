@@ -119,7 +119,7 @@ const framed = (message: Uint8Array): Buffer => {
 }
 
 describe('third-party clients', () => {
-  it('can put and read a range over gRPC', async () => {
+  it('serves Put and Range to a third-party gRPC client', async () => {
     await put({ key: b('k'), value: b('v') })
     const range = Buffer.from(encodeRangeRequest({ key: b('k') }))
     const answer = await new Promise<Buffer>((resolve, reject) =>
@@ -131,7 +131,7 @@ describe('third-party clients', () => {
     expect([kvs[0]?.version, count, header?.raftTerm]).toEqual([1, 1, 7])
   })
 
-  it('receive a large JSON range in chunks', async () => {
+  it('sends a large JSON range response in chunks', async () => {
     const keys = 5000
     for (let at = 0; at < keys; at++)
       await store.execute({ type: 'put', stamp: null, key: b(`many/${String(at).padStart(5, '0')}`), value: b('v') })
@@ -142,7 +142,7 @@ describe('third-party clients', () => {
     expect([kvs.length, count, atob(kvs.at(-1)?.key ?? '')]).toEqual([keys, String(keys), 'many/04999'])
   })
 
-  it('are disconnected if they read a large JSON response too slowly, so that it does not look complete', async () => {
+  it('disconnects a client that reads a large JSON response too slowly, so that the response does not look complete', async () => {
     for (let at = 0; at < 20; at++)
       await store.execute({ type: 'put', stamp: null, key: b(`large/${at}`), value: new Uint8Array(1_000_000) })
     const body = JSON.stringify({ key: btoa('large/'), range_end: btoa('large0') })
@@ -159,7 +159,7 @@ describe('third-party clients', () => {
     expect(await end).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  it('can put and read a range as JSON, and get /health and /version', async () => {
+  it('serves Put and Range as JSON, and serves /health and /version', async () => {
     const url = `http://127.0.0.1:${portOf(httpListener)}`
     const post = async (path: string, body: unknown) => fetch(`${url}${path}`, { method: 'POST', body: JSON.stringify(body) })
     expect((await post('/v3/kv/put', { key: 'aw==', value: 'dg==' })).status).toBe(200)
@@ -174,7 +174,7 @@ describe('third-party clients', () => {
     expect((await fetch(`${url}/v3/kv/put`)).status).toBe(405)
   })
 
-  it('can set a timeout on a JSON request with grpc-timeout', async () => {
+  it('applies the grpc-timeout header to a JSON request', async () => {
     const post = async (path: string, body: object, timeout: string) => {
       const headers = { 'grpc-timeout': timeout }
       const answer = await fetch(`http://127.0.0.1:${portOf(httpListener)}/v3/${path}`, {
@@ -218,7 +218,7 @@ describe('health', () => {
     return [answer.status, ((await answer.json()) as { reason: string }).reason]
   }
 
-  it('fails during an alarm, unless the request excludes that alarm', async () => {
+  it('fails /health during an alarm, unless the request excludes that alarm', async () => {
     for (const [kind, name] of [
       ['noSpace', 'NOSPACE'],
       ['corrupt', 'CORRUPT'],
@@ -231,7 +231,7 @@ describe('health', () => {
     }
   })
 
-  it('succeeds on a witness if a majority confirms a read, although the witness has no data', async () => {
+  it('passes /health on a witness if a majority confirms a read, although the witness has no data', async () => {
     const status = store.status()
     const own = { id: status.memberId, name: 'w', address: '', clientAddress: '', role: 'witness' } as const
     store.failure = new BalsaError('UNAVAILABLE', 'this member is a witness: it holds no data')
@@ -245,7 +245,7 @@ describe('health', () => {
 })
 
 describe('users', () => {
-  it('have their cached endpoints garbage-collected when permissions change', async () => {
+  it("garbage-collects a user's cached endpoints when permissions change", async () => {
     const post = async (path: string, body: object, token = '') => {
       const request = { method: 'POST', headers: { authorization: token }, body: JSON.stringify(body) }
       return (await fetch(`http://127.0.0.1:${portOf(httpListener)}${path}`, request)).json() as Promise<{ token?: string }>
@@ -275,12 +275,12 @@ describe('web pages', () => {
   const ask = (origin: string) =>
     fetch(`http://127.0.0.1:${portOf(httpListener)}/v3/kv/range`, { method: 'POST', headers: { origin }, body: '{"key":"aw=="}' })
 
-  it("are refused from other origins, and accepted from the member's own", async () => {
+  it("refuses browser requests from other origins, and accepts them from the member's own origin", async () => {
     expect((await ask('http://evil.example')).status).toBe(403)
     expect((await ask(`http://127.0.0.1:${portOf(httpListener)}`)).status).toBe(200)
   })
 
-  it('are refused under a host name that DNS rebinding could point at this machine', async () => {
+  it('refuses browser requests under a host name that DNS rebinding could point at this machine', async () => {
     const port = portOf(httpListener)
     const under = (host: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
@@ -348,7 +348,7 @@ describe('bad input', () => {
 })
 
 describe('thousands of calls on one connection', () => {
-  it('can be cancelled at once without affecting the other calls', async ({ skip }) => {
+  it('survives the cancellation of thousands of calls at once without affecting other calls', async ({ skip }) => {
     skip(process.platform === 'win32' && 'WINEPREFIX' in process.env, "under Wine, Node's client loses a write of thousands of frames")
     const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
     sessions.push(session)
@@ -367,7 +367,7 @@ describe('thousands of calls on one connection', () => {
 })
 
 describe('a watcher that does not read', () => {
-  it('uses little memory, does not block other clients, and later receives every event in order', async () => {
+  it('keeps serving others while a watcher does not read, and later sends that watcher every event in order', async () => {
     const session = connect(`http://127.0.0.1:${portOf(grpcListener)}`)
     sessions.push(session)
     const stream = session.request({ ':method': 'POST', ':path': WATCH, 'content-type': 'application/grpc', te: 'trailers' })

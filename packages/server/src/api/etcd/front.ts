@@ -18,13 +18,13 @@ import { ETCD_API_VERSION } from './version.js'
 import type { HttpFront } from '../../transport/http-front.js'
 
 /**
- * The limit per connection. etcd clients multiplex everything on one connection, including a call for each lock that they wait for, and
- * those calls must not starve the others.
+ * The limit on concurrent streams per connection. It is high because etcd clients multiplex everything on one connection, including one
+ * call per awaited lock, and those calls must not starve the others.
  */
 const MAX_CONCURRENT_STREAMS = 10_000
 
 export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 'sameAs'> {
-  /** The store with the limits and rights of a client. `store` has the member's own rights. */
+  /** Returns the store with a client's limits and permissions. In contrast, `store` has the member's own permissions. */
   readonly storeFor: (principal: Principal) => MemberStore
   /** The origins that may call the gateway from a browser. `*` allows all. */
   readonly corsOrigins: readonly string[]
@@ -41,7 +41,7 @@ export class EtcdFront implements HttpFront {
   readonly #health: HealthChecks
   readonly #servesGateway: boolean
   readonly #grpc: GrpcServer
-  /** The member with its own rights, for health checks and counters. */
+  /** The member with its own permissions, not a client's. Health checks and counters use it. */
   readonly #member: EtcdMember
   readonly #gateway: Gateway
   readonly #lateHeartbeats: EtcdFrontOptions['lateHeartbeats']
@@ -65,7 +65,7 @@ export class EtcdFront implements HttpFront {
       metrics: this.grpcMetrics,
       serveHttp: options.serveHttp,
       clock: options.clock,
-      // A client may cancel all of its streams at once without losing the connection and its watches.
+      // The high `resetBurst` lets a client cancel all its streams at once without losing the connection.
       limits: {
         maxMessageBytes: Math.max(MAX_REQUEST_BYTES, options.requestLimits.maxRequestBytes) + 512 * 1024,
         maxConcurrentStreams: MAX_CONCURRENT_STREAMS,
@@ -93,7 +93,6 @@ export class EtcdFront implements HttpFront {
     return etcdEndpoints(member, balsaEndpoints(member))
   }
 
-  /** The number of JSON gateway calls in flight. */
   get httpInFlight(): number {
     return this.#gateway.inFlight
   }
@@ -102,7 +101,7 @@ export class EtcdFront implements HttpFront {
     this.#grpc.attach(socket, firstBytes)
   }
 
-  /** Ends the unbounded streams, so that their clients reconnect elsewhere, and waits for the other calls. */
+  /** Ends long-lived streams such as watches, so that their clients reconnect elsewhere, and waits for the other calls. */
   drain(timeoutMs: number): Promise<void> {
     this.#member.stop()
     return this.#grpc.drain(timeoutMs)

@@ -14,7 +14,7 @@ class SlowResponse extends EventEmitter {
   readonly writableNeedDrain = true
 }
 
-it('does not leak a completed wait for a slow reader while the stream continues', async () => {
+it('does not retain the promises of completed backpressure waits while a stream stays open', async () => {
   let begun: (sink: Sink<object>) => void
   const stream = new Promise<Sink<object>>((resolve) => (begun = resolve))
   const endless = serverStream(Election.methods.Observe, (_, sink) => (begun(sink), new Promise(() => {})))
@@ -110,7 +110,7 @@ it.each<readonly [string, Endpoint, string]>([
   }
   const sent = [await send(), await send(), await send(), await send()]
   expect(sent.map(({ status }) => status)).toEqual([0, 0, 0, 429])
-  // A client that disconnects frees its share.
+  // When a client disconnects, the memory of its body is released.
   sent[0]?.request.destroy()
   await turns()
   expect((await send()).status).toBe(0)
@@ -174,7 +174,7 @@ it("stops writing and frees the request memory when a stream's handler fails", a
 it.each([
   ['complete', ['"}}']],
   ['incomplete', []],
-])('limits a streamed request to 48 KiB: %s', async (_, end) => {
+])('limits a streamed request to 48 KiB when its JSON is %s', async (_, end) => {
   const taken: number[] = []
   const watch = bidi(WatchService.methods.Watch, async (requests) => {
     for await (const _request of requests) taken.push(1)

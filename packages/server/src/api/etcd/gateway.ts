@@ -17,7 +17,7 @@ import { JsonSplitter } from './json-stream.js'
 
 /** The limit for a request body: gRPC's 2 MiB, plus room for base64. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024
-/** The limit for a streamed request: gRPC's, plus room for base64. An idle stream retains its last request, which no budget counts. */
+/** The limit for a streamed request: the gRPC limit plus base64 overhead. An idle stream retains its last request outside any budget. */
 const MAX_STREAMED_BYTES = 48 * 1024
 /** The memory limit for all incomplete request bodies together. */
 const MAX_HELD_BYTES = 128 * 1024 * 1024
@@ -51,7 +51,7 @@ const CORS = {
   Vary: 'Origin',
 } as const
 
-/** Clients read `error` or `message`. */
+/** Formats an error. The text appears twice, because some clients read `error` and others `message`. */
 const errorJson = ({ code, message, trailers }: GrpcError): object => ({
   error: message,
   code,
@@ -85,7 +85,6 @@ export class Gateway {
   readonly #maxBodyBytes: number
   readonly #isAtHighestLimit: boolean
   readonly #answers: HeldBytes
-  /** The number of calls and streams in flight. */
   inFlight = 0
 
   readonly #clock: Clock
@@ -149,7 +148,7 @@ export class Gateway {
       else await stream(endpoint, request, call, hold)
     } catch (error) {
       const status = statusOfRequest(error)
-      // Work that the handler started may still try to send, but the response ends here.
+      // Cancel the call, so that work that the handler started cannot write to the ended response.
       if (endpoint.kind !== 'unary') call.cancel(status)
       fail(response, status)
     } finally {
@@ -168,7 +167,7 @@ export class Gateway {
       endpoint.handle(fromJsonText(endpoint.method.request, body, endpoint.maxFields), call),
       new Promise<never>((_, reject) => call.onCancelled(reject)),
     ]).catch((error: unknown) => {
-      // The member lowers a higher --max-request-bytes to this limit, which etcd does not have.
+      // Name the limit in the error: the member caps --max-request-bytes at LARGE_REQUEST_BYTES, whereas etcd has no such cap.
       const isAtLimit = this.#isAtHighestLimit && body.length > LARGE_REQUEST_BYTES
       const isUnexplained = isAtLimit && statusOfError(error).message === etcdError('requestTooLarge').message
       throw isUnexplained ? etcdError('requestTooLarge', `the limit is ${LARGE_REQUEST_BYTES} bytes of keys and values`) : error
@@ -272,7 +271,7 @@ function fail(response: ServerResponse, error: GrpcError, status = httpStatus(er
 /** The caller and response stream of one HTTP request. */
 class HttpCall implements Sink<object> {
   readonly address: string
-  /** The gateway accepts only tokens, because a page from another site could use the browser's client certificate. */
+  /** Always empty. The gateway accepts only tokens, because a page from another site could use the browser's client certificate. */
   readonly certificateName = ''
   cancelled: GrpcError | null = null
   readonly #request: IncomingMessage
@@ -285,7 +284,6 @@ class HttpCall implements Sink<object> {
   readonly #listeners = new Set<(reason: GrpcError) => void>()
   #deadline: Timer | null = null
 
-  /** `type` is the type of the response stream's messages. */
   constructor(request: IncomingMessage, response: ServerResponse, type: MessageType, clock: Clock) {
     this.#request = request
     this.#response = response
@@ -311,7 +309,7 @@ class HttpCall implements Sink<object> {
     return this.#abort.signal
   }
 
-  /** Returns a function that removes the callback. */
+  /** Registers a cancellation callback. Returns a function that removes it. */
   onCancelled(callback: (reason: GrpcError) => void): () => void {
     if (this.cancelled === null) this.#listeners.add(callback)
     else callback(this.cancelled)
@@ -332,7 +330,7 @@ class HttpCall implements Sink<object> {
     this.#begin()
     if (!(message instanceof EncodedAnswer)) return this.#response.write(`${JSON.stringify({ result: toJson(this.#type, message) })}\n`)
     this.#long = this.#write(toJsonPieces(this.#type, message.messages)).finally(() => (this.#long = null))
-    // Callers of `writable` see the failure. Without one, it must not become an unhandled rejection.
+    // Prevent an unhandled rejection. Callers of `writable` still see the failure.
     this.#long.catch(() => undefined)
     return false
   }

@@ -9,7 +9,7 @@ export interface HealthPage {
   readonly body: string | object
 }
 
-/** Resolves with the reason for a failure, or null. */
+/** A health check. Resolves with null if it passes, and otherwise with the reason. */
 type Check = () => Promise<string | null>
 
 export class HealthChecks {
@@ -30,7 +30,7 @@ export class HealthChecks {
     }
   }
 
-  /** Null for other paths, and for a plain `/livez` or `/readyz`, which keep Balsa's own format. */
+  /** Returns the health page for a path. Returns null for other paths, and for a plain `/livez` or `/readyz`, which use Balsa's format. */
   page(path: string, query: string): Promise<HealthPage> | null {
     const parameters = new URLSearchParams(query)
     const excluded = parameters.getAll('exclude')
@@ -38,7 +38,7 @@ export class HealthChecks {
     const [, group = '', name] = /^\/(livez|readyz)(?:\/(\w+))?$/.exec(path) ?? []
     const checks = this.#groups[group]
     if (checks === undefined || !(name === undefined ? parameters.has('verbose') || excluded.length > 0 : checks.has(name))) return null
-    // A learner serves every request here, so non_learner counts only when it is asked for by name.
+    // Run the non_learner check only if it is requested by name, because a Balsa learner serves every request.
     const chosen = [...checks].filter(([each]) => (name === undefined ? each !== 'non_learner' && !excluded.includes(each) : each === name))
     return run(chosen, parameters.has('verbose'))
   }
@@ -67,7 +67,7 @@ export class HealthChecks {
     try {
       return check((await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })).answer)
     } catch (error) {
-      // A witness reports that it has no data only after a quorum has confirmed the read.
+      // A witness passes the check with its "no data" error, which it returns only after a quorum has confirmed the read.
       return this.#member.isWitness && error instanceof BalsaError && error.code === 'UNAVAILABLE' ? null : statusOfError(error).message
     }
   }

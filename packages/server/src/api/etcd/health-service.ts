@@ -31,7 +31,7 @@ export class HealthService {
     return { status: SERVING }
   }
 
-  /** Nothing changes until the member stops. */
+  /** Sends the status once, and keeps the stream open until the member stops. */
   watch({ service }: HealthCheckRequest, sink: Sink<HealthCheckResponseInit>): Promise<void> {
     sink.send({ status: this.#services.has(service) ? SERVING : SERVICE_UNKNOWN })
     return untilEnd(this.#member, sink, new Promise(() => {}))

@@ -58,7 +58,7 @@ describe('answerInOrder', () => {
     expect(await stream.end).toBe('ended')
   })
 
-  it('rejects on a failure, even while the client is idle', async () => {
+  it('rejects as soon as a request fails, even while it waits for the next request', async () => {
     const stream = new Stream(openEnd(1, 2))
     await stream.working()
     stream.begun[1]?.fail(new Error('no leader'))

@@ -9,7 +9,7 @@ function split(text: string, chunkLength: number): JsonSplitter & { readonly fou
   return splitter
 }
 
-it('finds the same values at every chunk size', () => {
+it('splits a text into the same JSON values at every chunk size', () => {
   const text = VALUES.join('\n')
   for (let length = 1; length <= text.length; length++) {
     const { found } = split(text, length)

@@ -1,4 +1,4 @@
-/** Splits a chunked text into consecutive JSON objects. Anything else is refused later, by the parser. */
+/** Splits a chunked text into consecutive JSON objects. It does not validate them: the parser does that later. */
 export class JsonSplitter {
   /** The text of the incomplete value. It is only appended to, because indexing it would flatten the string for every chunk. */
   #text = ''
@@ -6,7 +6,6 @@ export class JsonSplitter {
   #inString = false
   #isEscaped = false
 
-  /** The length of the incomplete value. */
   get waiting(): number {
     return this.#text.length
   }

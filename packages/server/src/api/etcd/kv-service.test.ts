@@ -81,7 +81,7 @@ const refuses = async (call: Promise<unknown>, name: EtcdErrorName): Promise<voi
   expect(await refusal(call)).toEqual([...ETCD_ERRORS[name]])
 
 describe('a long range', () => {
-  it('encodes incrementally to the same bytes as in one step', async () => {
+  it('encodes a long range incrementally to the same bytes as in one step', async () => {
     for (let at = 0; at < 700; at++) await set(`k${(at * 7919) % 700}`, `v${at % 10}`)
     await remove({ key: b('k5') })
     const all = { key: b('k'), rangeEnd: b('l') }
@@ -115,7 +115,7 @@ describe('large results', () => {
       await txn({ success: Array.from({ length: 1000 }, (_, key) => opPut({ key: b(`k${at + key}`), value: b('v') })) })
   })
 
-  it('are encoded over several event-loop iterations in a transaction', async () => {
+  it('encodes a large transaction result over several event-loop iterations', async () => {
     const turns = vi.spyOn(member.turns, 'next').mockClear()
     const { responses } = await clock.settled(txn({ success: [opRange(all)] }))
     const [found] = responses.map(({ response }) => response)
@@ -123,14 +123,14 @@ describe('large results', () => {
     expect(turns).toHaveBeenCalledTimes(5)
   })
 
-  it('are encoded incrementally from a limit of five pairs, because each pair may hold 1 MB', async () => {
+  it('encodes a range incrementally if its limit is five pairs or more, because each pair may hold 1 MB', async () => {
     const handle = kv.endpoints().find(({ method }) => method === KVService.methods.Range)?.handle as UnaryEndpoint['handle']
     const answers = [4, 5].map(async (limit) => handle(decodeRangeRequest(encodeRangeRequest({ ...all, limit })), new TestSink()))
     const found = await clock.settled(Promise.all(answers))
     expect(found.map((answer) => answer instanceof EncodedAnswer)).toEqual([false, true])
   })
 
-  it('are streamed one part per event-loop iteration', async () => {
+  it('streams a large range at one chunk per event-loop iteration', async () => {
     const turns = vi.spyOn(member.turns, 'next').mockClear()
     const sink = new TestSink<{ readonly rangeResponse: RangeResponseInit }>()
     await clock.settled(kv.rangeStream(decodeRangeRequest(encodeRangeRequest(all)), sink))
@@ -139,7 +139,7 @@ describe('large results', () => {
     expect([parts.length, turns.mock.calls.length]).toEqual([6, 5])
   })
 
-  it('are refused by every method while other responses use the whole memory budget', async () => {
+  it('refuses large reads while other responses use the whole memory budget', async () => {
     const others = 2 ** 31
     member.answers.bytes = others
     const request = decodeRangeRequest(encodeRangeRequest(all))
@@ -154,7 +154,7 @@ describe('large results', () => {
     }
   })
 
-  it('stop streaming when the client disconnects', async () => {
+  it('stops streaming a range when the client disconnects', async () => {
     const gone = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
     const sink = new TestSink<{ readonly rangeResponse: RangeResponseInit }>()
     void sink.count(1).then(() => sink.cancel(gone))
@@ -164,20 +164,20 @@ describe('large results', () => {
 })
 
 describe('puts', () => {
-  it('return a complete header with the new revision', async () => {
+  it('responds to a put with a complete header and the new revision', async () => {
     const { header } = await set('a')
     expect(header).toEqual({ clusterId: 0x1000n, memberId: BigInt(MEMBER), revision: 2, raftTerm: 7 })
     expect((await set('a')).header?.revision).toBe(3)
   })
 
-  it('return the previous pair on request, if there was one', async () => {
+  it('returns the previous pair from a put with prevKv, if there was one', async () => {
     expect((await put({ key: b('a'), value: b('1'), prevKv: true })).prevKv).toBeNull()
     const { prevKv } = await put({ key: b('a'), value: b('2'), prevKv: true })
     expect(prevKv).toMatchObject({ createRevision: 2, modRevision: 2, version: 1, lease: 0n })
     expect(t(prevKv?.value ?? b(''))).toBe('1')
   })
 
-  it('keep the value with ignoreValue and the lease with ignoreLease', async () => {
+  it('keeps the value in a put with ignoreValue, and the lease with ignoreLease', async () => {
     await store.execute({ type: 'leaseGrant', stamp: null, lease: 5n, ttlMs: 10_000 })
     await put({ key: b('a'), value: b('1'), lease: 5n })
     await put({ key: b('a'), ignoreValue: true, lease: 5n })
@@ -187,7 +187,7 @@ describe('puts', () => {
     expect((await range({ key: b('a') })).kvs[0]?.lease).toBe(0n)
   })
 
-  it("are refused with etcd's errors", async () => {
+  it("refuses invalid puts with etcd's errors", async () => {
     await refuses(put({}), 'emptyKey')
     await refuses(put({ key: b('a'), value: b('1'), ignoreValue: true }), 'valueProvided')
     await refuses(put({ key: b('a'), lease: 1n, ignoreLease: true }), 'leaseProvided')
@@ -208,7 +208,7 @@ describe('ranges', () => {
   })
   const all = { key: b('\0'), rangeEnd: b('\0') }
 
-  it('select one key, an interval, all keys from a given key on, or all keys', async () => {
+  it('reads one key, an interval, all keys from a given key on, or all keys', async () => {
     expect(keys(await range({ key: b('b') }))).toBe('b')
     expect(keys(await range({ key: b('b'), rangeEnd: b('d') }))).toBe('b c')
     expect(keys(await range({ key: b('c'), rangeEnd: b('\0') }))).toBe('c d')
@@ -216,7 +216,7 @@ describe('ranges', () => {
     expect(keys(await range({ key: b('d'), rangeEnd: b('b') }))).toBe('')
   })
 
-  it('count keys before filters and the limit, and report truncation', async () => {
+  it("counts a range's keys before applying filters and the limit, and reports truncation", async () => {
     const cut = await range({ ...all, limit: 2 })
     expect([keys(cut), cut.more, cut.count]).toEqual(['a b', true, 4])
     const filtered = await range({ ...all, minModRevision: 5 })
@@ -226,7 +226,7 @@ describe('ranges', () => {
     expect((await range({ ...all, limit: -1 })).kvs).toHaveLength(4)
   })
 
-  it('sort before applying the limit, and can sort by value with keysOnly', async () => {
+  it('sorts a range before applying the limit, and can sort by value with keysOnly', async () => {
     const sorted = await range({ ...all, sortTarget: Sort.VALUE, sortOrder: Order.DESCEND, limit: 2, keysOnly: true })
     expect([keys(sorted), sorted.kvs[0]?.value.length]).toEqual(['a c', 0])
     expect(keys(await range({ ...all, sortTarget: Sort.MOD }))).toBe('a c d b')
@@ -238,7 +238,7 @@ describe('ranges', () => {
     ])
   })
 
-  it('read old revisions under the current header, and refuse compacted and future ones', async () => {
+  it('reads an old revision with the current revision in the header, and refuses compacted and future revisions', async () => {
     const old = await range({ key: b('b'), revision: 3 })
     expect([old.kvs[0]?.modRevision, old.header?.revision]).toEqual([3, 6])
     expect((await kv.compact({ revision: 5, physical: true })).header?.revision).toBe(6)
@@ -250,7 +250,7 @@ describe('ranges', () => {
     await refuses(kv.compact({ revision: 7, physical: false }), 'futureRevision')
   })
 
-  it('are linearizable unless they are marked serializable', async () => {
+  it('reads a range linearizably unless the request is marked serializable', async () => {
     await range({ key: b('a') })
     await range({ key: b('a'), serializable: true })
     expect(store.reads.map(({ consistency }) => consistency)).toEqual(['linearizable', 'stale'])
@@ -258,7 +258,7 @@ describe('ranges', () => {
 })
 
 describe('deletions', () => {
-  it('advance the revision only if they delete a key', async () => {
+  it('advances the revision only if a deletion removes a key', async () => {
     await set('a')
     await set('b')
     const deleted = await remove({ key: b('a'), rangeEnd: b('z'), prevKv: true })
@@ -270,7 +270,7 @@ describe('deletions', () => {
 })
 
 describe('transactions', () => {
-  it('run the branch that the comparisons select, and return a response per operation', async () => {
+  it('runs the transaction branch that the comparisons select, and returns a response per operation', async () => {
     await set('a', '1')
     const done = await txn({
       compare: [{ key: b('a'), target: Target.VALUE, result: Result.EQUAL, targetUnion: { case: 'value', value: b('1') } }],
@@ -284,14 +284,14 @@ describe('transactions', () => {
     expect(third).toMatchObject({ case: 'responseDeleteRange', value: { deleted: 0 } })
   })
 
-  it("compare an absent key's metadata as zero, and fail any comparison of its value", async () => {
+  it("compares an absent key's metadata as zero, and fails any comparison of its value", async () => {
     const holds = async (target: Target, result: Result): Promise<boolean> =>
       (await txn({ compare: [{ key: b('x'), target, result }] })).succeeded
     for (const target of [Target.VERSION, Target.CREATE, Target.MOD, Target.LEASE]) expect(await holds(target, Result.EQUAL)).toBe(true)
     expect(await holds(Target.VALUE, Result.NOT_EQUAL)).toBe(false)
   })
 
-  it('report the old revision for operations before the first change, and the new one from there on', async () => {
+  it("reports the old revision for a transaction's operations before its first change, and the new revision afterwards", async () => {
     await set('a', '1')
     const inside = (value: TxnRequestInit): RequestOpInit => ({ request: { case: 'requestTxn', value } })
     const revisionsOf = ({ responses }: TxnResponse): unknown[] =>
@@ -305,7 +305,7 @@ describe('transactions', () => {
     expect([unchanged.header?.revision, revisionsOf(unchanged)]).toEqual([4, [4, 4, [4]]])
   })
 
-  it('nest, with an empty header on the nested response', async () => {
+  it('runs a nested transaction, and gives its response an empty header', async () => {
     const nested: RequestOpInit = {
       request: { case: 'requestTxn', value: { success: [opPut({ key: b('n') })], failure: [opPut({ key: b('n') })] } },
     }
@@ -320,7 +320,7 @@ describe('transactions', () => {
     })
   })
 
-  it("are refused with etcd's errors if either branch is invalid", async () => {
+  it("refuses a transaction with etcd's errors if either branch is invalid", async () => {
     const many = Array.from({ length: 129 }, (_, at) => opPut({ key: b(`k${at}`) }))
     await refuses(txn({ failure: many }), 'tooManyOperations')
     await refuses(txn({ success: [opPut({ key: b('a') }), opPut({ key: b('a') })] }), 'duplicateKey')
@@ -337,7 +337,7 @@ describe('transactions', () => {
 describe('transactions that write nothing', () => {
   const consistency = (): readonly unknown[] => store.reads.map((read) => read.consistency)
 
-  it('bypass the log and read at a single revision', async () => {
+  it('runs a read-only transaction at a single revision, bypassing the log', async () => {
     await set('a', '1')
     await set('b', '2')
     const before = store.status().commitIndex
@@ -359,7 +359,7 @@ describe('transactions that write nothing', () => {
     expect((await txn({})).header?.revision).toBe(4)
   })
 
-  it('are linearizable unless they have ranges and all of those are serializable', async () => {
+  it('runs a read-only transaction linearizably unless it has ranges and all of them are serializable', async () => {
     const here = opRange({ key: b('a'), serializable: true })
     const inside = (operation: RequestOpInit): RequestOpInit => ({ request: { case: 'requestTxn', value: { success: [operation] } } })
     await txn({ success: [here], failure: [here] })
@@ -370,7 +370,7 @@ describe('transactions that write nothing', () => {
     expect(consistency()).toEqual(['stale', 'stale', 'linearizable', 'linearizable', 'linearizable'])
   })
 
-  it('are refused for a bad revision only in the branch taken', async () => {
+  it('refuses a read-only transaction for a bad revision only if it is in the branch taken', async () => {
     for (const at of ['a', 'a', 'a']) await set(at)
     await kv.compact({ revision: 3, physical: false })
     await refuses(txn({ success: [opRange({ key: b('a'), revision: 2 })] }), 'compacted')
@@ -378,7 +378,7 @@ describe('transactions that write nothing', () => {
     expect((await txn({ failure: [opRange({ key: b('a'), revision: 99 })] })).succeeded).toBe(true)
   })
 
-  it('succeed while an alarm blocks writes', async () => {
+  it('serves a read-only transaction while an alarm blocks writes', async () => {
     await set('a')
     await store.execute({ type: 'alarm', raise: true, alarm: { kind: 'corrupt', member: 1n } })
     await refuses(set('a'), 'corrupt')
@@ -396,7 +396,7 @@ describe('store errors', () => {
     ['OVERLOADED', 'tooManyRequests'],
     ['SYNC_FAILED', 'stopped'],
     ['CORRUPT', 'corrupt'],
-  ] as const)('reports %s as %s', async (code, name) => {
+  ] as const)('reports the store error %s as the etcd error %s', async (code, name) => {
     store.failure = new BalsaError(code, 'because')
     await refuses(range({ key: b('a') }), name)
     await refuses(set('a'), name)

@@ -32,7 +32,7 @@ import {
   txnToModel,
 } from './txn.js'
 
-/** The most pairs of a range that are encoded in one step. A pair with a large value can take 6 ms. */
+/** A range is encoded in one step only if it has at most this many pairs. A pair with a large value can take 6 ms. */
 const SHORT_RANGE_PAIRS = 4
 /** The largest transaction result that is encoded in one step, in pairs plus KiB of values. It takes a few milliseconds. */
 const SHORT_TXN_WEIGHT = 4096
@@ -44,7 +44,6 @@ type RangeSink = Sink<{ readonly rangeResponse: RangeResponseInit }>
 const isLong = ({ rangeEnd, limit, countOnly }: RangeRequest): boolean =>
   rangeEnd.length > 0 && !countOnly && (limit <= 0 || limit > SHORT_RANGE_PAIRS)
 
-/** Implements etcdserverpb.KV. */
 export class KvService {
   readonly #member: EtcdMember
 
@@ -64,7 +63,7 @@ export class KvService {
     ]
   }
 
-  /** Throws synchronously if the request is invalid. */
+  /** Reads a short range. Throws synchronously if the request is invalid. */
   range(request: RangeRequest, caller?: QueryCaller): Promise<RangeResponseInit> {
     const query = { type: 'range', request: rangeToModel(request), maxBytes: Number.POSITIVE_INFINITY, caller } as const
     return this.#member.answerRead(query, request.serializable, this.#found)
@@ -131,7 +130,7 @@ export class KvService {
     })
   }
 
-  /** An order other than by key is known only when every pair has been read. */
+  /** Reads the whole range before streaming it, because a sort order other than by key needs every pair. */
   #sendSorted(request: RangeRequest, sink: RangeSink): Promise<RangeAnswer> {
     return this.#whileHeld(async (hold) => {
       const { answer, chunks } = await this.#scanEncoded(request, hold, sink)
@@ -146,7 +145,7 @@ export class KvService {
     if (sink.cancelled !== null) throw sink.cancelled
   }
 
-  /** Throws synchronously if the request is invalid. */
+  /** Stores a key. Throws synchronously if the request is invalid. */
   put(request: PutRequest): Promise<PutResponseInit> {
     const operation = putToModel(request)
     this.#member.counters.operations.put++

@@ -27,10 +27,10 @@ import type { MessageType } from '@balsa/proto'
 const MAX_TTL_SECONDS = 9_000_000_000
 /** The most renewals in flight on one keep-alive stream. */
 const MAX_RENEWALS = 256
-/** The limit for the keys or IDs in one response, which is built in memory. */
+/** The size limit for the keys or lease IDs in one response, which is built in memory. */
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
-/** Joins the other fields, the encoded pages of a list, and its last page. As objects, a million keys or ids would fill a small heap. */
+/** Builds a list response from `head`, the encoded `pages` and the `last` page. As objects, a million keys would fill a small heap. */
 function joined<Init extends object>(
   type: MessageType<object, Init>,
   head: Init,
@@ -61,7 +61,7 @@ export const grantDrawn = (member: EtcdMember, ttlMs: number) =>
 /** etcdserverpb.Lease. Grants, renewals and expiries go through the log, so a lease keeps its remaining time across a leader change. */
 export class LeaseService {
   readonly #member: EtcdMember
-  /** As in etcd: a lease must outlive an election. */
+  /** The shortest TTL that is granted. As in etcd, a lease must outlive an election. */
   readonly #minTtlSeconds: number
 
   constructor(member: EtcdMember) {
@@ -100,7 +100,7 @@ export class LeaseService {
    */
   keepAlive(requests: AsyncIterable<LeaseKeepAliveRequest>, sink: Sink<LeaseKeepAliveResponseInit>): Promise<void> {
     const renew = async ({ ID }: LeaseKeepAliveRequest): Promise<LeaseKeepAliveResponseInit> => {
-      // Retry, so that a stream on another member survives a leader change, as in etcd.
+      // Retry the renewal, so that a keep-alive stream on a follower survives a leader change, as in etcd.
       const { ttlMs, revision } = await this.#member.repeat({ type: 'leaseKeepAlive', stamp: null, lease: ID }, 'leaseKept')
       return { header: this.#member.header(revision), ID, TTL: wholeSeconds(ttlMs) }
     }
@@ -128,7 +128,7 @@ export class LeaseService {
     }
   }
 
-  /** Balsa's 0.1.0 client lists leases in order to connect, so it gets those that its user may read instead of a denial. */
+  /** For Balsa's 0.1.0 client, which lists leases to connect, returns the leases that its user may read instead of "permission denied". */
   #leasesForOldClient(error: unknown, caller: Caller): LeaseLeasesResponseInit {
     if (caller.header('user-agent') !== 'balsa' || statusOfError(error).code !== GrpcCode.PERMISSION_DENIED) throw error
     const { guard, principal, store } = this.#member

@@ -1,4 +1,4 @@
-/** The limits that etcd lacks. The state machine refuses with a code alone, so the member works out which limit to name. */
+/** Request limits that etcd lacks. The state machine returns only an error code, so this file adds the limit to the message. */
 import {
   canWrite,
   LARGE_TXN_ANSWER_BYTES,
@@ -16,12 +16,12 @@ import { hasRule } from '@balsa/raft/internal'
 import type { GrpcError } from '../../transport/grpc/status.js'
 import { etcdError, statusOfCode } from './errors.js'
 
-/** A range with every option, and the messages around it. */
+/** The most protobuf fields that one operation needs: a range with every option, plus its wrapper messages. */
 const FIELDS_PER_OPERATION = 16
-/** Up to here, the default bounds on protobuf fields and JSON values are enough. */
+/** Up to this many operations, the default limits on protobuf fields and JSON values are enough. */
 const FEW_OPERATIONS = 1024
 
-/** The protobuf fields or JSON values that a transaction may have under this `--max-txn-ops`. Undefined: the defaults. */
+/** Returns the limit on protobuf fields or JSON values in a transaction for this `--max-txn-ops`, or undefined if the defaults suffice. */
 export function maxTxnFields(maxTxnOperations: number): number | undefined {
   const operations = Math.min(3 * maxTxnOperations, LARGE_TXN_OPERATIONS)
   return operations <= FEW_OPERATIONS ? undefined : Math.max(MAX_REQUEST_FIELDS, FIELDS_PER_OPERATION * operations)

@@ -18,7 +18,7 @@ export class LocalStore implements MemberStore {
   /** If set, reads and writes throw this error. */
   failure: BalsaError | null = null
   readonly reads: ReadOptions[] = []
-  /** Commands that other members have applied. This one applies them at its next linearizable read. */
+  /** Commands that other members have already applied. This store applies them at its next linearizable read. */
   late: readonly ClientCommand[] = []
   #index = 0
 

@@ -10,7 +10,7 @@ import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { awaitTurn, giveUp, isStill, takePlace } from './queue-key.js'
 
-/** v3lockpb.Lock. The oldest existing key holds the lock, which is released when the key's lease expires. */
+/** v3lockpb.Lock. Each caller queues a key, and the oldest key holds the lock. The lock is released when that key's lease expires. */
 export class LockService {
   readonly #member: EtcdMember
 
@@ -34,8 +34,8 @@ export class LockService {
   }
 
   /**
-   * Unlocking a missing key is not an error. The delete is conditional on the key's current revision: it may be delayed or retried until
-   * after the caller has given up and locked again under the same key.
+   * Releases a lock. A missing key is not an error. The delete is conditional on the key's current revision, because a delayed or retried
+   * delete could otherwise release a lock that the caller has since acquired again under the same key.
    */
   async unlock({ key }: UnlockRequest, caller: Caller): Promise<UnlockResponseInit> {
     if (key.length === 0) throw etcdError('emptyKey')

@@ -24,7 +24,7 @@ const outcome: TxnOutcome = { succeeded: true, responses: [range(1), { type: 'tx
 const header = { clusterId: 1n, memberId: 2n, revision: 3001, raftTerm: 7 }
 const whole = txnResponse(outcome, { compares: [], success: [], failure: [] }, header)
 
-it('produces the same bytes as encoding in one step, in short time slices', async () => {
+it('encodes a transaction response in short time slices to the same bytes as in one step', async () => {
   let turns = 0
   const { parts } = await encodeReadTxn(outcome, header, async () => void (turns += 1))
   expect(Buffer.compare(Buffer.concat(parts), encodeTxnResponse(whole))).toBe(0)
@@ -38,7 +38,7 @@ it('uses more time slices for large values, so that encoding them cannot depose 
   expect([weightIn(large), turns]).toEqual([20 * 513, 10])
 })
 
-it('produces the same JSON, and decodes each part lazily', async () => {
+it('produces the same JSON as encoding in one step, and decodes each part lazily', async () => {
   const { messages } = await encodeReadTxn(outcome, header, async () => {})
   const text = toJsonText(TxnResponseType, decodeTxnResponse(encodeTxnResponse(whole)))
   expect([...toJsonPieces(TxnResponseType, messages)].join('')).toBe(text)

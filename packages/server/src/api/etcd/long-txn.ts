@@ -1,4 +1,3 @@
-/** Encodes large responses of read-only transactions in time slices. The message is the same as that of `txnResponse`. */
 import type { KeyEntry, OperationOutcome, TxnOutcome } from '@balsa/kv'
 import { MessageParts } from '@balsa/proto'
 import {
@@ -12,7 +11,7 @@ import { ByteWriter, invariant } from '@balsa/raft'
 import { EncodedAnswer } from './endpoint.js'
 import { encodePairs } from './range.js'
 
-/** The weight encoded in one time slice, which takes a millisecond or two. */
+/** The total `weightOf` the pairs that are encoded in one time slice, which takes a millisecond or two. */
 const PART_WEIGHT = 1024
 
 /** Protobuf field numbers: `TxnResponse.responses`, and the range and transaction cases of `ResponseOp`. */
@@ -41,12 +40,11 @@ function* chunksOf(entries: readonly KeyEntry[]): Generator<readonly KeyEntry[],
   }
 }
 
-/** Lazily decodes each part into a partial RangeResponse. */
 export function* decodedRange(parts: readonly Uint8Array[]): Generator<RangeResponse, void, void> {
   for (const part of parts) yield decodeRangeResponse(part)
 }
 
-/** `nextTurn` yields to the event loop. */
+/** Encodes the response of a read-only transaction. Calls `nextTurn` between chunks to yield to the event loop. */
 export async function encodeReadTxn(
   { succeeded, responses }: TxnOutcome,
   header: ResponseHeaderInit,

@@ -32,7 +32,6 @@ import { writeBackup } from '../../base/backup-file.js'
 const QUOTA_POLL_MS = 50
 const QUOTA_POLLS = 24
 
-/** Implements etcdserverpb.Maintenance. */
 export class MaintenanceService {
   readonly #member: EtcdMember
 
@@ -54,7 +53,7 @@ export class MaintenanceService {
     ]
   }
 
-  /** An alarm that a member raised itself cannot be cleared manually. It lasts as long as its cause. */
+  /** Lists, raises or clears alarms. An alarm that a member raised automatically cannot be cleared while its cause lasts. */
   async alarm({ action, memberID, alarm }: AlarmRequest): Promise<AlarmResponseInit> {
     if (action < AlarmRequest_AlarmAction.GET || action > AlarmRequest_AlarmAction.DEACTIVATE)
       throw new GrpcError(GrpcCode.INVALID_ARGUMENT, `etcdserver: unknown alarm action ${action}`)
@@ -76,7 +75,7 @@ export class MaintenanceService {
     }
   }
 
-  /** Members clear their own quota alarms on a timer. Waiting for it lets the caller's next write succeed if there is space again. */
+  /** Waits for the periodic quota check to clear the alarm, so that the caller's next write succeeds if there is space again. */
   async #untilQuotaChecked(isIt: (entry: AlarmMember) => boolean): Promise<void> {
     const { clock, disk } = this.#member
     const isRaised = async (): Promise<boolean> => (await this.#member.alarms(false)).some(isIt)
@@ -98,7 +97,7 @@ export class MaintenanceService {
     try {
       await this.#member.disk.defragment?.()
     } catch (error) {
-      // Avoid UNAVAILABLE, because clients should not retry until there is free space.
+      // Report FAILED_PRECONDITION instead of UNAVAILABLE, because clients should not retry until there is free space.
       if (error instanceof BalsaError && error.code === 'UNAVAILABLE')
         throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `etcdserver: ${error.message}`)
       throw statusOfError(error)
@@ -130,7 +129,7 @@ export class MaintenanceService {
     }
   }
 
-  /** Hashes all current pairs. */
+  /** Hashes all current key/value pairs. */
   async hash(): Promise<HashResponseInit> {
     const { revision, hash } = await this.#hashAt(0)
     return { header: this.#member.header(revision), hash }
@@ -151,12 +150,12 @@ export class MaintenanceService {
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
     const write = async (chunk: Uint8Array, remainingBytes: number): Promise<void> => {
-      // A cancelled sink discards everything at once, so stop instead of reading and hashing the rest.
+      // Stop reading the snapshot if the client has cancelled. A cancelled sink would silently discard the rest.
       if (sink.cancelled !== null) throw sink.cancelled
       refuseBackupIfDiverged(this.#member.divergence)
       if (!send(chunk, remainingBytes)) await sink.writable()
     }
-    // The length of Balsa's format is only an estimate, but must not reach 0 before the end.
+    // In Balsa's backup format the remaining length is only an estimate. It must not reach 0 before the last chunk.
     let estimate = dataBytes + historyBytes
     const hash = await (this.#member.etcdSnapshot?.({ signal: sink.signal, write }) ??
       writeBackup(this.#member.snapshot(), (chunk, isLast) => write(chunk, isLast ? 0 : Math.max(1, (estimate -= chunk.length)))))
@@ -191,7 +190,6 @@ export class MaintenanceService {
   }
 }
 
-/** The alarm names that etcd prints. */
 const NAMES: Readonly<Record<number, string>> = { [AlarmType.NOSPACE]: 'NOSPACE', [AlarmType.CORRUPT]: 'CORRUPT' }
 const KINDS: Readonly<Record<number, AlarmKind>> = { [AlarmType.NOSPACE]: 'noSpace', [AlarmType.CORRUPT]: 'corrupt' }
 

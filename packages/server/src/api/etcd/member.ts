@@ -38,7 +38,7 @@ export interface EtcdMemberOptions {
   readonly authenticator: Authenticator
   /** The user whose rights `store` has. Default: null, an unauthenticated caller. */
   readonly principal?: Principal
-  /** Another view of the same member. The two share their stop signal, counters and response memory. */
+  /** Another EtcdMember of the same member, with which this one shares its stop signal, counters and response memory. */
   readonly sameAs?: EtcdMember
   readonly clock: Clock
   readonly random: Random
@@ -50,9 +50,8 @@ export interface EtcdMemberOptions {
   readonly electionTimeoutMs: number
   /** How often an idle watch gets a progress notification, if it requested them. */
   readonly watchProgressIntervalMs: number
-  /** The schemes of the members' URLs. */
   readonly schemes: { readonly peer: 'http' | 'https'; readonly client: 'http' | 'https' }
-  /** Default 1. */
+  /** Returns the cluster version. Default: 1. */
   readonly clusterVersion?: () => number
   /** All URLs that a member advertises, if they are known. */
   readonly urlsOf?: (id: number) => Readonly<Record<'peer' | 'client', readonly string[]>> | undefined
@@ -61,11 +60,9 @@ export interface EtcdMemberOptions {
   readonly snapshot: () => AsyncIterable<Uint8Array>
   /** Present if backups are served in etcd's format. Resolves to the file's checksum. */
   readonly etcdSnapshot?: ((options: EtcdExportOptions) => Promise<Uint8Array>) | undefined
-  /** This member's data file. */
   readonly disk: BackendDisk
-  /** Reports members whose states differ although their logs are equal, or null. */
+  /** Returns the members whose state differs although their logs are equal, or null if there are none. */
   readonly divergence: () => Divergence | null
-  /** Whether the member is ready for traffic. */
   readonly ready: () => boolean
   /** Like `ready`, but ignores corruption. Default: `ready`. */
   readonly caughtUp?: () => boolean
@@ -81,7 +78,7 @@ export class EtcdMember {
   readonly store: MemberStore
   readonly clock: Clock
   readonly turns: Scheduler
-  /** The memory held by large responses being built, for all clients together. */
+  /** The memory held by large responses that are being built, for all clients together. */
   readonly answers: { bytes: number }
   readonly counters: EtcdCounters
   readonly random: Random
@@ -125,7 +122,7 @@ export class EtcdMember {
     this.memberId = toPublicId(options.store.memberId)
   }
 
-  /** Ends all current and future unbounded streams. */
+  /** Ends all current and future long-lived streams, such as watches. */
   stop(): void {
     this.#end.stopped = true
     for (const listener of this.#end.listeners) listener()
@@ -193,7 +190,7 @@ export class EtcdMember {
     return [...new Map(all.map((entry) => [`${entry.memberID} ${entry.alarm}`, entry])).values()]
   }
 
-  /** A witness votes but holds no data. */
+  /** Whether this member is a witness, which votes but holds no data. */
   get isWitness(): boolean {
     const { memberId, members } = this.store.status()
     return members.some(({ id, role }) => id === memberId && role === 'witness')
@@ -203,7 +200,7 @@ export class EtcdMember {
     return this.store.status().leaderId !== null
   }
 
-  /** `revision` defaults to this member's applied revision. */
+  /** Builds a response header. `revision` defaults to this member's applied revision. */
   header(revision: number = this.store.revision()): ResponseHeaderInit {
     return { clusterId: this.clusterId, memberId: this.memberId, revision, raftTerm: this.store.term() }
   }
@@ -212,7 +209,7 @@ export class EtcdMember {
     return this.clock.now() + this.#options.requestTimeoutMs
   }
 
-  /** Rejects with GrpcError. */
+  /** Runs a query. Rejects with GrpcError. */
   read<Query extends KvQuery>(query: Query, serializable: boolean): Promise<AnswerOf<Query>> {
     return this.answerRead(query, serializable, identity)
   }
@@ -228,7 +225,7 @@ export class EtcdMember {
     return answer.catch(rethrow)
   }
 
-  /** Like `read`, but builds the response in the same promise step. See `answer`. */
+  /** Like `read`, but maps the result with `answerOf` in the same `then` callback, which saves a promise per call. */
   answerRead<Query extends KvQuery, Answer>(
     query: Query,
     serializable: boolean,
@@ -254,12 +251,12 @@ export class EtcdMember {
     return rethrow(error)
   }
 
-  /** Rejects with GrpcError, also when the state machine refuses. */
+  /** Executes a command and returns its result. Rejects with GrpcError, also when the state machine refuses the command. */
   write<Type extends CommandResult['type']>(command: ClientCommand & WriteCommand, type: Type): Promise<ResultOf<Type>> {
     return this.answer(command, type, identity)
   }
 
-  /** Like `write`, but builds the response in the same promise step. Each extra step would allocate another promise per call. */
+  /** Like `write`, but maps the result with `answerOf` in the same `then` callback, which saves a promise per call. */
   answer<Type extends CommandResult['type'], Answer>(
     command: ClientCommand & WriteCommand,
     type: Type,
@@ -297,8 +294,8 @@ export class EtcdMember {
   }
 
   /**
-   * As in etcd, resolves only after this member has applied the command, so that the next local read or watch sees it. Rejects with
-   * BalsaError. A refusal by the state machine is returned as a result.
+   * Executes a command. As in etcd, resolves only after this member has applied it, so that the next local read or watch sees it. Rejects
+   * with BalsaError. A refusal by the state machine is returned as a result.
    */
   execute(command: ClientCommand): Promise<CommandResult> {
     return this.store.execute(command, { untilMs: this.untilMs() })

@@ -1,4 +1,4 @@
-/** The inputs of the metrics that etcd's dashboards and alerts use. They follow Balsa's own metrics on `/metrics`. */
+/** The inputs of the metrics that etcd's dashboards and alerts use. `/metrics` lists these metrics after Balsa's own. */
 import { readdirSync, statSync } from 'node:fs'
 import type { BackendDisk, KvStats, MemberStatus } from '@balsa/kv'
 import { toPublicId } from '@balsa/raft'
@@ -27,7 +27,9 @@ const WAL_FSYNC = 'etcd_disk_wal_fsync_duration_seconds'
 
 type Row = readonly [name: string, type: 'gauge' | 'counter', help: string, value: number, labels?: string]
 
-/** Linux only. From 6.2 on, the size of the directory is the number of its entries, which saves listing them. */
+/**
+ * Returns the file descriptor metrics (Linux only). From Linux 6.2, the size of /proc/self/fd is its entry count, which saves a listing.
+ */
 function fileRows(maxOpenFiles: number | null): readonly Row[] {
   if (maxOpenFiles === null) return []
   const limit: Row = ['process_max_fds', 'gauge', 'Limit on open file descriptors.', maxOpenFiles]
@@ -41,13 +43,12 @@ function fileRows(maxOpenFiles: number | null): readonly Row[] {
   }
 }
 
-/** Renders etcd's metrics in the Prometheus text format. */
 export function etcdMetrics(figures: EtcdFigures): string {
   const { status, stats, pendingProposals, failedProposals, leaderChanges, watchers, disk, quotaBytes, diskFreeBytes, metrics } = figures
   const { leaderId, memberId, commitIndex, appliedIndex, members } = status
   const { usedBytes, totalBytes = usedBytes } = disk
   const isLearner = members.some(({ id, role }) => id === memberId && role === 'learner')
-  // Without a quota the disk is the limit, and the alerts on low space should say so in time.
+  // Without a quota, report the data file plus the free disk space as the limit, so that low-space alerts still fire.
   const limitBytes = Number.isFinite(quotaBytes) ? quotaBytes : totalBytes + (diskFreeBytes ?? Infinity)
   const rows: readonly Row[] = [
     ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', Number(leaderId !== null)],

@@ -18,7 +18,6 @@ function hashOf(entries: readonly KeyEntry[]): number {
   return hash.value
 }
 
-/** A reference implementation without batching. */
 function plainHashOf(entries: readonly KeyEntry[]): number {
   let hash = 0
   for (const { key, value, createRevision, modRevision, version, lease } of entries) {
@@ -33,14 +32,14 @@ function plainHashOf(entries: readonly KeyEntry[]): number {
 }
 
 describe('PairsHash', () => {
-  it('does not depend on how the pairs are batched', () => {
+  it('gives the same hash however the pairs are batched', () => {
     const sizes = [0, 10, 70_000, 65_536, 65_500, 3, 40_000, 40_000, 1]
     const entries = Array.from({ length: 900 }, (_, at) => entry(at, sizes[at % sizes.length] ?? 0))
     expect(hashOf(entries)).toBe(plainHashOf(entries))
     expect(hashOf([])).toBe(0)
   })
 
-  it('changes if any field of a pair changes', () => {
+  it('gives a different hash if any field of a pair changes', () => {
     const one = entry(1, 4)
     const others = [
       { key: 'other' },

@@ -45,7 +45,6 @@ export class PairsHash {
     this.#used = 0
   }
 
-  /** The hash as an unsigned 32-bit number. */
   get value(): number {
     this.#flush()
     return this.#hash >>> 0

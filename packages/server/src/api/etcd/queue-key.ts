@@ -18,7 +18,7 @@ import { grantDrawn } from './lease-service.js'
 import type { EtcdMember } from './member.js'
 import { resultOf } from './range.js'
 
-/** A place in the queue. */
+/** A waiter's position in the queue. */
 export interface Place {
   readonly key: Uint8Array
   readonly createRevision: number
@@ -30,7 +30,6 @@ export interface Place {
 /** The TTL of the lease that the server grants if the caller has none. It is never renewed. */
 const OWN_LEASE_TTL_MS = 60_000
 
-/** The key range of the queue with this name. */
 export const underName = (name: Uint8Array): KeyRange => prefixRange(keyFromString(`${keyToString(name)}/`))
 
 /** Returns the head of the queue, or null. */
@@ -43,7 +42,7 @@ export async function firstOf(
   return { first: resultOf(answer).entries[0] ?? null, revision: answer.revision }
 }
 
-/** Enqueues the lease. If it already has a place, rewrites that key, so that an earlier call can no longer delete it. */
+/** Adds the lease's key to the queue. If the key exists, rewrites it, so that an earlier call with this lease can no longer delete it. */
 export async function takePlace(
   member: EtcdMember,
   { name, lease: wanted, value }: { readonly name: Uint8Array; readonly lease: bigint; readonly value: Uint8Array },
@@ -79,7 +78,7 @@ export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Pla
   try {
     for (;;) {
       const { before, own, revision } = await lastBefore(member, name, place)
-      // Check after the read: a caller that has left would not know that it holds the lock, and would block others until its lease ends.
+      // Check for cancellation after the read. Otherwise a disconnected caller could hold the lock unknowingly until its lease expires.
       if (caller.cancelled !== null) throw caller.cancelled
       if (!own) throw etcdError('leaseNotFound')
       if (before === null) return revision
@@ -92,12 +91,12 @@ export async function awaitTurn(member: EtcdMember, name: Uint8Array, place: Pla
 }
 
 /**
- * Removes a failed call's place, so that it does not block others. A place found by a retry stays if it is at the head of the queue,
- * because an earlier call may already have acquired the lock.
+ * Removes a failed call's key from the queue, so that it does not block others. If an earlier call created the key and the key is at the
+ * head of the queue, it is kept, because that call may already have acquired the lock.
  */
 async function leave(member: EtcdMember, name: Uint8Array, place: Place): Promise<void> {
   const { key, createRevision, modRevision } = place
-  // If a later call has rewritten the key, that call owns it, and may have acquired the lock while this one was stalled.
+  // Delete the key only if no later call has rewritten it: that call may have acquired the lock while the current call was stalled.
   const isMine = isStill(key, 'modRevision', modRevision)
   if (modRevision === createRevision) return void (await giveUp(member, place, [isMine]))
   const { before } = await lastBefore(member, name, place)

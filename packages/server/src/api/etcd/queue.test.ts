@@ -35,7 +35,7 @@ describe('locks', () => {
   const lock = (lease: bigint, by = caller()) => new LockService(member).lock({ name: b('l'), lease }, by)
   const unlock = (key: Uint8Array | undefined, by = caller()) => new LockService(member).unlock({ key: key ?? b('') }, by)
 
-  it('are granted to one caller at a time, in request order, under a key that names the lease', async () => {
+  it('grants a lock to one caller at a time, in request order, under a key that names the lease', async () => {
     const first = await lock(0xabcn)
     expect(t(first.key)).toBe('l/abc')
     const order: string[] = []
@@ -48,14 +48,14 @@ describe('locks', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it("are granted at once to the holder's lease, and get their own lease if none is given", async () => {
+  it('grants a lock at once to the lease that holds it, and creates a lease if none is given', async () => {
     const { key } = await lock(1n)
     expect((await lock(1n)).key).toEqual(key)
     const free = new LockService(member).lock({ name: b('other'), lease: 0n }, caller())
     expect(t((await free).key)).toMatch(/^other\/[0-9a-f]+$/)
   })
 
-  it('drop a cancelled caller from the queue', async () => {
+  it('drops a cancelled caller from the lock queue', async () => {
     const first = await lock(1n)
     const cancelled = caller()
     const second = lock(2n, cancelled)
@@ -65,7 +65,7 @@ describe('locks', () => {
     expect(t((await third).key)).toBe('l/abc')
   })
 
-  it('drop a cancelled retry from the queue too, unless it is at the head', async () => {
+  it('drops a cancelled retry from the lock queue, unless its key is at the head', async () => {
     const askAgain = async (): Promise<void> => {
       const again = caller()
       await leaves(again, lock(2n, again), new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
@@ -88,7 +88,7 @@ describe('locks', () => {
     expect(lease?.keys).toEqual(['l/2'])
   })
 
-  it("keep a retrying caller's place when its first call is cancelled", async () => {
+  it('keeps a retrying caller in the lock queue when its first call is cancelled', async () => {
     const first = await lock(1n)
     const frozen = caller()
     const before = lock(2n, frozen)
@@ -98,7 +98,7 @@ describe('locks', () => {
     expect(t((await again).key)).toBe('l/2')
   })
 
-  it('keep the place of a third call when the first two are cancelled', async () => {
+  it("keeps a caller's third call in the lock queue when its first two are cancelled", async () => {
     const first = await lock(1n)
     const [one, two] = [caller(), caller()]
     const [asked, again, third] = [lock(2n, one), lock(2n, two), lock(2n)]
@@ -108,7 +108,7 @@ describe('locks', () => {
     expect(t((await third).key)).toBe('l/2')
   })
 
-  it('are acquired and released even if the leader dies before it responds', async () => {
+  it('acquires and releases a lock even if the Raft leader dies before it responds', async () => {
     const execute = store.execute.bind(store)
     const losing = vi.spyOn(store, 'execute')
     const lose = () =>
@@ -125,7 +125,7 @@ describe('locks', () => {
     expect(t((await lock(0n)).key)).toMatch(/^l\/[0-9a-f]+$/)
   })
 
-  it('retry a lost unlock, unless the caller has given up and locked again', async () => {
+  it('retries a lost unlock, unless the caller has given up and locked again', async () => {
     const { key } = await lock(1n)
     const lost = new BalsaError('LEADERSHIP_LOST', 'he died')
     const losing = vi.spyOn(store, 'execute').mockRejectedValueOnce(lost)
@@ -143,7 +143,7 @@ describe('locks', () => {
     expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
-  it('are not released by an earlier unlock that was waiting for a leader', async () => {
+  it('does not let a delayed unlock release a lock that was acquired again', async () => {
     const { key } = await lock(1n)
     const execute = store.execute.bind(store)
     vi.spyOn(store, 'execute').mockImplementationOnce(async (command) => {
@@ -155,7 +155,7 @@ describe('locks', () => {
     expect(await member.read({ type: 'get', key: key ?? b('') }, false)).toMatchObject({ record: { lease: 1n } })
   })
 
-  it('are not granted to a caller that cancels just before its turn', async () => {
+  it('does not grant a lock to a caller that cancels just before acquiring it', async () => {
     const shortDeadline = caller()
     const read = vi.spyOn(store, 'readWithAge').mockImplementationOnce((query, options) => {
       shortDeadline.cancel(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
@@ -166,7 +166,7 @@ describe('locks', () => {
     expect(t((await lock(2n)).key)).toBe('l/2')
   })
 
-  it('fail waiting and new calls with "server stopped" when the member stops', async () => {
+  it('fails waiting and new lock calls with "server stopped" when the member stops', async () => {
     await lock(1n)
     const waiting = lock(2n)
     await new Promise((resolve) => setImmediate(resolve))
@@ -176,7 +176,7 @@ describe('locks', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('end with their lease, for holders and waiters alike', async () => {
+  it("removes a lock's holder or waiter when its lease is revoked", async () => {
     await lock(1n)
     const second = lock(2n)
     await store.execute({ type: 'leaseRevoke', stamp: null, lease: 2n })
@@ -186,7 +186,7 @@ describe('locks', () => {
     await expect(unlock(b(''))).rejects.toThrow(ETCD_ERRORS.emptyKey[1])
   })
 
-  it("use the same keys as etcd's recipes, even for negative lease IDs", async () => {
+  it("uses the same lock keys as etcd's recipes, even for negative lease IDs", async () => {
     await grant(-2n)
     expect(t((await lock(-2n)).key)).toBe('l/-2')
   })
@@ -196,7 +196,7 @@ describe('elections', () => {
   const election = (): ElectionService => new ElectionService(member)
   const campaign = (lease: bigint, value: string, by = caller()) => election().campaign({ name: b('e'), lease, value: b(value) }, by)
 
-  it('let the leader proclaim and resign, and then elect the next candidate', async () => {
+  it("lets an election's leader proclaim and resign, and then elects the next candidate", async () => {
     await expect(election().leader({ name: b('e') })).rejects.toThrow(ETCD_ERRORS.electionNoLeader[1])
     const { leader } = await campaign(1n, 'one')
     expect(leader).toMatchObject({ lease: 1n, rev: 2 })
@@ -210,13 +210,13 @@ describe('elections', () => {
     await election().resign({ leader: leader as never })
   })
 
-  it('update the value when a candidate campaigns again', async () => {
+  it('updates the proclaimed value when a candidate campaigns again', async () => {
     await campaign(1n, 'one')
     await campaign(1n, 'again')
     expect(t((await election().leader({ name: b('e') })).kv?.value)).toBe('again')
   })
 
-  it("keep a retrying candidate's place when its first call is cancelled", async () => {
+  it('keeps a retrying candidate in the election queue when its first call is cancelled', async () => {
     const { leader } = await campaign(1n, 'one')
     const frozen = caller()
     const before = campaign(2n, 'two', frozen)
@@ -226,7 +226,7 @@ describe('elections', () => {
     expect((await again).leader?.lease).toBe(2n)
   })
 
-  it('keep a leader elected by a retry when its stalled first call is cancelled', async () => {
+  it('keeps a leader elected by a retry when its stalled first call is cancelled', async () => {
     const { leader } = await campaign(1n, 'one')
     const open = store.watches.open.bind(store.watches)
     vi.spyOn(store.watches, 'open').mockImplementationOnce((request) => open(request, () => undefined))
@@ -239,13 +239,13 @@ describe('elections', () => {
     expect((await election().leader({ name: b('e') })).kv?.lease).toBe(2n)
   })
 
-  it("keep the leader's lease when it proclaims without naming one", async () => {
+  it("keeps the election leader's lease when it proclaims without naming a lease", async () => {
     const { leader } = await campaign(1n, 'one')
     await election().proclaim({ leader: { ...leader, lease: 0n } as never, value: b('uno') })
     expect((await election().leader({ name: b('e') })).kv).toMatchObject({ value: b('uno'), lease: 1n })
   })
 
-  it('refuse Proclaim and Resign without a leader key', async () => {
+  it('refuses Proclaim and Resign without a leader key', async () => {
     await expect(election().proclaim({ leader: null, value: b('') })).rejects.toThrow(ETCD_ERRORS.electionNoLeaderField[1])
     await expect(election().resign({ leader: null })).rejects.toThrow(ETCD_ERRORS.electionNoLeaderField[1])
     const nobody = { name: b('e'), key: b(''), rev: 0, lease: 0n }
@@ -253,7 +253,7 @@ describe('elections', () => {
     await expect(election().resign({ leader: nobody })).rejects.toThrow(ETCD_ERRORS.emptyKey[1])
   })
 
-  it('can be observed, starting with the current leader', async () => {
+  it("streams an election's current leader and its later values to an observer", async () => {
     const sink = new TestSink<LeaderResponseInit>()
     const observed = election().observe({ name: b('e') }, sink)
     const { leader } = await campaign(1n, 'one')
@@ -266,7 +266,7 @@ describe('elections', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('end an Observe stream that requires a Raft leader when there is none', async () => {
+  it('ends an Observe stream that requires a Raft leader when there is none', async () => {
     await campaign(1n, 'one')
     const endpoint = election()
       .endpoints()
@@ -280,7 +280,7 @@ describe('elections', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('are observed without scanning the candidates until the leader leaves', async () => {
+  it("does not rescan the candidates for an observer until the election's leader resigns", async () => {
     const sink = new TestSink<LeaderResponseInit>()
     const { leader } = await campaign(1n, 'one')
     const observed = election().observe({ name: b('e') }, sink)

@@ -71,7 +71,7 @@ describe('RangeStream', () => {
     for (const shape of shapes) expect(await clock.settled(stream(shape).response), JSON.stringify(shape)).toEqual(await range(shape))
   })
 
-  it('stays at the revision of its first chunk', async () => {
+  it('reads every chunk at the revision of the first chunk', async () => {
     const { store, clock, put, stream, range } = await filled(12, MIB / 4)
     const [before, { sink, response }] = [await range({ keysOnly: true }), stream({}, true)]
     await clock.advanceAsync(10)
@@ -81,7 +81,7 @@ describe('RangeStream', () => {
     expect({ ...streamed, kvs: streamed.kvs.map((pair) => ({ ...pair, value: new Uint8Array(0) })) }).toEqual(before)
   })
 
-  it('fails when that revision is compacted meanwhile', async () => {
+  it('fails if the revision that it is streaming is compacted meanwhile', async () => {
     const { store, clock, put, stream } = await filled(12, MIB / 4)
     const { sink, response } = stream({}, true)
     await clock.advanceAsync(10)

@@ -9,7 +9,7 @@ import { resultOf } from './range.js'
 
 /** A chunk ends with the pair that brings it to this size, so it stays below the 4 MiB that gRPC clients accept by default. */
 const CHUNK_BYTES = 1024 * 1024
-/** A chunk is encoded in one time slice. */
+/** The most pairs in a chunk, which is encoded in one time slice. */
 const CHUNK_PAIRS = 1000
 
 const isFiltered = ({ minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest): boolean =>
@@ -27,7 +27,7 @@ export async function readInChunks(
   let storeRevision = 0
   const read = async (part: Partial<RangeRequest>) => {
     const query = { type: 'scan', request: { ...request, ...part, revision }, maxBytes: CHUNK_BYTES, caller } as const
-    // After the first read this member has the revision, so the others need no ReadIndex round.
+    // Only the first read needs a ReadIndex round. After it, this member has applied the revision.
     const answer = await (await member.read(query, serializable || storeRevision > 0)).answer.catch(rethrow)
     storeRevision ||= answer.revision
     revision ||= answer.revision

@@ -1,4 +1,3 @@
-/** Converts ranges and keys between etcd's messages and the data model. */
 import {
   boundsOf,
   type ByteString,
@@ -22,7 +21,7 @@ import {
 import type { KeyValueInit } from '@balsa/proto/mvccpb'
 import { etcdError, statusOfCode } from './errors.js'
 
-/** Throws `key is not provided`, `request is too large`, `invalid sort option`. */
+/** Converts a RangeRequest. Throws etcd's errors for an empty key, an oversized request or an invalid sort option. */
 export function rangeToModel(request: RangeRequest): ModelRange {
   const { key, rangeEnd, limit, revision, sortOrder, countOnly } = request
   if (key.length === 0) throw etcdError('emptyKey')
@@ -53,7 +52,7 @@ export function isEmptyRange(range: KeyRange): boolean {
   return to !== null && to <= from
 }
 
-/** Allocates outside Node's buffer pool, because a slow reader may retain a response for a long time. */
+/** Converts a key to bytes. Allocates outside Node's buffer pool, because a slow reader may retain a response for a long time. */
 export const keyBytes = (key: ByteString): Uint8Array => {
   const { length } = key
   const bytes = new Uint8Array(length)

@@ -12,14 +12,14 @@ import { etcdError } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { untilEnd } from './stream-end.js'
 
-/** Reflection needs no login, and each stream retains a response hundreds of times the size of its request until it is read. */
+/** The limit on open streams. Reflection needs no login, and each stream can retain a response hundreds of times its request's size. */
 const MAX_STREAMS = 256
 
-/** grpc.reflection: lets tools such as grpcurl discover the services and their message types. */
+/** grpc.reflection: lets tools such as grpcurl discover the services. */
 export class ReflectionService {
   readonly #member: EtcdMember
   readonly #services: readonly string[]
-  /** A function that ends each open stream, oldest first. */
+  /** For each open stream, oldest first, a function that ends it. */
   readonly #streams = new Set<(reason: GrpcError) => void>()
 
   /** `services` lists the full names of the services that the member offers. */

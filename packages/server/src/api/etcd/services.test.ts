@@ -27,7 +27,7 @@ beforeEach(() => {
 })
 
 describe('alarms', () => {
-  it('name the diverged member, or both members if the faulty one is unknown', async () => {
+  it('raises the CORRUPT alarm for the diverged member, or for both members if the faulty one is unknown', async () => {
     const list = async (divergence: Divergence | null) => {
       const service = new MaintenanceService(etcdMember(store, { divergence: () => divergence }))
       const { alarms } = await service.alarm({ action: AlarmRequest_AlarmAction.GET, memberID: 0n, alarm: AlarmType.NONE })
@@ -50,7 +50,7 @@ describe('hashes', () => {
   const put = (key: number, value: number): Promise<unknown> =>
     new KvService(etcdMember(store)).put({ ...newPutRequest(), key: new Uint8Array([key]), value: new Uint8Array([value]) })
 
-  it('can be computed for a past revision', async () => {
+  it('computes the key/value hash of a past revision', async () => {
     for (let key = 0; key < 10; key++) await put(key, key)
     const { hash, hashRevision } = await service().hashKv({ revision: 0 })
     expect(hash).toBe((await service().hash()).hash)
@@ -72,7 +72,7 @@ describe('manual alarms', () => {
   const put = (): Promise<unknown> =>
     new KvService(etcdMember(store)).put({ ...newPutRequest(), key: new Uint8Array([107]), value: new Uint8Array([118]) })
 
-  it('can be raised, listed by kind and cleared, and each response lists what changed', async () => {
+  it('raises, lists and clears manual alarms, and responds with the alarms that changed', async () => {
     const large = 2n ** 64n - 1n
     expect(await ask(ACTIVATE, 7n, NOSPACE)).toEqual([[7n, NOSPACE]])
     expect(await ask(ACTIVATE, 7n, NOSPACE)).toEqual([[7n, NOSPACE]])
@@ -92,7 +92,7 @@ describe('manual alarms', () => {
     expect(await ask(GET, 0n, NONE)).toEqual([])
   })
 
-  it("block writes with etcd's errors", async () => {
+  it("refuses writes with etcd's errors during a manual alarm", async () => {
     await put()
     await ask(ACTIVATE, 1n, NOSPACE)
     await expect(put()).rejects.toThrow(ETCD_ERRORS.noSpace[1])
@@ -103,7 +103,7 @@ describe('manual alarms', () => {
     await put()
   })
 
-  it('cannot clear an alarm that a member raised itself', async () => {
+  it('does not manually clear an alarm that a member raised itself', async () => {
     const divergence = (): Divergence => ({ suspect: 'other', members: [asMemberId(5)], text: 'differs' })
     const service = new MaintenanceService(etcdMember(store, { divergence }))
     const { alarms } = await service.alarm({ action: DEACTIVATE, memberID: 5n, alarm: CORRUPT })
@@ -152,7 +152,7 @@ it('limits reflection streams, and evicts the oldest when the limit is reached',
 })
 
 describe('a snapshot', () => {
-  it('stops being read when its client disconnects', async () => {
+  it('stops reading a snapshot when its client disconnects', async () => {
     const sink = new TestSink<object>()
     const gone = new GrpcError(GrpcCode.CANCELLED, 'gone')
     let read = 0
@@ -166,7 +166,7 @@ describe('a snapshot', () => {
     expect([read, sink.messages.length]).toEqual([3, 3])
   })
 
-  it("in etcd's format ends without its hash when a majority contradicts the member", async () => {
+  it("ends an etcd-format snapshot without its hash if the member's state diverges from the majority", async () => {
     const sink = new TestSink<object>()
     const member = etcdMember(store, {
       divergence: () => (sink.messages.length === 0 ? null : { suspect: 'this', members: [], text: 'differs' }),
@@ -181,7 +181,7 @@ describe('a snapshot', () => {
 })
 
 describe('a witness', () => {
-  it('reports its status, and refuses calls that need data with a non-retriable error', async () => {
+  it('serves Status on a witness, and refuses calls that need data with a non-retriable error', async () => {
     const witness = new LocalStore()
     const status = witness.status()
     witness.status = () => ({ ...status, members: status.members.map((member) => ({ ...member, role: 'witness' })) })
@@ -196,7 +196,7 @@ describe('a witness', () => {
 
 describe('a health or reflection stream', () => {
   it.each(['/grpc.health.v1.Health/Watch', '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo'])(
-    "does not delay a member's shutdown (%s)",
+    'ends an open %s stream when the member stops',
     async (path) => {
       const member = etcdMember(store)
       const endpoint = etcdEndpoints(member).find(({ method }) => method.path === path)
@@ -211,7 +211,7 @@ describe('a health or reflection stream', () => {
 describe('the data file', () => {
   const serviceOver = (disk: BackendDisk): MaintenanceService => new MaintenanceService(etcdMember(new LocalStore(), { disk }))
 
-  it('has its total and used size in the status, and shrinks on Defragment', async () => {
+  it("reports the data file's total and used size in Status, and shrinks the file on Defragment", async () => {
     let totalBytes = 900
     const disk: BackendDisk = {
       usedBytes: 300,
@@ -226,7 +226,7 @@ describe('the data file', () => {
     expect(await service.status()).toMatchObject({ dbSize: 300, dbSizeInUse: 300 })
   })
 
-  it('fails Defragment without free space, and ignores it if the backend cannot defragment', async () => {
+  it('fails Defragment without free space, and succeeds without effect if the backend cannot defragment', async () => {
     const error = new BalsaError('UNAVAILABLE', 'no room')
     await expect(serviceOver({ usedBytes: 1, defragment: () => Promise.reject(error) }).defragment()).rejects.toMatchObject({
       code: GrpcCode.FAILED_PRECONDITION,
@@ -240,7 +240,7 @@ describe('downgrades', () => {
   const { VALIDATE, ENABLE, CANCEL } = DowngradeRequest_DowngradeAction
   const service = (): MaintenanceService => new MaintenanceService(etcdMember(new LocalStore()))
 
-  it("are refused with etcd's errors", () => {
+  it("refuses downgrades with etcd's errors", () => {
     for (const action of [VALIDATE, ENABLE]) {
       for (const version of ['3.5.0', '3.5', '2.3.1-rc.0'])
         expect(() => service().downgrade({ action, version })).toThrow(ETCD_ERRORS.badDowngradeTarget[1])
@@ -254,7 +254,7 @@ describe('downgrades', () => {
 describe('leases', () => {
   const service = (): LeaseService => new LeaseService(etcdMember(store))
 
-  it('last at least 1.5 election timeouts, and get a 63-bit ID from the server', async () => {
+  it('grants a lease for at least 1.5 election timeouts, and generates a 63-bit ID for it', async () => {
     const { ID, TTL } = await service().grant({ TTL: 0, ID: 0n })
     expect(TTL).toBe(2)
     expect(ID).toBeGreaterThan(0n)
@@ -262,13 +262,13 @@ describe('leases', () => {
     for (let at = 0; at < 100; at++) expect(drawLeaseId(random)).toBeLessThan(2n ** 63n)
   })
 
-  it('are refused if the ID is taken or the TTL is too long', async () => {
+  it('refuses a lease if the ID is taken or the TTL is too long', async () => {
     await service().grant({ TTL: 10, ID: -5n })
     await expect(service().grant({ TTL: 10, ID: -5n })).rejects.toThrow(ETCD_ERRORS.leaseExists[1])
     await expect(service().grant({ TTL: 9_000_000_001, ID: 1n })).rejects.toThrow(ETCD_ERRORS.leaseTtlTooLarge[1])
   })
 
-  it('report their remaining time and their keys', async () => {
+  it("reports a lease's remaining time and its keys", async () => {
     const elapsed = new ManualClock()
     store = new LocalStore(new KvStateMachine({ clock: elapsed }))
     await service().grant({ TTL: 10, ID: 1n })
@@ -290,7 +290,7 @@ describe('leases', () => {
     expect(store.revision()).toBe(3)
   })
 
-  it('report all of their keys, even beyond 4 MiB', async () => {
+  it('reports all keys of a lease, even beyond 4 MiB', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const attach = (from: number, to: number, bytes: number): Promise<unknown> => {
       const keyOf = (at: number): Uint8Array => Buffer.from(String(from + at).padStart(bytes, '0'))
@@ -310,7 +310,7 @@ describe('leases', () => {
     expect(await service().timeToLive({ ID: 1n, keys: false })).toMatchObject({ TTL: 10, keys: [] })
   })
 
-  it('are renewed by a stream that survives a leader change and ends with the member', async () => {
+  it('keeps a lease keep-alive stream open across a leader change, and ends it when the member stops', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const member = etcdMember(store)
     const sink = new TestSink<{ readonly TTL?: number | undefined }>()
@@ -326,7 +326,7 @@ describe('leases', () => {
     await expect(stream).rejects.toThrow(ETCD_ERRORS.stopped[1])
   })
 
-  it('are renewed by a stream that responds in order, with TTL 0 for an expired lease', async () => {
+  it('responds to lease keep-alives in order, with TTL 0 for an expired lease', async () => {
     await service().grant({ TTL: 10, ID: 1n })
     const sink = new TestSink<{ readonly TTL?: number | undefined; readonly ID?: bigint | undefined }>()
     await service().keepAlive(

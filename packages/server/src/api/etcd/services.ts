@@ -1,4 +1,3 @@
-/** Assembles all the services that a member offers to etcd clients. */
 import { AuthService } from './auth-service.js'
 import { ClusterService } from './cluster-service.js'
 import { ElectionService } from './election-service.js'
@@ -12,7 +11,7 @@ import type { EtcdMember } from './member.js'
 import { ReflectionService } from './reflection-service.js'
 import { WatchService } from './watch-service.js'
 
-/** `more` adds endpoints, which the health and reflection services then list too. */
+/** Returns the endpoints of all etcd services, plus those in `more`. The health and reflection services list them all. */
 export function etcdEndpoints(member: EtcdMember, more: readonly Endpoint[] = []): readonly Endpoint[] {
   const services = [
     new KvService(member),

@@ -25,7 +25,7 @@ class LeaderRequiringSink extends TestSink<unknown> {
 
 const forever = new Promise<void>(() => undefined)
 
-/** Opens an unbounded stream. `text` is its error message, or empty while it is open. */
+/** Opens a long-lived stream. `text` is its error message, or empty while it is open. */
 function follow(member: EtcdMember, caller: Caller = new LeaderRequiringSink()): { text: string } {
   const outcome = { text: '' }
   void untilEnd(member, caller, forever).catch((error: unknown) => {

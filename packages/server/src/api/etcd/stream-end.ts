@@ -3,8 +3,8 @@ import { etcdError, statusOfError } from './errors.js'
 import type { EtcdMember } from './member.js'
 
 /**
- * Waits for an unbounded stream's work until the client disconnects or the member stops. If the client sent `hasleader`, the loss of the
- * leader ends the wait too. The caller must then stop any work that is still running.
+ * Waits for a long-lived stream's `work`. Rejects early if the client disconnects, the member stops, or the leader is lost and the client
+ * sent the `hasleader` header. The caller must then stop any work that is still running.
  */
 export async function untilEnd(member: EtcdMember, caller: Caller, work: Promise<void>): Promise<void> {
   const unsubscribers: (() => void)[] = []

@@ -28,7 +28,7 @@ import {
 import { etcdError, statusOfCode } from './errors.js'
 import { pairOf, pairOfEntry, rangeResponse, rangeToModel } from './range.js'
 
-/** Throws `key is not provided`, `value is provided`, `lease is provided`. */
+/** Converts a PutRequest. Throws etcd's errors for an empty key, or for a value or lease together with its `ignore` flag. */
 export function putToModel({ key, value, lease, prevKv, ignoreValue, ignoreLease }: PutRequest): PutOperation {
   if (key.length === 0) throw etcdError('emptyKey')
   if (ignoreValue && value.length > 0) throw etcdError('valueProvided')
@@ -55,7 +55,7 @@ export const single = (operation: TxnOperation): WriteCommand => ({
   txn: { compares: [], success: [operation], failure: [] },
 })
 
-/** Throws etcd's validation errors. Validation covers both branches, and does not depend on the store. */
+/** Converts a TxnRequest. Validates both branches without reading the store, and throws etcd's errors. */
 export function txnToModel(request: TxnRequest, allowed: number): Txn {
   const { compare, success, failure } = request
   const largest = Math.max(compare.length, success.length, failure.length)
@@ -124,11 +124,11 @@ function compareToModel({ key, rangeEnd, result: number, target, targetUnion }: 
 /** Tracks the store's revision while a transaction's responses are built in order. */
 interface Place {
   revision: number
-  /** The revision from the first change on. */
+  /** The revision to report once an operation has changed the store. */
   readonly changed: number
 }
 
-/** `txn` is the request, because an outcome does not repeat its keys. */
+/** Builds a TxnResponse. It needs the request `txn`, because an outcome does not repeat the request's keys. */
 export function txnResponse(outcome: TxnOutcome, txn: Txn, header: ResponseHeaderInit): TxnResponseInit {
   const changed = header.revision ?? 0
   return branchResponse(outcome, txn, header, { revision: outcome.responses.some(hasChanged) ? changed - 1 : changed, changed })
@@ -145,7 +145,7 @@ function hasChanged(outcome: OperationOutcome): boolean {
   return outcome.type === 'put' || (outcome.type === 'delete' && outcome.deleted > 0)
 }
 
-/** An inner header holds only a revision, which is the old one until the first change. A nested transaction's header is empty. */
+/** Builds one operation's response. Its header holds only the revision, or nothing for a nested transaction. */
 function operationResponse(outcome: OperationOutcome, operation: TxnOperation | undefined, place: Place): ResponseOpInit {
   if (outcome.type === 'txn') {
     const branches = operation?.type === 'txn' ? operation.txn : { compares: [], success: [], failure: [] }

@@ -19,7 +19,6 @@ const NAMES_IN_GO: Readonly<Partial<Record<GrpcCode, string>>> = {
   [GrpcCode.UNAUTHENTICATED]: 'Unauthenticated',
 }
 
-/** Sends the output of a watch stream as etcd's WatchResponse messages. */
 export class WatchEncoder implements WatchOutput {
   /** Rejects with GrpcError if the history can no longer be read. Never resolves. */
   readonly failure: Promise<never>

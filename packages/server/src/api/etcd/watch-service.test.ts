@@ -127,7 +127,7 @@ beforeEach(() => {
 })
 
 describe('a watch', () => {
-  it('is confirmed before its events, and receives later changes', async () => {
+  it('confirms a watch before sending its events, and then sends later changes', async () => {
     await put('a', '1')
     const one = client().create({ key: b('a') })
     await one.sink.count(1)
@@ -137,7 +137,7 @@ describe('a watch', () => {
     expect(await seen(one, 3)).toEqual(['0 r2 created', '0 r3 a=2', '0 r5 -a'])
   })
 
-  it('replays history from a start revision, with no header below its creation revision', async () => {
+  it('replays history from a start revision, with the current revision in the headers', async () => {
     await put('a', '1')
     await put('a', '2')
     const one = client().create({ key: b('a'), startRevision: 2 })
@@ -161,7 +161,7 @@ describe('a watch', () => {
     expect(t(first?.events?.[0]?.prevKv?.value)).toBe('1')
   })
 
-  it('can start at a future revision', async () => {
+  it('starts a watch at a future revision', async () => {
     const one = client().create({ ...ALL, startRevision: 3 })
     await one.sink.count(1)
     await put('a', '1')
@@ -169,7 +169,7 @@ describe('a watch', () => {
     expect(await seen(one, 2)).toEqual(['0 r1 created', '0 r3 a=2'])
   })
 
-  it('ends when cancelled, and cancelling an unknown ID gets no response', async () => {
+  it('ends a cancelled watch, and does not respond to the cancellation of an unknown ID', async () => {
     const one = client()
       .create(ALL)
       .cancel(9n)
@@ -178,7 +178,7 @@ describe('a watch', () => {
     expect(await seen(one, 3)).toEqual(['0 r1 created', '0 r1 canceled', '7 r1 created'])
   })
 
-  it('keeps the ID that its client chose, even a full 64-bit one', async () => {
+  it('keeps the watch ID that the client chose, even a full 64-bit ID', async () => {
     const id = 2n ** 63n - 1n
     const one = client()
       .create({ ...ALL, watchId: id })
@@ -187,7 +187,7 @@ describe('a watch', () => {
     expect(await seen(one, 3)).toEqual([`${id} r1 created`, `${id} r1 canceled`, `${-id} r1 created`])
   })
 
-  it('is created and then cancelled if it starts before the compacted revision, but works from that revision on', async () => {
+  it('creates and then cancels a watch that starts before the compacted revision, but serves one that starts at it', async () => {
     for (const value of ['1', '2', '3']) await put('a', value)
     await store.execute({ type: 'compact', stamp: null, revision: 3 })
     const one = client().create({ ...ALL, startRevision: 2 })
@@ -196,7 +196,7 @@ describe('a watch', () => {
     expect(await seen(other, 2)).toEqual(['0 r4 created', '0 r4 a=2 a=3'])
   })
 
-  it('is refused with ID -1 and a reason, and the stream stays open', async () => {
+  it('refuses an invalid watch with ID -1 and a reason, and keeps the stream open', async () => {
     const one = client()
       .create({ key: b('b'), rangeEnd: b('a') })
       .create({ ...ALL, watchId: 5n })
@@ -219,7 +219,7 @@ describe('a watch', () => {
     ])
   })
 
-  it('is refused in one response if the user may not read the keys, with the text that clients match', async () => {
+  it('refuses a watch in one response if the user may not read the keys, with the text that clients match', async () => {
     const { guard } = store.machine
     const change = (made: AuthChange) => store.execute({ type: 'auth', change: made, user: ROOT })
     for (const user of [ROOT, 'ann']) await change({ type: 'addUser', user, passwordHash: new Uint8Array(0) })
@@ -237,7 +237,7 @@ describe('a watch', () => {
     ])
   })
 
-  it('is not refused for a right that was granted at another member a moment ago', async () => {
+  it('accepts a watch whose permission was just granted through another member', async () => {
     const { guard } = store.machine
     const auth = (change: AuthChange) => ({ type: 'auth', change, user: ROOT }) as const
     for (const user of [ROOT, 'ann']) await store.execute(auth({ type: 'addUser', user, passwordHash: new Uint8Array(0) }))
@@ -249,7 +249,7 @@ describe('a watch', () => {
     expect(await seen(client().create(ALL), 1)).toEqual(['0 r1 created'])
   })
 
-  it('continues after its client closes the request stream', async () => {
+  it('keeps a watch open after its client closes the request stream', async () => {
     const one = client().create(ALL).finish()
     await one.sink.count(1)
     await put('a', '1')
@@ -265,7 +265,7 @@ describe('a revision that is larger than a message', () => {
     await store.execute({ type: 'txn', stamp: null, txn: { compares: [], success: [operation], failure: [] } })
   }
 
-  it('arrives in fragments on request, and otherwise in one message', async () => {
+  it('sends an oversized revision in fragments on request, and otherwise in one message', async () => {
     await large()
     const request = { ...ALL, startRevision: 10, prevKv: true }
     const parts = client().create({ ...request, fragment: true })
@@ -279,7 +279,7 @@ describe('a revision that is larger than a message', () => {
     expect((await whole.sink.count(2))[1]?.events).toHaveLength(8)
   })
 
-  it('is encoded over several time slices, and a cancellation waits until it is sent', async () => {
+  it('encodes an oversized revision over several time slices, and sends it before handling a cancellation', async () => {
     await large()
     const turns = vi.spyOn(member.turns, 'next')
     const one = client().create({ ...ALL, startRevision: 10, prevKv: true })
@@ -291,7 +291,7 @@ describe('a revision that is larger than a message', () => {
     expect(messages.map(({ events, canceled }) => canceled || events?.length)).toEqual([undefined, 8, true, undefined])
   })
 
-  it('is not sent, and ends the watch, if it is compacted during encoding', async () => {
+  it('drops an oversized revision and ends the watch if the revision is compacted during encoding', async () => {
     const deliveries: WatchDelivery[] = [
       { type: 'events', revision: 9, events: [], bytes: 1, passedBytes: 0, more: true },
       { type: 'compacted', compactedRevision: 7 },
@@ -303,7 +303,7 @@ describe('a revision that is larger than a message', () => {
     expect(await seen(one, 2)).toEqual(['0 r1 created', '0 r0 canceled compacted 7'])
   })
 
-  it('is not interleaved with other responses, because clients join consecutive fragments', async () => {
+  it('sends no other response between fragments, because clients join consecutive fragments', async () => {
     const one = client()
       .create({ ...ALL, startRevision: 10, prevKv: true, fragment: true })
       .create({ key: b('other') })
@@ -324,7 +324,7 @@ describe('a revision that is larger than a message', () => {
 })
 
 describe('progress', () => {
-  it('does not overtake events that are held back while the state is replaced', async () => {
+  it('does not report progress ahead of events that are held back while the state is replaced', async () => {
     const one = client().create(ALL)
     await one.sink.count(1)
     one.sink.stuck = true
@@ -341,7 +341,7 @@ describe('progress', () => {
     expect(await seen(one, 4)).toEqual(['0 r1 created', '0 r2 a=1', '0 r3 b=1', '-1 r3'])
   })
 
-  it('is reported for the whole stream on request, once every watch has caught up', async () => {
+  it('reports progress for the whole stream on request, once every watch has caught up', async () => {
     await put('a', '1')
     const one = client()
       .create({ ...ALL, startRevision: 1 })
@@ -352,7 +352,7 @@ describe('progress', () => {
     expect(sent[3]).toBe('-1 r2')
   })
 
-  it('is reported without checking each watch if none lags, and waits for a watch that starts in the future', async () => {
+  it('reports progress without polling each watch if none lags, and waits for a watch that starts in the future', async () => {
     const { watches } = store
     let polls = 0
     const counted: MemberStore['watches'] = {
@@ -386,7 +386,7 @@ describe('progress', () => {
     expect((await seen(one, 13)).at(-1)).toBe('-1 r3')
   })
 
-  it('is reported periodically to an idle watch that requested it', async () => {
+  it('reports progress periodically to an idle watch that requested it', async () => {
     const one = client().create({ key: b('x'), progressNotify: true })
     await one.sink.count(1)
     await put('a', '1')
@@ -396,7 +396,7 @@ describe('progress', () => {
 })
 
 describe('a client that does not read', () => {
-  it('is sent nothing more until it reads, and then every event in order', async () => {
+  it('sends nothing more to a stalled client until it reads, and then sends every event in order', async () => {
     const one = client().create(ALL)
     await one.sink.count(1)
     one.sink.stuck = true
@@ -409,7 +409,7 @@ describe('a client that does not read', () => {
     expect(values).toEqual([...Array.from({ length: 50 }, (_, at) => String(at)), ''])
   })
 
-  it('resumes in its own time slice, because thousands may resume at once', async () => {
+  it('resumes each stalled stream in its own time slice, because thousands may resume at once', async () => {
     const all = Array.from({ length: 20 }, () => client().create(ALL))
     for (const { sink } of all) await sink.count(1)
     for (const { sink } of all) sink.stuck = true
@@ -428,7 +428,7 @@ describe('a client that does not read', () => {
 describe('a client that creates many watches', () => {
   const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-  it('is served in batches, with the event loop running in between', async () => {
+  it("creates a client's many watches in batches, and yields to the event loop in between", async () => {
     const one = client()
     for (let count = 0; count < 1000; count++) one.create(ALL)
     for (let count = 100; count <= 1000; count += 100) {
@@ -438,7 +438,7 @@ describe('a client that creates many watches', () => {
     }
   })
 
-  it('gets no more responses until it reads the queued ones', async () => {
+  it('stops responding to create requests until the client reads its queued responses', async () => {
     const one = client().create(ALL)
     await one.sink.count(1)
     Object.assign(one.sink, { stuck: true, unreadBytes: 100_000 })
@@ -449,7 +449,7 @@ describe('a client that creates many watches', () => {
     await one.sink.count(11)
   })
 
-  it('is refused at the watch limit, and its stream stays open', async () => {
+  it('refuses new watches at the watch limit, and keeps the stream open', async () => {
     const open = (): never => {
       throw new BalsaError('OVERLOADED', 'too many watches')
     }
@@ -462,7 +462,7 @@ describe('a client that creates many watches', () => {
 })
 
 describe('a client that is far behind', () => {
-  it('is sent a small batch per time slice, however fast it reads', async () => {
+  it('sends a lagging client one small batch per time slice, however fast it reads', async () => {
     for (let at = 0; at < 50; at++) await put('a', String(at).padEnd(10_000))
     const one = client().create({ ...ALL, startRevision: 2 })
     const sent = (): number => one.sink.messages.reduce((sum, { events = [] }) => sum + events.length, 0)
@@ -477,7 +477,7 @@ describe('a client that is far behind', () => {
 })
 
 describe('a watch stream', () => {
-  it('ends with UNAVAILABLE, without crashing the process, if the history cannot be read', async () => {
+  it('ends the stream with UNAVAILABLE, without crashing the process, if the history cannot be read', async () => {
     const { watches } = store
     const broken: MemberStore['watches'] = {
       revision: 1,
@@ -495,7 +495,7 @@ describe('a watch stream', () => {
     expect(await one.ended).toMatchObject({ code: GrpcCode.UNAVAILABLE, message: 'etcdserver: server stopped' })
   })
 
-  it('leaves no watcher behind if it ends with create requests pending', async () => {
+  it('leaves no watcher behind if the stream ends with create requests pending', async () => {
     const one = client()
     for (let at = 0; at < 300; at++) one.create(ALL)
     await one.sink.count(1)
@@ -505,7 +505,7 @@ describe('a watch stream', () => {
     expect(store.watches.size).toBe(0)
   })
 
-  it('ends when the member stops', async () => {
+  it('ends the watch stream when the member stops', async () => {
     const one = client().create(ALL)
     await one.sink.count(1)
     member.stop()

@@ -13,7 +13,6 @@ import { isEmptyRange } from './range.js'
 import { whileUpToDate } from './stream-end.js'
 import { WatchEncoder } from './watch-encoder.js'
 
-/** Implements etcdserverpb.Watch. */
 export class WatchService {
   readonly #member: EtcdMember
 
@@ -50,7 +49,7 @@ export class WatchService {
     }
   }
 
-  /** Checks the local state, which may lack a permission that was just granted through another member. */
+  /** Whether the local state denies this watch. That state may lack a permission that was just granted through another member. */
   #isForbidden({ requestUnion }: WatchRequest): boolean {
     const { guard, principal } = this.#member
     return requestUnion?.case === 'createRequest' && guard.authorizer.ofWatch(principal, requestUnion.value) === 'PERMISSION_DENIED'

@@ -17,7 +17,7 @@ const EMPTY = new Uint8Array(0)
 interface Element {
   readonly key: Uint8Array
   readonly value: Uint8Array
-  /** The child page in a branch, the flags in a leaf. */
+  /** The child's page number in a branch page, or the element's flags in a leaf page. */
   readonly extra: number
 }
 
@@ -43,12 +43,11 @@ export class BoltWriter {
   #nextPage = FREE_LIST_PAGE + 1
   #root = 0
 
-  /** The size of the file so far. */
   get bytes(): number {
     return this.#nextPage * PAGE_BYTES
   }
 
-  /** The pages that follow the head. Buckets and their entries must be in ascending order. */
+  /** Yields all pages after the three of `head`. Buckets and their entries must be in ascending order. */
   *body(buckets: Readonly<Record<string, Iterable<BoltEntry>>>): Generator<Buffer> {
     const headers: BoltEntry[] = []
     for (const [name, entries] of Object.entries(buckets)) {
@@ -59,7 +58,7 @@ export class BoltWriter {
     this.#root = yield* this.#tree(headers, BUCKET_ELEMENT)
   }
 
-  /** The first three pages, which are known only after the body. */
+  /** Returns the first three pages. Call it after `body`, which determines their content. */
   head(): Buffer {
     const metas = [0, 1].map((id) => {
       const page = newPage(id, PageFlag.meta)
@@ -75,7 +74,7 @@ export class BoltWriter {
     return Buffer.concat([...metas, newPage(FREE_LIST_PAGE, PageFlag.freeList)])
   }
 
-  /** Returns the root page. */
+  /** Yields the pages of one B+tree, and returns the number of its root page. */
   *#tree(entries: Iterable<BoltEntry>, flags: number): Generator<Buffer, number> {
     const levels: Level[] = [{ elements: [], bytes: 0 }]
     let previous: Uint8Array = EMPTY
@@ -97,7 +96,7 @@ export class BoltWriter {
     const level = (levels[depth] ??= { elements: [], bytes: 0 })
     level.elements.push(element)
     level.bytes += bytesOf([element])
-    // bbolt panics when it deletes below a branch with one child, so two elements stay for the next page.
+    // Keep two elements for the next branch page, because bbolt panics when it deletes below a branch with one child.
     const kept = depth === 0 ? 1 : 2
     if (HEADER_BYTES + level.bytes <= PAGE_BYTES || level.elements.length < 2 * kept) return
     const full = level.elements.splice(0, level.elements.length - kept)

@@ -1,10 +1,10 @@
-/** A state as the buckets of etcd's database. The header of etcd-snapshot.ts in the `balsa` package describes them. */
+/** Converts a Balsa state to the buckets of etcd's database. The header of etcd-snapshot.ts in the `balsa` package describes them. */
 import { ACCESSES, type AuthState, keyFromString, type Role, type User } from '@balsa/kv'
 import type { StateExport } from '@balsa/kv/internal'
 import { authpb, mvccpb } from '@balsa/proto'
 import type { BoltEntry } from './bolt-writer.js'
 
-/** etcd refuses a JWT below its auth revision. This ends all of Balsa's, also those issued after the backup. */
+/** Added to the exported auth revision. etcd refuses a JWT with a lower revision, so this revokes even those issued after the backup. */
 const AUTH_REVISION_BUMP = 1_000_000_000
 
 const entry = (key: string, value: Uint8Array): BoltEntry => [Buffer.from(key), value]
@@ -25,7 +25,7 @@ function revisionKey(revision: number, place = 0, isDeletion = false): Buffer {
 
 const varint = (value: bigint): number[] => (value < 0x80n ? [Number(value)] : [Number(value & 0x7fn) | 0x80, ...varint(value >> 7n)])
 
-/** One protobuf field. These messages are internal to etcd, so there is no generated codec. */
+/** Encodes one protobuf field. These messages are internal to etcd, so there is no generated codec. */
 function field(number: number, value: bigint | string | Uint8Array): Buffer {
   if (typeof value === 'bigint') return Buffer.of(number << 3, ...varint(BigInt.asUintN(64, value)))
   const bytes = Buffer.from(value)
@@ -39,7 +39,7 @@ function* keyEntries(state: StateExport): Generator<BoltEntry> {
     last = revision
     yield [revisionKey(revision, place, record === undefined), mvccpb.encodeKeyValue({ ...record, key: keyFromString(key) })]
   }
-  // etcd takes its revision from the last entry. An empty one advances it, as after `etcdutl snapshot restore --bump-revision`.
+  // Add an empty entry at the current revision, as `etcdutl snapshot restore --bump-revision` does: etcd uses the last entry's revision.
   if (last < state.counters.revision) yield [revisionKey(state.counters.revision), new Uint8Array(0)]
 }
 
@@ -48,7 +48,7 @@ function* leaseEntries(state: StateExport): Generator<BoltEntry> {
     yield [u64(id), Buffer.concat([field(1, id), field(2, BigInt(Math.max(1, Math.ceil(ttlMs / 1000))))])]
 }
 
-/** A scrypt hash is kept: no password matches it in etcd, but a restore into Balsa gets it back. Field 4 holds `no_password`. */
+/** Encodes a user. Field 4 holds `no_password`. A scrypt hash is kept for a restore into Balsa, although etcd cannot check it. */
 const userFields = ({ passwordHash, roles }: User): Buffer[] => [
   field(2, passwordHash),
   ...roles
@@ -64,7 +64,7 @@ const roleFields = (role: Role): Buffer[] =>
 const named = <Value>(all: ReadonlyMap<string, Value>, fieldsOf: (value: Value) => Buffer[]): readonly BoltEntry[] =>
   [...all].map(([name, value]) => entry(name, Buffer.concat([field(1, name), ...fieldsOf(value)]))).sort(([a], [b]) => Buffer.compare(a, b))
 
-/** In ascending order. `etcdutl snapshot restore` fills in the members and the log position. */
+/** Returns the buckets in ascending order. `etcdutl snapshot restore` fills in the members and the log position. */
 export function bucketsOf(state: StateExport, auth: AuthState): Readonly<Record<string, Iterable<BoltEntry>>> {
   const { compactedRevision } = state.counters
   const compaction = compactedRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev']

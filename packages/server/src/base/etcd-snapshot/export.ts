@@ -1,6 +1,6 @@
 /**
- * Writes a state as a snapshot of etcd. A bbolt file starts with its size and its root page, so the pages are built twice: once to learn
- * those, and once to send them. That way a member needs no disk space for a copy of the values.
+ * Writes a state as an etcd snapshot. A bbolt file starts with its size and its root page, so the pages are built twice: first to compute
+ * those two, then to send them. A member therefore needs no disk space for a copy of the values.
  */
 import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
@@ -17,7 +17,7 @@ export interface EtcdExportOptions {
   readonly auth?: AuthState
   readonly signal: AbortSignal
   readonly onProgress?: (detail: string) => void
-  /** `remainingBytes` follow this chunk, without the checksum. */
+  /** Receives the next chunk. `remainingBytes` is the number of bytes that follow it, excluding the checksum. */
   readonly write: (chunk: Uint8Array, remainingBytes: number) => Promise<void>
 }
 
@@ -88,7 +88,7 @@ async function writeTables(
     }
   }
   invariant(writer.head().equals(layout.head()), 'both passes build the same file')
-  // A backup of corrupt tables must not get its checksum.
+  // Verify the tables again before returning the checksum, so that a corrupt backup never looks complete.
   await tables.verify?.()
   return hash.digest()
 }

@@ -99,7 +99,7 @@ describe('collectMetrics', () => {
     stop()
   })
 
-  it('shows an event-loop stall for 30 to 60 seconds, however often it is scraped', async () => {
+  it('reports an event-loop stall for 30 to 60 seconds, however often the metrics are scraped', async () => {
     const [metrics, clock] = [createMemberMetrics(), new ManualClock()]
     const stop = collectMetrics(metrics, { ...SOURCES, clock })
     const longest = () => sampleOf(metrics.registry.render(), 'balsa_event_loop_delay_seconds', { quantile: 'max' })

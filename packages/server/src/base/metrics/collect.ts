@@ -16,15 +16,14 @@ export interface CollectSources {
   peersUp(): number
   snapshotBytes(): number
   bufferedChanges(): number
-  /** Null if unknown. */
   diskFreeBytes(): number | null
   /** The number of members whose state differs from this one's. */
   diverged(): number
-  /** Whether the current leader has logged its wall clock. */
+  /** Whether the current leader has written its wall-clock time to the Raft log. */
   isDowntimeCounted(): boolean
 }
 
-/** Each sample wakes the process. At Node's default of 10 ms, that is most of what an idle member does. */
+/** The sampling interval for the event-loop delay. At Node's default of 10 ms, sampling is most of an idle member's work. */
 const LOOP_RESOLUTION_MS = 200
 const LOOP_WINDOW_MS = 30_000
 const NANOSECONDS = 1e9
@@ -87,7 +86,7 @@ function collectJobs(metrics: MemberMetrics, sources: CollectSources): void {
   try {
     totals = sources.jobs?.()
   } catch {
-    // Unlike the other gauges, these read the tables. A member whose tables fail must still report the rest.
+    // Report NaN for the job gauges if the tables cannot be read, so that the other metrics are still served.
   }
   for (const state of JOB_STATES) metrics.jobs.set({ state }, totals?.[state] ?? Number.NaN)
   metrics.oldestJob.set({}, (totals?.oldestMs ?? Number.NaN) / 1000)
@@ -104,7 +103,7 @@ function collectProcess(metrics: MemberMetrics): void {
   metrics.info.set({}, 1)
 }
 
-/** Reports the worse of the current and the previous window, so that every scraper with a 30 s interval sees every stall. */
+/** Reports the worse event-loop delay of the current and previous window, so that a scraper with a 30 s interval sees every stall. */
 function collectLoopDelay(metrics: MemberMetrics, clock: Clock): () => void {
   const histogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
   histogram.enable()

@@ -5,7 +5,7 @@ import { createMemberMetrics } from './member-metrics.js'
 const text = readFileSync(new URL('../../../../../docs/metrics.md', import.meta.url), 'utf8')
 
 describe('docs/metrics.md', () => {
-  it('lists every metric as it is declared, and no other', () => {
+  it('documents every declared metric in docs/metrics.md, and no other', () => {
     const declared = createMemberMetrics().registry.describe()
     const rows = declared.map(({ name, type, help, labels }) => {
       const labelText = Object.entries(labels).map(([label, values]) => `\`${label}\`: ${values.join(', ')}`)

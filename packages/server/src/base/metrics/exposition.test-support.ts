@@ -99,7 +99,6 @@ export function parseExposition(text: string): ReadonlyMap<string, Family> {
   return families
 }
 
-/** Returns the value of one series. */
 export function sampleOf(text: string, name: string, labels: Readonly<Record<string, string>> = {}): number {
   const wanted = Object.entries(labels)
   for (const family of parseExposition(text).values()) {

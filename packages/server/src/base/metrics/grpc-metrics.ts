@@ -1,4 +1,4 @@
-/** gRPC traffic under the names and labels of gRPC for Go, which etcd's alerts and dashboard use. */
+/** gRPC metrics with the names and labels of gRPC for Go, which etcd's alerts and dashboard use. */
 import { Histogram, metricHeader } from './registry.js'
 
 /** Status names, indexed by code. */
@@ -30,7 +30,7 @@ export class GrpcMetrics {
   sentBytes = 0
   readonly #methods: ReadonlyMap<string, MethodMetrics>
 
-  /** Only these methods get series, so a client cannot create any. */
+  /** Creates series only for these methods, so that a client cannot add series by calling unknown ones. */
   constructor(methods: ReadonlyMap<string, { readonly kind: string }>) {
     this.#methods = new Map([...methods].map(([path, { kind }]) => [path, new MethodMetrics(path, kind)]))
   }
@@ -41,7 +41,7 @@ export class GrpcMetrics {
     return method
   }
 
-  /** Error codes and buckets appear with a method's first call, which keeps some thousand empty series out of each scrape. */
+  /** Renders the metrics. A method's error codes and buckets appear only after its first call, which saves thousands of empty series. */
   render(): string {
     const methods = [...this.#methods.values()]
     const lines = [

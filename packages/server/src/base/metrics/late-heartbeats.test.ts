@@ -2,7 +2,7 @@ import { asMemberId, ManualClock } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { LateHeartbeats } from './late-heartbeats.js'
 
-it('counts a long gap once per follower, but not the time between two terms', () => {
+it('counts a late heartbeat once per follower, and ignores the time between two terms as leader', () => {
   const clock = new ManualClock()
   const late = new LateHeartbeats(clock, 50)
   const sendAfter = (ms: number, type: string) => {

@@ -13,7 +13,7 @@ export class LateHeartbeats {
   }
 
   sent(to: MemberId, type: string): void {
-    // The time between two terms as leader is not a delay.
+    // Reset on a new election, because the time between two terms as leader is not a delay.
     if (type === 'requestVote') this.#lastSentMs.clear()
     if (type !== 'heartbeat' && type !== 'appendEntries') return
     const nowMs = this.#clock.now()

@@ -6,7 +6,6 @@ import { PeerMetrics } from './peer-metrics.js'
 import { exponentialBounds, Registry } from './registry.js'
 
 export const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
-/** The kinds of membership in a configuration. */
 export const MEMBERSHIP_KINDS = ['voter', 'learner', 'witness', 'none'] as const
 export const CONNECTION_PROTOCOLS = ['balsa', 'grpc', 'http'] as const
 export const JOB_STATES = ['waiting', 'running', 'dead'] as const
@@ -16,11 +15,11 @@ const REPLICA_TYPES = ['forward', 'forwardResponse', 'call', 'callResponse'] as 
 export type MessageTypeName = MessageType | (typeof REPLICA_TYPES)[number] | 'unknown'
 const MESSAGE_LABELS: readonly MessageTypeName[] = [...MESSAGE_TYPES.map((type) => type ?? 'unknown'), ...REPLICA_TYPES]
 const LANE_NAMES = ['control', 'append', 'snapshot'] as const
-/** `etcd` covers the JSON gateway, `/health` and `/version`. `/console` covers the page and its cluster queries. */
+/** The values of the `path` label. `etcd` covers the JSON gateway, `/health` and `/version`. `/console` includes its cluster queries. */
 const HTTP_PATHS = ['/healthz', '/readyz', '/metrics', '/status', '/console', 'etcd', 'other'] as const
 export type HttpPath = (typeof HTTP_PATHS)[number]
 
-/** 50 µs to about 13 s, by factors of two. */
+/** Histogram buckets from 50 µs to about 13 s, by factors of two. */
 const LATENCY_BOUNDS = exponentialBounds(0.000_05, 2, 19)
 
 export interface MemberMetrics extends ReturnType<typeof createMemberMetrics> {}

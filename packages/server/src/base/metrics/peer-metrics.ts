@@ -29,7 +29,7 @@ export class PeerMetrics {
     return traffic
   }
 
-  /** `labels` has the label value of each current peer. The series of former members are dropped. */
+  /** Appends the metrics to `lines`. `labels` has the label value of each current peer. The series of former members are dropped. */
   render(lines: string[], labels: ReadonlyMap<number, string>): void {
     for (const id of this.#peers.keys()) if (!labels.has(id)) this.#peers.delete(id)
     if (labels.size === 0) return

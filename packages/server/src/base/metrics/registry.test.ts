@@ -69,7 +69,7 @@ describe('Registry', () => {
 })
 
 describe('exponentialBounds', () => {
-  it('multiplies without rounding noise', () => expect(exponentialBounds(0.1, 10, 3)).toEqual([0.1, 1, 10]))
+  it('computes exponential bounds without rounding noise', () => expect(exponentialBounds(0.1, 10, 3)).toEqual([0.1, 1, 10]))
 })
 
 describe('parseExposition', () => {
@@ -81,5 +81,5 @@ describe('parseExposition', () => {
     ['# HELP a x\n# TYPE a gauge\na one\n', /bad value/],
     ['# HELP a x\n# TYPE a histogram\na_bucket{le="1"} 2\na_bucket{le="+Inf"} 1\na_sum 1\na_count 1\n', /ascend/],
     ['# HELP a x\n# TYPE a histogram\na_bucket{le="1"} 1\na_sum 1\na_count 1\n', /Inf/],
-  ])('finds the fault in %j', (text, fault) => expect(() => parseExposition(text)).toThrow(fault))
+  ])('rejects the malformed exposition %j', (text, fault) => expect(() => parseExposition(text)).toThrow(fault))
 })

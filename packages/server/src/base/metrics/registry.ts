@@ -4,7 +4,6 @@
  */
 import { invariant } from '@balsa/raft'
 
-/** Maps each label name to all of its possible values. */
 export type LabelSets = Readonly<Record<string, readonly string[]>>
 type LabelValues<L extends LabelSets> = { readonly [Name in keyof L]: L[Name][number] }
 
@@ -38,17 +37,16 @@ export class Registry {
     return this.#add(new Gauge<L>(name, 'gauge', help, (labels ?? {}) as L))
   }
 
-  /** `bounds` are the buckets' upper limits, in ascending order. */
+  /** Declares a histogram. `bounds` are the buckets' upper limits, in ascending order. */
   histogram(name: string, help: string, bounds: readonly number[]): Histogram {
     return this.#add(new Histogram(name, help, bounds))
   }
 
-  /** Called before every rendering, to set gauges that are read from elsewhere. */
+  /** Registers a function that runs before every rendering, to update gauges from their sources. */
   collect(collector: () => void): void {
     this.#collectors.push(collector)
   }
 
-  /** Lists the declared metrics, sorted by name. */
   describe(): readonly MetricDescription[] {
     return [...this.#metrics.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -75,7 +73,6 @@ export class Registry {
   }
 }
 
-/** One series: its formatted labels and its current value. */
 interface Cell {
   readonly text: string
   value: number
@@ -91,7 +88,7 @@ class Series<L extends LabelSets> implements Metric {
   readonly help: string
   readonly labels: L
   readonly #names: readonly string[]
-  /** All series exist from the start: a rate over a series that appears with its first event misses that event. */
+  /** All series, created up front: Prometheus would miss the first event of a series that appears only with that event. */
   readonly #all: Cell[] = []
   readonly #root: Cells
 
@@ -172,7 +169,7 @@ export class Histogram implements Metric {
     return this.#count
   }
 
-  /** The observations above the first bound that is at least `value`. */
+  /** Counts the observations above `value`, which is first rounded up to a bucket bound. */
   countAbove(value: number): number {
     return this.#counts.slice(0, this.#bounds.findIndex((bound) => bound >= value) + 1).reduce((left, count) => left - count, this.#count)
   }
@@ -189,7 +186,7 @@ export class Histogram implements Metric {
     }
   }
 
-  /** `labels` are formatted already, without braces. */
+  /** Appends the histogram to `lines`. `labels` must already be formatted, without braces. */
   render(lines: string[], name = this.name, labels = ''): void {
     const [beforeBound, alone] = labels === '' ? ['', ''] : [`${labels},`, `{${labels}}`]
     let cumulative = 0

@@ -4,7 +4,6 @@ import { GrpcMetrics } from '../../base/metrics/grpc-metrics.js'
 import type { GrpcLimits } from './limits.js'
 import { GrpcCode, GrpcError } from './status.js'
 
-/** What the calls of one server share. */
 export class CallHost {
   readonly clock: Clock
   readonly limits: GrpcLimits

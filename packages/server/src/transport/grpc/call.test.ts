@@ -49,7 +49,7 @@ function flooded(
   return { sentBytes, refused, call }
 }
 
-it('applies backpressure by the memory of unread messages, even empty ones', () => {
+it('applies backpressure based on the memory that unread messages use, even if they are empty', () => {
   const { sentBytes, refused, call } = flooded(EMPTY_MESSAGES)
   expect(refused).toBe(false)
   expect(sentBytes).toBeLessThan(MIB / 2)

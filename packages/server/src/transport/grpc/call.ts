@@ -18,7 +18,7 @@ const OK: FlatFields = ['grpc-status', '0']
 const NONE: FlatFields = []
 const NO_BYTES = new Uint8Array(0)
 
-/** A shared buffer, which the stream copies when it sends. */
+/** The message prefix buffer. All calls can share it, because the stream copies it when it sends. */
 const prefix = new Uint8Array(MESSAGE_PREFIX_BYTES)
 
 function prefixOf(length: number): Uint8Array {
@@ -29,10 +29,10 @@ function prefixOf(length: number): Uint8Array {
   return prefix
 }
 
-/** Shared, because a connection may close with ten thousand calls, and each new error would capture a stack trace. */
+/** One shared error, because a connection may close with ten thousand calls, and each new error would capture a stack trace. */
 const GONE = new GrpcError(GrpcCode.CANCELLED, 'the client is gone')
 const OUT_OF_REQUEST_MEMORY = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, 'too many unfinished requests')
-/** Not RESOURCE_EXHAUSTED, because the handler may already have applied the request. */
+/** The status of an evicted call. It is not RESOURCE_EXHAUSTED, because the handler may already have applied the request. */
 const EVICTED = new GrpcError(GrpcCode.UNAVAILABLE, 'request cancelled: the server needs the memory that it has held for over five seconds')
 
 const cardinality = (text: string): GrpcError => new GrpcError(GrpcCode.INTERNAL, `grpc: cardinality violation: ${text}`)
@@ -172,7 +172,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#returnCredit()
   }
 
-  /** The fast path for a request that arrives in one frame. */
+  /** The fast path for a request that arrives in one frame. Returns false if the frame needs the general path. */
   #takeWhole(bytes: Buffer, start: number, end: number): boolean {
     const length = end - start - MESSAGE_PREFIX_BYTES
     if (this.#reader !== null || this.#requests !== null || length < 0 || bytes[start] !== 0) return false
@@ -229,7 +229,6 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     if (!this.#host.requests.hold(this, bytes)) throw OUT_OF_REQUEST_MEMORY
   }
 
-  /** Called when the handler has read a message. */
   #taken(): void {
     if (this.#done) return
     this.#countHeld()
@@ -299,7 +298,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#wire.respond(RESPONSE, true, false)
   }
 
-  /** `answer` is undefined at the end of a stream. */
+  /** Ends the call with OK. `answer` is the response, or undefined at the end of a stream. */
   #succeeded(answer: object | void): void {
     if (this.#done) return
     let response: object | void = answer
@@ -340,7 +339,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     if (this.#done) return
     const status = error instanceof GrpcError ? error : this.#host.statusOf(error, this.path)
     this.#answer(status)
-    // Background work of a stream's handler would otherwise keep reading requests, outside every limit.
+    // Cancel a failed stream, or its handler's background work would keep reading requests that no limit counts.
     if (this.#method.kind !== 'unary' && this.#method.kind !== 'unaryMessage') this.#cancel(status)
   }
 
@@ -360,7 +359,6 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     this.#cancel(error)
   }
 
-  /** Marks the call as cancelled and notifies its handler. */
   #cancel(reason: GrpcError): void {
     this.cancelled = reason
     this.#close(reason.code)

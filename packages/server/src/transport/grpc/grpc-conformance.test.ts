@@ -125,7 +125,7 @@ describe.each([
     const limits = { maxMessageBytes: 3_000_000, maxQueuedBytes: 400_000, sweepIntervalMs: 20, requestTimeoutMs: 2000 }
     server = create({ methods: METHODS, clock: new NodeClock(), limits })
     listener = createServer((socket) => socket.once('data', (first) => server.attach(socket.pause().removeAllListeners('data'), first)))
-    // The socket was paused for the hand-over.
+    // Resume the socket, which was paused while it was passed to the gRPC server.
     listener.on('connection', (socket) => socket.once('data', () => queueMicrotask(() => socket.resume())))
     await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve))
     const address = `127.0.0.1:${(listener.address() as AddressInfo).port}`
@@ -302,7 +302,7 @@ describe.each([
     stream.destroy()
   })
 
-  it('finishes open calls on drain, then closes the connections', async () => {
+  it('completes open calls during a graceful shutdown, then closes the connections', async () => {
     const other = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`)
     const stream = other.request({ ':method': 'POST', ':path': '/t.T/Chat', 'content-type': 'application/grpc' })
     let received = 0
@@ -321,7 +321,7 @@ describe.each([
   })
 })
 
-it('reads input in order, in small parts, when the time slice is used up', async () => {
+it('processes large requests in order when every time slice is used up', async () => {
   // With this clock, every time slice is over by the second check.
   let skippedMs = 0
   const real = new NodeClock()
@@ -375,7 +375,7 @@ it.each([10, 3_600_000])('closes the connection with the most unread responses a
   listener.close()
 })
 
-it('counts a fixed cost for each stream with a queued response, and nothing for connections without one', async () => {
+it('counts a fixed cost per stream toward the response memory limit, but only on connections with queued responses', async () => {
   const MIB = 1024 * 1024
   const clock = new ManualClock()
   const zeros: Method = { kind: 'unary', handler: (request) => new Uint8Array(Number(text(request))) }
@@ -404,12 +404,12 @@ it('counts a fixed cost for each stream with a queued response, and nothing for 
 
   for (let count = 0; count < 200; count++) call(idle, '/t.T/Hang', '')
   await expect.poll(() => server.openCalls, { timeout: 30_000 }).toBe(200)
-  // Leave room for 200 empty responses, but not for their fixed cost. The total is checked after the first call, and after each MiB.
+  // Leave room for 200 empty responses, but not for their fixed per-stream cost. The server checks the total after each MiB.
   await ask(15 * MIB)
   await ask(MIB - 16 * 1024)
   clock.advance(limits.sweepIntervalMs)
   expect(await isServed(slow)).toBe(true)
-  // The clock stands still, so no sweep runs from here on.
+  // The clock is not advanced again, so the limit must be enforced without a periodic sweep.
   await Promise.all(Array.from({ length: 200 }, () => ask(0)))
   expect([await isServed(idle), await isServed(slow)]).toEqual([true, false])
 })

@@ -23,11 +23,11 @@ export interface GrpcServerOptions {
   readonly clock: Clock
   readonly limits?: Partial<GrpcLimits>
   readonly metrics?: GrpcMetrics
-  /** Gets each request that is not gRPC, as an HTTP/1.1 connection. Default: such requests are refused. */
+  /** Receives each non-gRPC request, converted to an HTTP/1.1 connection. Default: such requests are refused. */
   readonly serveHttp?: ((connection: Duplex) => void) | undefined
   /** Called when a handler throws something other than a GrpcError. May return a status. Default: UNKNOWN, without the error's text. */
   readonly onError?: (error: unknown, path: string) => GrpcError | undefined
-  /** Subscribes to the moments at which clients should reconnect, so that a load balancer or DNS name can send them elsewhere. */
+  /** Registers a listener for when the member is unhealthy. The server then sends GOAWAY, so that clients reconnect elsewhere. */
   readonly onUnhealthy?: (listener: () => void) => (() => void) | undefined
   /** Called when a connection has ended, with its HTTP/2 error code (0 for a normal end) and a description. */
   readonly onConnectionEnd?: (end: { readonly code: number; readonly reason: string; readonly remoteAddress: string }) => void
@@ -51,9 +51,9 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 }
 
 const TOO_MANY_CALLS = trailersOnly(GrpcCode.RESOURCE_EXHAUSTED, 'too many calls')
-/** A stream with a queued response no longer counts as an open call, but takes about 1 KiB of heap however short the response is. */
+/** The limit on streams with a queued response. They no longer count as open calls, but each takes about 1 KiB of heap. */
 const MAX_WAITING_STREAMS = 2 ** 17
-/** Open requests that are not gRPC. Each costs about as much as two HTTP/1.1 connections. */
+/** The limit on open non-gRPC requests. Each costs about as much as two HTTP/1.1 connections. */
 const MAX_HTTP_REQUESTS = 4096
 
 class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
@@ -170,7 +170,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     return this.#transports.size === 0 ? Promise.resolve() : new Promise((resolve) => void this.#whenEmpty.push(resolve))
   }
 
-  /** The result is cached on the header block, which the decoder reuses for requests with identical bytes. */
+  /** Parses a request's headers. The result is cached on the header block, which the decoder reuses for identical requests. */
   #read(head: HeaderBlock): RequestInfo {
     head.derived ??= readRequest(head.fields ?? [], head.method, head.path, this.#options.methods)
     return head.derived as RequestInfo
@@ -188,7 +188,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     this.#endSlowest()
   }
 
-  /** A small share of the limit on all queued responses. */
+  /** How many response bytes may be queued between two checks of `maxAllQueuedBytes`. */
   get #slackBytes(): number {
     return this.#limits.maxAllQueuedBytes / 16
   }
@@ -201,12 +201,12 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     return queuedBytes === 0 ? 0 : queuedBytes + openStreams * this.#streamBytes
   }
 
-  /** Checks the total between sweeps too, because clients can request gigabytes in one sweep interval. */
+  /** Counts newly queued bytes. Also checks the total between sweeps, because clients can request gigabytes in one sweep interval. */
   #queued(bytes: number): void {
     this.#newlyQueuedBytes += bytes + this.#streamBytes
     if (this.#newlyQueuedBytes < this.#slackBytes) return
     this.#newlyQueuedBytes = 0
-    // Deferred, because the check may close the current call's connection.
+    // Defer the check, because it may close the current call's connection.
     process.nextTick(() => this.#endSlowest())
   }
 
@@ -217,7 +217,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     if (queued <= this.#limits.maxAllQueuedBytes) return
     for (const transport of [...this.#transports].sort((a, b) => this.#weightOf(b.connection) - this.#weightOf(a.connection))) {
       const { connection } = transport
-      // Allow one oversized response. Other connections always have a few bytes queued.
+      // Allow a single oversized response if the other connections have little queued. They always have a few bytes.
       const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#slackBytes
       if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
       queued -= this.#weightOf(connection)

@@ -9,28 +9,27 @@ export interface GrpcLimits extends Http2Limits {
   /** The limit on a stream's queued responses. A handler that sends more ends its call with RESOURCE_EXHAUSTED. */
   readonly maxQueuedBytes: number
   /**
-   * The limit on the queued responses of all connections. Above it, the connections with the most are closed, unless a single response
-   * accounts for nearly all of it.
+   * The limit on the queued response bytes of all connections. Above it, the connections with the most queued bytes are closed, unless a
+   * single response accounts for nearly all of the total.
    */
   readonly maxAllQueuedBytes: number
   /**
-   * The limit on incomplete and unread request messages of all connections. Above it, calls that have held memory for seconds are evicted,
-   * or else the call that needs more ends with RESOURCE_EXHAUSTED.
+   * The limit on the bytes of incomplete and unread requests of all connections. Above it, calls that have held memory for seconds are
+   * evicted. Failing that, the call that needs more memory ends with RESOURCE_EXHAUSTED.
    */
   readonly maxHeldBytes: number
   /** The limit on calls whose request has not arrived or whose handler has not settled. Further calls end with RESOURCE_EXHAUSTED. */
   readonly maxOpenCalls: number
-  /** Lower than `maxOpenCalls`, so that one machine cannot lock out all others. */
+  /** The limit on open calls from one address. It is lower than `maxOpenCalls`, so that one machine cannot lock out all others. */
   readonly maxOpenCallsPerAddress: number
   /** The time limit for receiving a single-message request. */
   readonly requestTimeoutMs: number
-  /** A blocked connection is no longer read once this many response bytes are queued. */
+  /** The server stops reading from a connection whose socket is full once this many response bytes are queued. */
   readonly pauseAboveBytes: number
   /** A client that reads nothing of its queued responses for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
   /** How long a client has to read the last frames of a closing connection. */
   readonly lingerMs: number
-  /** How often connections are checked for timeouts. */
   readonly sweepIntervalMs: number
 }
 

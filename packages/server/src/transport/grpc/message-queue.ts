@@ -6,7 +6,7 @@ interface Waiting {
   readonly reject: (error: GrpcError) => void
 }
 
-/** The approximate memory overhead of a message. An empty one takes only five bytes on the wire. */
+/** The approximate memory overhead of a queued message. It is counted because an empty message takes only five bytes on the wire. */
 const MESSAGE_BYTES = 200
 
 const DONE: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined }
@@ -18,7 +18,6 @@ export class MessageQueue implements AsyncIterableIterator<Uint8Array, undefined
   #waiting: Waiting | null = null
   #ended = false
   #error: GrpcError | null = null
-  /** The memory of the unread messages. */
   bytes = 0
 
   constructor(onTaken: () => void) {

@@ -25,7 +25,6 @@ export class MessageReader {
     this.#onMessage = onMessage
   }
 
-  /** Whether a message is partly received. */
   get isPartial(): boolean {
     return this.#prefixLength > 0
   }
@@ -35,7 +34,7 @@ export class MessageReader {
     return this.#partial?.length ?? 0
   }
 
-  /** Throws GrpcError: RESOURCE_EXHAUSTED for an oversized message, or INTERNAL for a compressed one that was not announced. */
+  /** Consumes input. Throws GrpcError: RESOURCE_EXHAUSTED for an oversized message, or INTERNAL for unannounced compression. */
   push(bytes: Buffer, start: number, end: number): void {
     let at = start
     while (at < end) {
@@ -91,11 +90,11 @@ export function checkedLength(bytes: Uint8Array, at: number, maxMessageBytes: nu
   return length
 }
 
-/** Stops at the limit, so a small message cannot expand into a large allocation. */
+/** Decompresses a gzip message. Stops at the size limit, so that a small message cannot expand into a large allocation. */
 function decompress(message: Uint8Array, maxMessageBytes: number): Uint8Array {
   try {
     const bytes = gunzipSync(message, { maxOutputLength: maxMessageBytes })
-    // A short result is a view that would keep zlib's whole output buffer alive.
+    // Copy a short result, because it is a view that would keep zlib's whole output buffer alive.
     return bytes.length < bytes.buffer.byteLength ? Buffer.from(bytes) : bytes
   } catch (error) {
     const { code, message: cause } = error as NodeJS.ErrnoException

@@ -2,7 +2,6 @@ import type { Remote } from '../http2/stream.js'
 import type { MetadataEntry, RequestMetadata } from './metadata.js'
 import type { GrpcError } from './status.js'
 
-/** A call as its handler sees it. */
 export interface ServerCall {
   /** `/package.Service/Method`. */
   readonly path: string
@@ -19,13 +18,12 @@ export interface ServerCall {
    * happened. Any other end of the call does not trigger it.
    */
   onCancelled(callback: (reason: GrpcError) => void): void
-  /** Sends the response headers now, with these fields. Once, before any message. Throws TypeError on bad fields. */
+  /** Sends the response headers now, with these fields. Call it once, before any message. Throws TypeError on bad fields. */
   sendMetadata(entries: readonly MetadataEntry[]): void
   /** Sets the fields to send with the final status. Throws TypeError on bad fields. */
   setTrailers(entries: readonly MetadataEntry[]): void
 }
 
-/** A call whose response is a stream. */
 export interface StreamingCall extends ServerCall {
   /**
    * Sends a message, whole or as a non-empty list of parts. The bytes must not change afterwards. Returns false if data was queued: wait
@@ -34,7 +32,6 @@ export interface StreamingCall extends ServerCall {
   send(message: Uint8Array | readonly Uint8Array[]): boolean
   /** Resolves when the queue has drained. Rejects with `cancelled`. */
   writable(): Promise<void>
-  /** The bytes queued for the client. */
   readonly queuedBytes: number
 }
 
@@ -42,7 +39,7 @@ export interface StreamingCall extends ServerCall {
 export interface UnaryMessageMethod {
   readonly kind: 'unaryMessage'
   readonly handler: (request: Uint8Array, call: ServerCall) => object | Promise<object>
-  /** May return a large message as a non-empty list of parts. */
+  /** Encodes the response. May return a large message as a non-empty list of parts. */
   readonly encode: (message: object) => Uint8Array | readonly Uint8Array[]
 }
 
@@ -59,5 +56,4 @@ export type Method =
   | { readonly kind: 'clientStreaming'; readonly handler: (requests: AsyncIterable<Uint8Array>, call: ServerCall) => Promise<Uint8Array> }
   | { readonly kind: 'bidi'; readonly handler: (requests: AsyncIterable<Uint8Array>, call: StreamingCall) => Promise<void> }
 
-/** Maps each path (`/package.Service/Method`) to its handler. */
 export type MethodTable = ReadonlyMap<string, Method>

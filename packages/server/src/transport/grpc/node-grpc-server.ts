@@ -145,7 +145,7 @@ class NodeWire implements CallWire {
     this.#stream.close(code)
   }
 
-  /** Node.js updates the flow-control window itself. */
+  /** Does nothing, because Node.js updates the flow-control window itself. */
   consumed(): void {}
 
   get #gone(): boolean {

@@ -1,4 +1,3 @@
-/** Unit tests of the gRPC helpers that need no connection. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MessageQueue } from './message-queue.js'
@@ -16,12 +15,12 @@ describe('grpc-message', () => {
     ['ä\n', '%C3%A4%0A'],
     [' x ', '%20x%20'],
     ['', ''],
-  ])('encodes %j', (message, encoded) => expect(encodeGrpcMessage(message)).toBe(encoded))
+  ])('percent-encodes the status message %j', (message, encoded) => expect(encodeGrpcMessage(message)).toBe(encoded))
   it('encodes a million inner spaces without quadratic work', () => {
     const message = `a${' '.repeat(1_000_000)}b`
     expect(encodeGrpcMessage(message) === message).toBe(true)
   })
-  it('round-trips any text', () => {
+  it('round-trips any status message through percent-encoding', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (message) => {
         const encoded = encodeGrpcMessage(message)
@@ -45,11 +44,11 @@ describe('grpc-timeout', () => {
     ['5x', null],
     ['-5S', null],
     ['123456789S', null],
-  ])('parses %j', (value, ms) => expect(parseGrpcTimeout(value)).toBe(ms))
+  ])('parses the grpc-timeout %j', (value, ms) => expect(parseGrpcTimeout(value)).toBe(ms))
 })
 
 describe('message reader', () => {
-  it('finds the same messages however the bytes are chunked', () => {
+  it('splits the input into the same messages however the bytes are chunked', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 8 }),
@@ -79,7 +78,7 @@ describe('message reader', () => {
 })
 
 describe('message queue', () => {
-  it('yields messages in order, waits for more, and ends', async () => {
+  it('yields queued messages in order, waits for more, and ends when the client does', async () => {
     const queue = new MessageQueue(() => {})
     queue.push(Uint8Array.of(1))
     const first = queue.next()
@@ -92,7 +91,7 @@ describe('message queue', () => {
       { done: true, value: undefined },
     ])
   })
-  it('drops what is queued when the call fails', async () => {
+  it('drops the queued messages when the call fails', async () => {
     const queue = new MessageQueue(() => {})
     queue.push(Uint8Array.of(1))
     queue.fail(new GrpcError(GrpcCode.CANCELLED, 'gone'))
@@ -102,7 +101,7 @@ describe('message queue', () => {
 })
 
 describe('metadata', () => {
-  it('is read by name, without the fields of the protocol', () => {
+  it("reads metadata by name, and omits the protocol's own fields from the list", () => {
     const metadata = new RequestMetadata([':path', '/', 'a', '1', 'te', 'trailers', 'a', '2', 'b-bin', 'AP8,AQ'])
     expect([metadata.get('a'), metadata.getAll('a'), metadata.get('x')]).toEqual(['1', ['1', '2'], undefined])
     expect(metadata.getBytes('b-bin')).toEqual(Buffer.from([0, 255]))
@@ -115,11 +114,11 @@ describe('metadata', () => {
     [[['a', 'x\r\n']]],
     [[['a-bin', 'text']]],
     [[['a', Uint8Array.of(1)]]],
-  ] as const)('refuses %j', (entries) => expect(() => responseFields(entries)).toThrow(TypeError))
+  ] as const)('refuses the response metadata %j', (entries) => expect(() => responseFields(entries)).toThrow(TypeError))
 })
 
 describe('request', () => {
-  it('is UNIMPLEMENTED if its path names Object.prototype properties', () => {
+  it('refuses a path that names Object.prototype properties with UNIMPLEMENTED', () => {
     const info = readRequest(['content-type', 'application/grpc'], 'POST', '/__proto__/constructor', new Map())
     expect(info.refusal).toContain('12')
   })
@@ -128,7 +127,7 @@ describe('request', () => {
     ['/a.B/Nothing', 'unknown method Nothing for service a.B'],
     ['/a.C/Do', 'unknown service a.C'],
     ['/a', 'malformed method name: "/a"'],
-  ])('to %s is told which part of its path is unknown', (path, text) => {
+  ])('tells a request for %s which part of its path is unknown', (path, text) => {
     const methods: MethodTable = new Map([['/a.B/Do', { kind: 'unary', handler: (request) => request }]])
     expect(readRequest(['content-type', 'application/grpc'], 'POST', path, methods).refusal).toContain(text)
   })

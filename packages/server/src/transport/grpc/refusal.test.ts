@@ -15,7 +15,7 @@ const data = (bytes: number, flags = 0): Buffer => frame(FrameType.DATA, flags, 
 const frameTypes = (peer: Peer): number[] => peer.take().map(({ type }) => type)
 
 describe('the refusal of a request', () => {
-  it('is sent after the announced body, which gets window updates, without a reset', () => {
+  it('reads the announced body before sending a refusal, and does not reset the stream', () => {
     const peer = refused(['content-length', '32000'])
     expect(frameTypes(peer)).toEqual([])
     expect(frameTypes(peer.send(data(16_000)))).toEqual([FrameType.WINDOW_UPDATE])
@@ -23,18 +23,18 @@ describe('the refusal of a request', () => {
     expect(peer.connection.openStreams).toBe(0)
   })
 
-  it.each([0, 3])('waits for an END_STREAM in a separate frame, after %i bytes', (bytes) => {
+  it.each([0, 3])('delays a refusal until END_STREAM arrives in a separate frame after %i bytes', (bytes) => {
     const peer = refused(['content-length', String(bytes)])
     expect(frameTypes(peer.send(data(bytes)))).toEqual([])
     expect(frameTypes(peer.send(data(0, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])
   })
 
-  it('is sent at once if there is no content-length or no body', () => {
+  it('sends a refusal at once if the request has no content-length or no body', () => {
     expect(frameTypes(refused([]))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])
     expect(frameTypes(refused(['content-length', '0'], true))).toEqual([FrameType.HEADERS])
   })
 
-  it('is sent after a timeout if the body only trickles in', () => {
+  it('sends a refusal after a timeout if the body arrives too slowly', () => {
     const peer = refused(['content-length', '100'])
     expect(frameTypes(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS - 1).send(data(1)))).toEqual([])
     expect(frameTypes(peer.tick(BEGIN_MS + REFUSAL_TIMEOUT_MS))).toEqual([FrameType.HEADERS, FrameType.RST_STREAM])

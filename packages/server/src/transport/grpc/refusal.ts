@@ -1,7 +1,7 @@
 import type { FlatFields } from '../http2/hpack/decoder.js'
 import type { Http2Stream } from '../http2/stream.js'
 
-/** How long a refusal waits for the request's body. No call limit counts the stream meanwhile. */
+/** How long a refusal waits for the request's body. The stream does not count toward the call limits meanwhile. */
 export const REFUSAL_TIMEOUT_MS = 5000
 
 /**

@@ -9,7 +9,7 @@ export const CONTENT_TYPE = 'application/grpc'
 /** The parsed headers of a request. It is immutable, because calls with identical headers share one object. */
 export interface RequestInfo {
   readonly path: string
-  /** Null exactly when `refusal` is not. */
+  /** The method to call, or null if the request is refused. */
   readonly method: Method | null
   /** The complete response, if the request is refused. */
   readonly refusal: FlatFields | null
@@ -43,7 +43,7 @@ const httpError = (status: string, message: string, more: FlatFields = []): Flat
   ...more,
 ]
 
-/** `fields` are the request's headers, including pseudo-headers. */
+/** Parses and validates a request's headers. `fields` includes the pseudo-headers. */
 export function readRequest(fields: FlatFields, verb: string, path: string, methods: MethodTable): RequestInfo {
   const metadata = new RequestMetadata(fields)
   const timeout = metadata.get('grpc-timeout')
@@ -66,10 +66,10 @@ function refusalOf(metadata: RequestMetadata, verb: string, path: string, method
   return trailersOnly(GrpcCode.UNIMPLEMENTED, message, ['grpc-accept-encoding', 'identity,gzip'])
 }
 
-/** Truncates echoed text. With HPACK, a few request bytes can refer to a field of kilobytes, which the response must not repeat. */
+/** Truncates request text that an error repeats. With HPACK, a few request bytes can refer to a field of kilobytes. */
 const cited = (value: string): string => value.slice(0, 200)
 
-/** Uses the texts of gRPC for Go, which clients match to tell an older server from a wrong address. */
+/** Describes an unknown path with the messages of gRPC for Go, which clients match to distinguish an older server from a wrong address. */
 function whatIsUnknown(path: string, methods: MethodTable): string {
   const end = path.lastIndexOf('/')
   if (end === 0) return `malformed method name: ${JSON.stringify(path)}`

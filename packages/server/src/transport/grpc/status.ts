@@ -12,7 +12,7 @@ export class GrpcError extends Error {
   }
 
   readonly code: GrpcCode
-  /** Sent with the status. */
+  /** The trailers that are sent with the status. */
   readonly trailers: readonly MetadataEntry[]
 
   constructor(code: GrpcCode, message: string, trailers: readonly MetadataEntry[] = []) {
@@ -34,5 +34,5 @@ export function encodeGrpcMessage(message: string): string {
   return trimmed(encoded)
 }
 
-/** A field value must not start or end with a space (RFC 9113 8.2.1). Only the outermost is escaped, because ` +$` takes quadratic time. */
+/** Escapes a leading or trailing space, which RFC 9113 8.2.1 forbids. Only the outermost is escaped, because ` +$` takes quadratic time. */
 const trimmed = (text: string): string => text.replace(/^ | $/g, '%20')

@@ -1,6 +1,6 @@
 /** A growing buffer for the frames that a connection sends in one event-loop iteration. */
 export class ByteOutput {
-  /** Valid from 0 to `length`; replaced when it grows. */
+  /** The content, valid from 0 to `length`. The buffer is replaced when it grows. */
   bytes: Buffer
   length = 0
   readonly #initialBytes: number
@@ -12,7 +12,6 @@ export class ByteOutput {
     this.bytes = Buffer.allocUnsafeSlow(initialBytes)
   }
 
-  /** Makes room for `count` more bytes. */
   reserve(count: number): void {
     const needed = this.length + count
     if (needed > this.bytes.length) this.#grow(needed)

@@ -8,7 +8,7 @@ const REMEMBERED_GAPS = 64
  */
 export class ClosedStreams {
   readonly #reset = new Set<number>()
-  /** IDs up to this one are no longer tracked, and are assumed to have been reset. */
+  /** Stream IDs up to this value are no longer tracked, and are assumed to have been reset. */
   #forgotten = 0
   /** The first and last IDs of ranges that the client skipped. */
   readonly #gaps: (readonly [number, number])[] = []

@@ -66,7 +66,7 @@ function run(seed: number): void {
 }
 
 describe('random frames', () => {
-  it(`keep the connection within its limits, seeds ${FIRST_SEED} to ${FIRST_SEED + ROUNDS - 1}`, () => {
+  it(`stays within its limits under random frames, seeds ${FIRST_SEED} to ${FIRST_SEED + ROUNDS - 1}`, () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS; seed++) {
       try {
         run(seed)

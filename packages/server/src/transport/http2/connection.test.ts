@@ -237,7 +237,7 @@ describe('RFC 9113', () => {
     expect(small.send(data(1, 'x'.repeat(10_000))).take()).toEqual([frameOf(Type.WINDOW_UPDATE, 0, uint32(10_000))])
   })
 
-  it('8.1 resets without an error if the response completes first, and ignores the rest of the request', () => {
+  it('8.1 resets the stream with NO_ERROR if the response completes first, and ignores the rest of the request', () => {
     const peer = prepared()
     peer.seen[0]?.stream.respond([':status', '200'], false, true)
     expect(peer.verdict()).toBe(RST(1, Code.NO_ERROR))
@@ -266,7 +266,7 @@ describe('RFC 9113', () => {
     expect(peer.seen.filter(({ closed }) => closed !== null)).toHaveLength(2)
   })
 
-  it('5.4.2 a RST_STREAM is not answered', () => {
+  it('5.4.2 does not respond to a RST_STREAM', () => {
     const peer = prepared()
     peer.send(frame(Type.RST_STREAM, 0, 1, uint32(Code.CANCEL)))
     expect(peer.take()).toEqual([])
@@ -316,7 +316,7 @@ describe('RFC 9113', () => {
     expect(peer.connection.end).toEqual({ code: Code.NO_ERROR, reason: 'drained' })
   })
 
-  it('6.8 drains with a first GOAWAY, then one with the last stream ID, then closes', () => {
+  it('6.8 shuts down with a warning GOAWAY, then a GOAWAY with the last stream ID, then closes', () => {
     const peer = prepared()
     peer.connection.drain()
     const [announced, ping] = peer.take()
@@ -463,7 +463,7 @@ describe('abuse', () => {
     expect(flood(peer, 1100, (turn) => [peer.headers(2 * turn + 1), frame(Type.WINDOW_UPDATE, 0, 2 * turn + 1, uint32(0))])).toBe(calm)
   })
 
-  it('allows occasional resets', () => {
+  it('keeps the connection open if the client resets streams only occasionally', () => {
     const peer = Peer.greeted()
     for (let turn = 0; turn < 5000; turn++) {
       peer.nowMs += 20
@@ -543,7 +543,7 @@ describe('abuse', () => {
 
   it('times out if the preface does not arrive', () => expect(new Peer().tick(5000).verdict()).toBe(GOAWAY(Code.PROTOCOL_ERROR)))
 
-  it('resets a response that gets no window, and keeps the connection', () => {
+  it('resets a stream whose response gets no flow-control window, and keeps the connection', () => {
     const peer = Peer.greeted({ stallTimeoutMs: 1000 }, ({ stream }) => {
       stream.respond([':status', '200'], false, false)
       stream.send(new Uint8Array(0), new Uint8Array(100))
@@ -555,7 +555,7 @@ describe('abuse', () => {
     expect(peer.connection.ended).toBe(false)
   })
 
-  it('an idle connection is drained', () => {
+  it('closes an idle connection gracefully', () => {
     const peer = Peer.greeted({ idleTimeoutMs: 500, drainNoticeMs: 100 })
     expect(peer.tick(499).verdict()).toBe('fine')
     expect(peer.tick(500).verdict()).toBe(GOAWAY(Code.NO_ERROR))

@@ -26,7 +26,6 @@ import { parseSettings, writeGreeting } from './settings.js'
 import { Http2Stream, type Remote, type StreamOwner } from './stream.js'
 import { TokenBucket } from './token-bucket.js'
 
-/** Handles the requests of a connection. */
 export interface Http2Handler {
   /** Receives a well-formed request. Must set `stream.consumer`, unless it responds at once. `last` means that there is no body. */
   onRequest(stream: Http2Stream, head: HeaderBlock, last: boolean): void
@@ -55,7 +54,7 @@ const TOO_LARGE: FlatFields = [
 /** The payloads of the server's pings: one for keep-alive, and one to confirm that the client has seen the first GOAWAY. */
 const PING_ALIVE = 1
 const PING_DRAIN = 2
-/** The control frames that each sent DATA frame earns the client, which sends pings and window updates while it reads. */
+/** How many control frames the client may send per DATA frame that it receives. Clients send pings and window updates as they read. */
 const CONTROLS_PER_DATA_FRAME = 10
 
 /**
@@ -121,7 +120,6 @@ export class Http2Connection implements FrameSink, StreamOwner {
     writeGreeting(this.#sender.out, limits)
   }
 
-  /** The bytes to send. */
   get output(): ByteOutput {
     return this.#sender.out
   }
@@ -319,13 +317,13 @@ export class Http2Connection implements FrameSink, StreamOwner {
     return chunk.subarray(count)
   }
 
-  /** Charges the rate limit for a frame that advances no request. */
+  /** Counts a frame that advances no request against the control frame rate limit. */
   #control(cost = 1): void {
     if (!this.#controls.take(this.#nowMs, cost)) throw calm('too many control frames')
     if (this.#sender.out.length > this.limits.maxStuckBytes) throw calm('the client does not read its responses')
   }
 
-  /** RFC 9113 6.1. */
+  /** Handles a DATA frame (RFC 9113 6.1). */
   #onData(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     if (id === 0) throw protocolError('DATA on stream 0')
     const length = end - start
@@ -361,7 +359,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (last) this.#remoteEnded(stream)
   }
 
-  /** The connection window is replenished at once, so it limits only the rate. The streams' consumers limit the memory. */
+  /** Counts DATA against the connection window, which is replenished at once. The streams' consumers limit the memory. */
   #takeWindow(length: number): void {
     this.#receiveWindow -= length
     if (this.#receiveWindow < 0) throw flowControlError('DATA exceeds the connection window')
@@ -372,7 +370,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#unreturned = 0
   }
 
-  /** RFC 9113 6.2. */
+  /** Handles a HEADERS frame (RFC 9113 6.2). */
   #onHeaders(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     if (id === 0) throw protocolError('HEADERS on stream 0')
     let from = start
@@ -392,7 +390,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#block.extend(bytes, from, to)
   }
 
-  /** RFC 9113 6.10. */
+  /** Handles a CONTINUATION frame (RFC 9113 6.10). */
   #onContinuation(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     const block = this.#block
     if (block === null) throw protocolError('CONTINUATION without HEADERS')
@@ -463,7 +461,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#streamError(stream, code)
   }
 
-  /** RFC 9113 6.4. */
+  /** Handles a RST_STREAM frame (RFC 9113 6.4). */
   #onRstStream(id: number, length: number): void {
     if (id === 0) throw protocolError('RST_STREAM on stream 0')
     if (length !== 4) throw frameSizeError('RST_STREAM')
@@ -475,7 +473,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#remove(stream, Http2Code.CANCEL)
   }
 
-  /** RFC 9113 6.5. */
+  /** Handles a SETTINGS frame (RFC 9113 6.5). */
   #onSettings(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     if (id !== 0) throw protocolError('SETTINGS on a stream')
     if ((flags & Flag.ACK) !== 0) {
@@ -486,13 +484,13 @@ export class Http2Connection implements FrameSink, StreamOwner {
     }
     const settings = parseSettings(bytes, start, end, this.#sender.peer)
     this.#gotSettings = true
-    // A new window size touches every stream, so it costs more.
+    // Charge more against the rate limit for a new window size, because it must be applied to every stream.
     this.#control(settings.initialWindowBytes === this.#sender.peer.initialWindowBytes ? 1 : 1 + this.#streams.size / 100)
     if (!this.#sender.applySettings(settings, this.#streams.values())) throw flowControlError('SETTINGS make a window too large')
     writeFrameHeader(this.#sender.out, 0, FrameType.SETTINGS, Flag.ACK, 0)
   }
 
-  /** RFC 9113 6.7. */
+  /** Handles a PING frame (RFC 9113 6.7). */
   #onPing(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     if (id !== 0) throw protocolError('PING on a stream')
     if (end - start !== 8) throw frameSizeError('PING')
@@ -505,7 +503,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     if (readUint32(bytes, start + 4) === PING_DRAIN && this.#drainingSinceMs !== null) this.#drainFinally()
   }
 
-  /** RFC 9113 6.8: the client opens nothing more; what is open is finished. */
+  /** Handles GOAWAY (RFC 9113 6.8): the client opens no more streams, and the open ones are completed. */
   #onGoaway(id: number, length: number): void {
     if (id !== 0) throw protocolError('GOAWAY on a stream')
     if (length < 8) throw frameSizeError('GOAWAY')
@@ -514,7 +512,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     this.#endWhenDone()
   }
 
-  /** RFC 9113 6.9. */
+  /** Handles a WINDOW_UPDATE frame (RFC 9113 6.9). */
   #onWindowUpdate(id: number, bytes: Buffer, start: number, end: number): void {
     if (end - start !== 4) throw frameSizeError('WINDOW_UPDATE')
     const increment = readUint32(bytes, start) & MAX_31_BITS
@@ -533,7 +531,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     else if (!this.#sender.widenStream(stream, increment)) this.#streamError(stream, Http2Code.FLOW_CONTROL_ERROR)
   }
 
-  /** Resets a stream for a client error (RFC 9113 5.4.2). It counts like a reset by the client, because both waste work. */
+  /** Resets a stream after a client error (RFC 9113 5.4.2). This counts toward the same rate limit as client resets, as both waste work. */
   #streamError(stream: Http2Stream, code: number): void {
     this.#countReset()
     this.reset(stream, code)

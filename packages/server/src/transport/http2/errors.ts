@@ -1,4 +1,4 @@
-/** RFC 9113 section 7. */
+/** The error codes of RFC 9113 section 7. */
 export const Http2Code = {
   NO_ERROR: 0x0,
   PROTOCOL_ERROR: 0x1,

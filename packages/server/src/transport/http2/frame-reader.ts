@@ -1,7 +1,7 @@
 import { FRAME_HEADER_BYTES, readUint32 } from './frames.js'
 
 export interface FrameSink {
-  /** The payload is `bytes[start, end)`, and is never overwritten. Returns false to stop reading. */
+  /** Receives a frame. Its payload is `bytes[start, end)`, and is never overwritten. Returns false to stop reading. */
   onFrame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): boolean
   /** Called for a frame header that announces an oversized payload, which is not read. */
   onOversized(type: number, streamId: number, length: number): void
@@ -13,7 +13,6 @@ export class FrameReader {
   readonly #sink: FrameSink
   #partial: Buffer | null = null
   #partialLength = 0
-  /** The number of complete frames so far. */
   frames = 0
 
   constructor(maxPayloadBytes: number, sink: FrameSink) {
@@ -21,7 +20,6 @@ export class FrameReader {
     this.#sink = sink
   }
 
-  /** Whether a frame is partly received. */
   get isPartial(): boolean {
     return this.#partialLength > 0
   }

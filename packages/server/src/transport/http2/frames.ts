@@ -1,6 +1,6 @@
 import type { ByteOutput } from './byte-output.js'
 
-/** RFC 9113 section 6. */
+/** The frame types of RFC 9113 section 6. */
 export const FrameType = {
   DATA: 0x0,
   HEADERS: 0x1,
@@ -34,7 +34,7 @@ export const DEFAULT_WINDOW_BYTES = 65_535
 export const DEFAULT_FRAME_BYTES = 16_384
 export const LARGEST_FRAME_BYTES = 16_777_215
 
-/** `target` must have room for nine bytes at `at`. */
+/** Writes a frame header. `target` must have room for nine bytes at `at`. */
 export function putFrameHeader(target: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): void {
   target[at] = length >>> 16
   target[at + 1] = length >>> 8

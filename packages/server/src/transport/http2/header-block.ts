@@ -11,7 +11,7 @@ export class HeaderBlock {
   readonly scheme: string
   readonly path: string
   readonly authority: string
-  /** -1 if the field is absent. */
+  /** The value of content-length, or -1 if the field is absent. */
   readonly contentLength: number
   readonly #pseudoFields: number
   /** A slot in which the handler can cache what it derives from this block. */

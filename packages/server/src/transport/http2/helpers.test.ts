@@ -1,4 +1,3 @@
-/** Unit tests of the connection's helper classes. */
 import { describe, expect, it } from 'vitest'
 import { ByteOutput, copyOf } from './byte-output.js'
 import { ClosedStreams } from './closed-streams.js'

@@ -10,7 +10,7 @@ import type { Http2Stream, StreamConsumer } from './stream.js'
 
 const HOP_BY_HOP = new Set(['connection', 'keep-alive', 'transfer-encoding', 'upgrade', 'te', 'expect'])
 const NO_BYTES = new Uint8Array(0)
-/** How long a complete response waits for the rest of an announced request body; `refuse` gives the reason. */
+/** How long a complete response waits for the rest of an announced request body. See `refuse` in grpc/refusal.ts for the reason. */
 const BODY_WAIT_MS = 5000
 
 export class Http1Bridge implements StreamConsumer {
@@ -31,7 +31,7 @@ export class Http1Bridge implements StreamConsumer {
     this.#onDone = onDone
   }
 
-  /** `serve` gets the server's end of the connection. */
+  /** Starts relaying the request. `serve` receives the server's end of the in-memory connection. */
   start(head: HeaderBlock, last: boolean, serve: (connection: Duplex) => void): void {
     const [near, far] = this.#sockets
     const { address, isEncrypted } = this.#stream.remote
@@ -44,7 +44,7 @@ export class Http1Bridge implements StreamConsumer {
         createConnection: () => near,
       })
     } catch {
-      // HTTP/1.1 allows fewer characters in a path or header.
+      // Respond with 400, because HTTP/1.1 allows fewer characters in a path or header than HTTP/2.
       this.#finish()
       return this.#stream.respond([':status', '400'], false, true)
     }
@@ -104,12 +104,12 @@ export class Http1Bridge implements StreamConsumer {
     if (this.#finish()) this.#stream.end([], false)
   }
 
-  /** A truncated response must not look complete. */
+  /** Resets the stream, so that a truncated response does not look complete. */
   #fail(): void {
     if (this.#response?.complete !== true && this.#finish()) this.#stream.reset(Http2Code.INTERNAL_ERROR)
   }
 
-  /** False if it had finished already. */
+  /** Closes the in-memory connection. Returns false if it was already closed. */
   #finish(): boolean {
     if (this.#isDone) return false
     this.#isDone = true
@@ -126,7 +126,7 @@ function headersOf({ fields, authority, contentLength }: HeaderBlock, last: bool
     if (!name.startsWith(':') && !HOP_BY_HOP.has(name) && !headers.has(name)) headers.set(name, fields[at + 1] ?? '')
   }
   if (authority !== '') headers.set('host', authority)
-  // Without framing, the body of a GET would be read as a second request.
+  // Use chunked encoding for a body of unknown length. Otherwise the body of a GET would be read as a second request.
   if (!last && contentLength < 0) headers.set('transfer-encoding', 'chunked')
   return Object.fromEntries(headers)
 }

@@ -18,7 +18,6 @@ export class KeepAlive {
     this.#pingedMs = null
   }
 
-  /** Returns the action that is due. */
   check(nowMs: number): 'nothing' | 'ping' | 'end' {
     if (this.#pingedMs !== null) return nowMs - this.#pingedMs >= this.#timeoutMs ? 'end' : 'nothing'
     if (this.#afterMs === 0 || nowMs - this.#heardMs < this.#afterMs) return 'nothing'

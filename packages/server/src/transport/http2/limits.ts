@@ -13,11 +13,11 @@ export interface Http2Limits {
   /** The flow-control windows of one stream and of the whole connection. */
   readonly streamWindowBytes: number
   readonly connectionWindowBytes: number
-  /** Stream queues are not drained while the output buffer holds this much. */
+  /** No more DATA frames are added while the output buffer holds this many bytes. */
   readonly maxOutputBytes: number
   /** A client that keeps sending control frames while this much output is unread is disconnected. */
   readonly maxStuckBytes: number
-  /** The rate limit for streams reset by the client or for its errors: a burst, and a rate per second. */
+  /** The rate limit on stream resets, whether sent by the client or caused by its errors: a burst size, and a rate per second. */
   readonly resetBurst: number
   readonly resetsPerSecond: number
   /** The rate limit for frames that advance no request: a burst, and a rate per second. Sent responses earn credit. */
@@ -33,7 +33,7 @@ export interface Http2Limits {
   readonly stallTimeoutMs: number
   /** A client that is silent for this long is pinged. 0 turns pings off. */
   readonly keepAliveMs: number
-  /** The time limit for the response to that ping. */
+  /** The time limit for the response to a keep-alive ping. */
   readonly keepAliveTimeoutMs: number
   /** A connection without streams for this long is closed. 0 keeps it open. */
   readonly idleTimeoutMs: number

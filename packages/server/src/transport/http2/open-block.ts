@@ -18,7 +18,7 @@ export class OpenBlock {
     this.#limits = limits
   }
 
-  /** Throws Http2ConnectionError (ENHANCE_YOUR_CALM): too many frames, or too many bytes. */
+  /** Appends a frame's payload. Throws Http2ConnectionError (ENHANCE_YOUR_CALM) if the block has too many frames or bytes. */
   extend(bytes: Buffer, start: number, end: number): void {
     if (++this.#frames > this.#limits.maxHeaderFrames) throw calm('too many CONTINUATION frames')
     if (this.bytes.length + end - start > this.#limits.maxHeaderBlockBytes) throw calm('header block too large')

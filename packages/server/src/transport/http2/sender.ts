@@ -15,7 +15,7 @@ import { HpackEncoder, type Indexing } from './hpack/encoder.js'
 import { defaultPeerSettings, type PeerSettings } from './settings.js'
 import type { Http2Stream } from './stream.js'
 
-/** Fields with few, recurring values. Indexing any others would evict these from the client's table. */
+/** The fields that are added to the HPACK table, because they have few, recurring values. Indexing others would evict them. */
 const REPEATED = new Set(['content-type', 'grpc-status', 'grpc-encoding', 'grpc-accept-encoding', 'server', ':status'])
 const indexing = (name: string): Indexing => (REPEATED.has(name) ? 'incremental' : 'none')
 
@@ -24,7 +24,7 @@ const MIN_CREDITED_BYTES = 256
 export interface SenderEvents {
   /** The server's side of the stream has ended. */
   ended(stream: Http2Stream): void
-  /** A DATA frame was sent that earns the client credit for control frames. */
+  /** Called for a sent DATA frame that entitles the client to send more control frames. */
   paid(): void
 }
 
@@ -41,7 +41,6 @@ export class Sender {
   window = DEFAULT_WINDOW_BYTES
   /** Whether the transport is full. */
   blocked = false
-  /** The connection's current time. */
   nowMs = 0
   /** The bytes in all stream queues. */
   queuedBytes = 0
@@ -100,7 +99,7 @@ export class Sender {
    */
   data(stream: Http2Stream, head: Uint8Array, body: Uint8Array): boolean {
     const length = head.length + body.length
-    // Clients disconnect a server that sends too many empty frames.
+    // Never send an empty DATA frame, because clients disconnect a server that sends too many.
     if (length === 0) return stream.queuedBytes === 0
     if (
       stream.queuedBytes === 0 &&
@@ -150,12 +149,12 @@ export class Sender {
     stream.queue?.clear()
     stream.offset = 0
     stream.ending = null
-    // Remove the stream now. The list advances only when the client grants a window, so reset streams could otherwise pile up.
+    // Remove the stream from the send list now. The list advances only when the client grants a window, so reset streams could pile up.
     if (stream.inLine) this.#line.splice(this.#line.indexOf(stream), 1)
     stream.inLine = false
   }
 
-  /** Returns false if the window exceeds 2^31-1 (RFC 9113 6.9.1). */
+  /** Increases the connection's send window. Returns false if it then exceeds 2^31-1 (RFC 9113 6.9.1). */
   widenConnection(increment: number): boolean {
     this.window += increment
     if (this.window > MAX_31_BITS) return false
@@ -163,7 +162,7 @@ export class Sender {
     return true
   }
 
-  /** Returns false if the window exceeds 2^31-1. */
+  /** Increases a stream's send window. Returns false if it then exceeds 2^31-1. */
   widenStream(stream: Http2Stream, increment: number): boolean {
     stream.sendWindow += increment
     if (stream.sendWindow > MAX_31_BITS) return false
@@ -174,7 +173,7 @@ export class Sender {
     return true
   }
 
-  /** Returns false if a stream's window exceeds 2^31-1 (RFC 9113 6.9.2). */
+  /** Applies the client's settings. Returns false if a stream's window then exceeds 2^31-1 (RFC 9113 6.9.2). */
   applySettings(settings: PeerSettings, streams: Iterable<Http2Stream>): boolean {
     const change = settings.initialWindowBytes - this.peer.initialWindowBytes
     this.peer = settings
@@ -206,7 +205,7 @@ export class Sender {
     const { out } = this
     const queue = stream.queue as Fifo<Uint8Array>
     const length = Math.min(stream.queuedBytes, stream.sendWindow, this.window, this.peer.maxFrameBytes)
-    // Grows once for the frames that follow too, instead of doubling again and again.
+    // Reserve space for the following frames too, so that the buffer grows once instead of doubling repeatedly.
     if (out.length + FRAME_HEADER_BYTES + length > out.bytes.length)
       out.reserve(length + Math.min(stream.queuedBytes, stream.sendWindow, this.window, this.#maxOutputBytes))
     writeFrameHeader(out, length, FrameType.DATA, 0, stream.id)
@@ -226,7 +225,7 @@ export class Sender {
     stream.sendWindow -= length
     this.window -= length
     stream.progressMs = this.nowMs
-    // Tiny frames earn no credit, because a client can force them with a tiny window.
+    // Grant no control frame credit for tiny DATA frames, because a client can force those with a tiny window.
     if (length >= MIN_CREDITED_BYTES) this.#events.paid()
   }
 

@@ -13,7 +13,7 @@ import type { Http2Limits } from './limits.js'
 import type { ByteOutput } from './byte-output.js'
 import { flowControlError, frameSizeError, protocolError } from './errors.js'
 
-/** RFC 9113 6.5.2. */
+/** The setting identifiers of RFC 9113 6.5.2. */
 export const Setting = {
   HEADER_TABLE_SIZE: 0x1,
   ENABLE_PUSH: 0x2,

@@ -12,7 +12,6 @@ export interface StreamConsumer {
   onData(bytes: Buffer, start: number, end: number, last: boolean): void
   /** The client has ended its side without content, perhaps with trailers. */
   onEnd(trailers: HeaderBlock | null): void
-  /** The stream's queue has drained. */
   onWritable(): void
   /** Called on every timeout sweep. */
   onTick(nowMs: number): void
@@ -22,7 +21,6 @@ export interface StreamConsumer {
 
 export type { Remote }
 
-/** The operations that a stream needs from its connection. */
 export interface StreamOwner {
   readonly remote: Remote
   respond(stream: Http2Stream, fields: FlatFields, constant: boolean, end: boolean): void
@@ -54,7 +52,7 @@ export class Http2Stream {
   queue: Fifo<Uint8Array> | null = null
   offset = 0
   queuedBytes = 0
-  /** The trailers to send after the queue, which may be empty. Null while more data may follow. */
+  /** The trailers (possibly an empty list) to send once the queue has drained. Null while more data may follow. */
   ending: FlatFields | null = null
   /** Whether the stream is in the sender's round-robin list. */
   inLine = false

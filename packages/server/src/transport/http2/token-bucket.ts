@@ -12,7 +12,7 @@ export class TokenBucket {
     this.#filledMs = nowMs
   }
 
-  /** Returns false if too few tokens are left. */
+  /** Takes `count` tokens. Returns false, and takes none, if too few are left. */
   take(nowMs: number, count = 1): boolean {
     if (this.#tokens < count) this.#fill(nowMs)
     if (this.#tokens < count) return false

@@ -5,7 +5,7 @@ import { ReadThrottle } from '@balsa/service'
 import type { Http2Connection } from './connection.js'
 
 export interface TransportLimits {
-  /** A blocked connection is no longer read once this many response bytes are queued. */
+  /** The server stops reading from a connection whose socket is full once this many response bytes are queued. */
   readonly pauseAboveBytes: number
   /** A client that reads nothing of its pending output for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
@@ -49,7 +49,7 @@ export class Http2Transport {
     socket.on('data', (chunk: Buffer) => this.receive(chunk))
     socket.on('drain', () => this.#drained())
     socket.on('end', () => this.#peerEnded())
-    // A socket error must not crash the process. The close event follows it.
+    // Ignore socket errors, which would otherwise crash the process. The close event follows them.
     socket.on('error', () => {})
     socket.once('close', () => this.#closed())
   }
@@ -138,7 +138,7 @@ export class Http2Transport {
     if (this.#ended) return
     this.#ended = true
     this.#socket.end()
-    // Keep reading and discarding input. Unread input would make the kernel drop the last frames.
+    // Keep reading and discarding input, because closing with unread input would make the kernel drop the last frames sent.
     this.#throttle.release()
     this.#linger = this.#clock.setTimer(this.#limits.lingerMs, () => this.#socket.destroy())
   }

@@ -23,7 +23,7 @@ interface Memo<T> {
   readonly version: number
 }
 
-/** Longer blocks are rarely repeated, and would make the memory of idle connections large. */
+/** Longer blocks are not cached: they are rarely repeated, and would increase the memory of idle connections. */
 const MAX_MEMO_BYTES = 512
 const DEFAULT_MEMO_ENTRIES = 8
 
@@ -87,7 +87,7 @@ export class HpackDecoder<T> {
     this.#nextMemo = (this.#nextMemo + 1) % this.#memoEntries
   }
 
-  /** Returns null for an oversized list, whose remaining fields are decoded only for their effect on the table. */
+  /** Decodes a block's fields. Returns null for an oversized list, but still applies all of its changes to the dynamic table. */
   #fields(bytes: Uint8Array, start: number, end: number): FlatFields | null {
     let fields: string[] | null = []
     let listBytes = 0
@@ -141,7 +141,7 @@ export class HpackDecoder<T> {
     return position
   }
 
-  /** RFC 7541 5.1. No valid length or index needs more than four bytes after the prefix. */
+  /** Decodes an integer (RFC 7541 5.1). No valid length or index needs more than four bytes after the prefix. */
   #integer(bytes: Uint8Array, end: number, prefixBits: number): number {
     const mask = (1 << prefixBits) - 1
     let value = (bytes[this.#at++] as number) & mask

@@ -38,7 +38,7 @@ export class DynamicTable {
     return this.#values[this.#values.length - 1 - index] as string
   }
 
-  /** An entry larger than the whole table empties it; that is no error (RFC 7541 4.4). */
+  /** Adds an entry. An entry larger than the whole table empties the table, which is not an error (RFC 7541 4.4). */
   insert(name: string, value: string): void {
     const size = name.length + value.length + ENTRY_OVERHEAD
     this.version++

@@ -4,7 +4,7 @@ import { DynamicTable } from './dynamic-table.js'
 import { huffmanEncode, huffmanLength } from './huffman.js'
 import { STATIC_ENTRIES, staticFieldIndex, staticNameIndex } from './static-table.js'
 
-/** A larger table is not used even if the peer allows it, because the fields that a server repeats are short. */
+/** The largest dynamic table that the encoder uses, even if the peer allows more. The fields that a server repeats are short. */
 const MAX_TABLE_BYTES = 4096
 
 /** How a literal field is sent (RFC 7541 6.2): added to the table, not added, or never indexed even by proxies (for secrets). */
@@ -22,7 +22,7 @@ interface Encoded {
   readonly version: number
 }
 
-/** RFC 7541. Blocks must be sent in the order in which they were encoded. */
+/** An HPACK encoder (RFC 7541). Blocks must be sent in the order in which they were encoded. */
 export class HpackEncoder {
   readonly table = new DynamicTable(MAX_TABLE_BYTES)
   readonly #indexing: (name: string, value: string) => Indexing

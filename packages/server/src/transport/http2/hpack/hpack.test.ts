@@ -27,7 +27,7 @@ function encode(encoder: HpackEncoder, fields: FlatFields): Buffer {
 }
 
 describe.each(APPENDIX_C)('RFC 7541 $section', ({ maxTableBytes, huffman, vectors }) => {
-  it('is decoded, with and without the block cache', () => {
+  it("decodes the RFC's example blocks, with and without the block cache", () => {
     for (const memoEntries of [0, 8]) {
       const { hpack, decode } = decoder({ maxTableBytes, memoEntries })
       for (const vector of vectors) {
@@ -37,7 +37,7 @@ describe.each(APPENDIX_C)('RFC 7541 $section', ({ maxTableBytes, huffman, vector
     }
   })
 
-  it("matches the encoder's output", () => {
+  it("encodes the RFC's example fields to the RFC's bytes", () => {
     const encoder = new HpackEncoder({ huffman })
     encoder.limitTable(maxTableBytes)
     const update = maxTableBytes === 4096 ? '' : '3fe101'
@@ -95,18 +95,18 @@ describe('invalid blocks', () => {
     ['6.2 a name beyond both tables', '7f0001'],
     ['4.2 a table size update after a field', '8220'],
     ['4.2 a table size above the limit', '3fe23f'],
-  ])('are refused: %s', (_, text) => {
+  ])('refuses an invalid block: %s', (_, text) => {
     expect(() => decoder().decode(text)).toThrow(HpackError)
   })
 
-  it('5.2 padding of up to seven one-bits is fine', () => {
+  it('5.2 accepts Huffman padding of up to seven one-bits', () => {
     expect(decoder().decode('000161811f')).toEqual(['a', 'a'])
     expect(decoder().decode('00016180')).toEqual(['a', ''])
   })
 })
 
 describe('dynamic table', () => {
-  it('4.4 is emptied, without an error, by an entry larger than itself', () => {
+  it('4.4 empties the dynamic table, without an error, on an entry larger than the table', () => {
     const { hpack, decode } = decoder({ maxTableBytes: 64 })
     decode('4001610162')
     expect(hpack.table.count).toBe(1)
@@ -114,7 +114,7 @@ describe('dynamic table', () => {
     expect(hpack.table.count).toBe(0)
   })
 
-  it('4.3 shrinks on a size update, evicting the oldest entries first', () => {
+  it('4.3 shrinks the dynamic table on a size update, evicting the oldest entries first', () => {
     const { hpack, decode } = decoder()
     decode('40016101624001630164')
     expect(hpack.table.size).toBe(68)
@@ -123,7 +123,7 @@ describe('dynamic table', () => {
     expect(() => decode('bf')).toThrow(HpackError)
   })
 
-  it('4.2 the encoder announces the smallest and the last size', () => {
+  it('4.2 announces both the smallest and the final table size after several resizes', () => {
     const encoder = new HpackEncoder({ huffman: false })
     encode(encoder, ['a', 'b'])
     encoder.limitTable(0)
@@ -150,7 +150,7 @@ describe('limits', () => {
 })
 
 describe('the block cache', () => {
-  it('interprets a repeated block of indexed fields once', () => {
+  it('decodes a repeated block of indexed fields only once', () => {
     const { decode, interpreted } = decoder()
     decode('828684')
     expect(decode('828684')).toEqual([':method', 'GET', ':scheme', 'http', ':path', '/'])
@@ -165,7 +165,7 @@ describe('the block cache', () => {
     }
   })
 
-  it('is invalidated when the dynamic table changes', () => {
+  it('invalidates cached blocks when the dynamic table changes', () => {
     const { decode } = decoder()
     decode('4001610162')
     expect(decode('be')).toEqual(['a', 'b'])

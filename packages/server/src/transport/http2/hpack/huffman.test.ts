@@ -22,7 +22,7 @@ describe('Huffman code of RFC 7541', () => {
     ['custom-value', '25a849e95bb8e8b4bf'],
     ['Mon, 21 Oct 2013 20:13:21 GMT', 'd07abe941054d444a8200595040b8166e082a62d1bff'],
     ['', ''],
-  ])('matches appendix C for %s', (text, hex) => {
+  ])('encodes and decodes %j as in RFC 7541 appendix C', (text, hex) => {
     expect(encoded(text).toString('hex')).toBe(hex)
     expect(decoded(Buffer.from(hex, 'hex'))).toBe(text)
   })

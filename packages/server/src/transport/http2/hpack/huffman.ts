@@ -21,7 +21,7 @@ const EOS = 256
 const codes = new Uint32Array(LENGTHS.length)
 const lengths = Uint8Array.from(LENGTHS)
 
-/** The layout of a step: bits 0-7 hold the symbol, the next three are these flags, and the remaining bits hold the next state. */
+/** The layout of a decoder table entry (a step): bits 0-7 hold the symbol, bits 8-10 these flags, and the rest the next state. */
 const EMITS = 1 << 8
 const MAY_END = 1 << 9
 const WRONG = 1 << 10

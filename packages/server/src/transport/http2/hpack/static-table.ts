@@ -1,4 +1,4 @@
-/** RFC 7541 appendix A: names and values at the indices 1 to 61, flat. */
+/** The static table (RFC 7541 appendix A): the name and value of entries 1 to 61, separated by `|`. */
 const FIELDS =
   ':authority||:method|GET|:method|POST|:path|/|:path|/index.html|:scheme|http|:scheme|https|:status|200|:status|204|:status|206|:status|304|' +
   ':status|400|:status|404|:status|500|accept-charset||accept-encoding|gzip, deflate|accept-language||accept-ranges||accept||' +
