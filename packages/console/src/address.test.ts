@@ -2,17 +2,17 @@ import { describe, expect, it } from 'vitest'
 import { addressOf, readAddress } from './address.js'
 
 describe('the URL fragment', () => {
-  it('round-trips any place and key', () => {
+  it('round-trips any folder and key through the URL fragment', () => {
     for (const place of ['', 'config/', '/', '//a', '50 %/#?&', 'straße/größe', '\\x00\\xff', "it's <b>"])
       for (const key of ['', `${place}?key=a`]) expect(readAddress(addressOf('keys', place, key))).toEqual({ screen: 'keys', place, key })
   })
 
-  it('is human-readable', () => {
+  it('writes a human-readable URL fragment', () => {
     expect(addressOf('keys', 'config/production/')).toBe('#keys/config/production/')
     expect(addressOf('keys', '')).toBe('#keys')
   })
 
-  it('falls back to the start when it is empty or malformed', () => {
+  it('opens the start of a screen if the URL fragment is empty or malformed', () => {
     expect(readAddress('')).toEqual({ screen: '', place: '', key: '' })
     expect(readAddress('#keys/%E0%A4%A')).toEqual({ screen: 'keys', place: '', key: '' })
   })

@@ -1,8 +1,8 @@
-/** The URL fragment, `#screen/place?key=KEY`: Back leaves a folder, and a reload or a shared link opens the same folder and key. */
+/** Builds and parses the URL fragment `#screen/place?key=KEY`, so that Back, a reload and shared links restore the folder and key. */
 
 const encode = (text: string): string => encodeURIComponent(text).replaceAll('%2F', '/')
 
-/** An empty `place` is the screen's start; an empty `key` selects none. */
+/** Builds a fragment. `place` is a folder or namespace, or empty for the screen's start. An empty `key` selects no key. */
 export const addressOf = (screen: string, place: string, key = ''): string =>
   `#${screen}${place === '' ? '' : `/${encode(place)}`}${key === '' ? '' : `?key=${encode(key)}`}`
 

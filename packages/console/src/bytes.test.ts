@@ -5,7 +5,7 @@ import { fromBase64, fromHex, fromText, parseKey, showKey, toBase64, toHex, toTe
 const bytes = fc.uint8Array({ maxLength: 40 })
 
 describe('bytes', () => {
-  it('round-trip through the key, hex and base64 notations', () => {
+  it('round-trips bytes through the escaped key, hex and base64 notations', () => {
     fc.assert(
       fc.property(fc.oneof(bytes, fc.string({ unit: 'binary' }).map(fromText)), (value) => {
         expect(parseKey(showKey(value))).toEqual(value)
@@ -16,12 +16,12 @@ describe('bytes', () => {
     )
   })
 
-  it('convert to base64 and back at the maximum value size', () => {
+  it('converts a value of the maximum size to base64 and back', () => {
     const large = new Uint8Array(1_500_000).fill(200)
     expect(fromBase64(toBase64(large)).length).toBe(large.length)
   })
 
-  it('are shown with invisible characters escaped', () => {
+  it('shows a key with its invisible characters escaped', () => {
     expect(showKey(fromText('config/größe'))).toBe('config/größe')
     expect(showKey(fromText('a\u202eb\u001b\\'))).toBe('a\\xe2\\x80\\xaeb\\x1b\\\\')
     expect(showKey(Uint8Array.of(0x61, 0xff, 0x5c))).toBe('a\\xff\\\\')

@@ -34,7 +34,9 @@ describe('the quorum verdict', () => {
       [...'abc'].map((id) => member(id)).concat(member('l', { kind: 'learner' })),
     ],
     ['warn', 'A single member: the cluster tolerates no failure.', [member('a')]],
-  ] as const)('%s: %s', (level, text, members) => expect(quorumVerdict(report(members))).toEqual({ level, text }))
+  ] as const)('gives the verdict %s with the text: %s', (level, text, members) =>
+    expect(quorumVerdict(report(members))).toEqual({ level, text }),
+  )
 
   it('explains why there is no leader', () => {
     const lost = quorumVerdict(report([member('a'), gone('b'), gone('c')]))
@@ -48,7 +50,7 @@ describe('the quorum verdict', () => {
 })
 
 describe('a member', () => {
-  it('is reported as healthy, or with its problem', () => {
+  it('describes a member as healthy, or names its problem', () => {
     const texts = [
       member('b'),
       gone('b'),
@@ -70,7 +72,7 @@ describe('a member', () => {
     expect(healthOf(member('a'), report([], { ready: false, reason: 'catching up' })).text).toBe('not ready: catching up')
   })
 
-  it('is labelled with its most specific role', () => {
+  it('labels a member with its most specific role', () => {
     const kinds = [
       member('a'),
       member('b'),
@@ -83,7 +85,7 @@ describe('a member', () => {
 })
 
 describe('positions in the log', () => {
-  it('share one scale, wide enough that a lag of one entry looks small', () => {
+  it('draws all log positions on one scale, wide enough that a lag of one entry looks small', () => {
     const near = report([member('a', { status: statusOf('leader', 1000) }), member('b', { status: statusOf('follower', 999) })])
     expect(logScale(near)).toEqual({ from: 950, to: 1000 })
     const far = report([member('a', { status: statusOf('leader', 1000) }), member('b', { status: statusOf('follower', 600) }), gone('c')])

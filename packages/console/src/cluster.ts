@@ -2,7 +2,6 @@
 import type { ClusterReport, MemberReport } from '@balsa/server'
 import { formatCount, formatDuration, listed, plural } from './format.js'
 
-/** The severity of a verdict. */
 export type Level = 'good' | 'warn' | 'bad'
 
 export interface Verdict {
@@ -81,7 +80,7 @@ export interface LogScale {
 /** The scale spans at least this many entries, so that a lag of one entry looks small. */
 const SHORTEST_SCALE = 50
 
-/** Returns one scale for all members, starting a little before the one that is furthest behind. */
+/** Returns one log scale for all members' bars. It starts a little before the member that is furthest behind. */
 export function logScale({ members }: ClusterReport): LogScale {
   const known = members.flatMap(({ status }) => (status === null ? [] : [status]))
   const to = Math.max(1, ...known.map(({ lastIndex }) => lastIndex))

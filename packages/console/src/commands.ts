@@ -5,7 +5,7 @@ import { toHex, toText } from './bytes.js'
 /** Whether the bytes are visible text. Other bytes are written in hexadecimal. */
 const isTypable = (bytes: Uint8Array): boolean => /^[^\p{Cc}\p{Cf}\p{Zl}\p{Zp}]*$/u.test(toText(bytes) ?? '\0')
 
-/** Longer values are read from a file. */
+/** A longer value is not put on the command line. The command reads it from a file instead. */
 const LONGEST_VALUE = 200
 
 export class Commands {
@@ -43,7 +43,7 @@ export class Commands {
     return this.#withBytes(['watch', '--prefix'], [prefix])
   }
 
-  /** A `modRevision` of 0 requires that the key is absent. */
+  /** Builds a conditional put. A `modRevision` of 0 requires that the key is absent. */
   put(key: Uint8Array, value: Uint8Array, modRevision: number): string {
     const condition = modRevision === 0 ? ['--if-absent'] : ['--if-revision', String(modRevision), '--keep-lease']
     if (value.length <= LONGEST_VALUE) return this.#withBytes(['put', ...condition], [key, value])
@@ -69,7 +69,7 @@ export class Commands {
   }
 
   #withBytes(words: readonly string[], bytes: readonly Uint8Array[]): string {
-    // A lone dash would mean standard input.
+    // Use hex for a lone dash too, because it would mean standard input.
     const plain = bytes.every((part) => isTypable(part) && toText(part) !== '-')
     const texts = bytes.map((part) => (plain ? (toText(part) ?? '') : toHex(part)))
     const guard = texts.some((text) => text.startsWith('-')) ? ['--'] : []

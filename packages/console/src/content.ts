@@ -11,7 +11,9 @@ const UNFIT = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/
 /** The bytes per line of hex, few enough to fit in the panel beside the key list. */
 const HEX_LINE = 16
 
-/** Every line ends with CRLF. A text field holds LF only, so `write` converts such text and `read` converts it back. */
+/**
+ * Whether every line of the value ends with CRLF. A text field holds only LF, so `write` converts such text and `read` converts it back.
+ */
 export function isCrlfText(value: Uint8Array): boolean {
   const text = toText(value) ?? ''
   return text.includes('\r\n') && !/(?<!\r)\n/.test(text)
@@ -32,8 +34,8 @@ const NEW_LINE = 0x0a
 const CARRIAGE_RETURN = 0x0d
 
 /**
- * Parses the editor's text into bytes, or returns an error message. JSON is compacted if `before` was on one line, because it was indented
- * only for display.
+ * Parses the editor's text into bytes, or returns an error message. JSON is compacted if the stored value `before` was on one line, because
+ * it was indented only for display.
  */
 export function read(text: string, format: Format, before: Uint8Array | null = null, crlf = false): Uint8Array | string {
   if (format === 'hex') return fromHex(text) ?? 'This is not hexadecimal: two digits for each byte are needed.'
@@ -63,7 +65,7 @@ const isInside = (byte = 0): boolean => (byte & 0xc0) === 0x80
 
 /** Returns a one-line preview for lists. */
 export function preview(value: Uint8Array, length: number): string {
-  // No character has more than four bytes.
+  // Decode four bytes per character of the preview, the most that UTF-8 needs.
   const text = beginningOf(value, 4 * length)
   if (text === null) return `0x${toHex(value.subarray(0, length / 2))}${value.length > length / 2 ? '…' : ''}`
   const shown = text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, ' ')

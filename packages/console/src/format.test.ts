@@ -41,14 +41,14 @@ describe('number formatting', () => {
 describe('indentJson', () => {
   it('limits the indentation depth', () => expect(indentJson('['.repeat(3000) + ']'.repeat(3000))?.length).toBeLessThan(500_000))
 
-  it('puts each value on its own line, and leaves strings and numbers unchanged', () => {
+  it('indents JSON with one value per line, and leaves strings and numbers unchanged', () => {
     expect(indentJson('{"a":[1,{ } ,"x:,{\\""],"big":12345678901234567890}')).toBe(
       '{\n  "a": [\n    1,\n    {},\n    "x:,{\\""\n  ],\n  "big": 12345678901234567890\n}',
     )
     expect([indentJson('no'), indentJson(''), indentJson(' 1 ')]).toEqual([null, null, '1'])
   })
 
-  it('matches JSON.stringify', () => {
+  it('indents and compacts JSON as JSON.stringify does', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(indentJson(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2))

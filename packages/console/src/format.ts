@@ -4,7 +4,7 @@ const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
 
 export const formatCount = (value: number): string => whole.format(value)
 
-/** Formats a whole number from 100 up, two significant digits below that, and one below 0.1. */
+/** Formats a number as an integer from 100 up, with two significant digits below 100, and with one below 0.1. */
 export function formatFigure(value: number): string {
   if (value >= 100) return whole.format(value)
   return String(Number(value.toPrecision(value < 0.1 ? 1 : 2)))
@@ -27,17 +27,17 @@ export function formatDuration(seconds: number): string {
   return hours < 48 ? `${hours} h${rest}` : `${Math.floor(hours / 24)} days`
 }
 
-/** `1 key`, `2 keys`. */
+/** Formats a count with its noun: `1 key`, `2 keys`. */
 export const plural = (count: number, one: string): string => `${formatCount(count)} ${count === 1 ? one : `${one}s`}`
 
 /** Ends a server message with a full stop, so that another sentence can follow it. */
 export const sentence = (text: string): string => (/[.!?…]$/.test(text) ? text : `${text}.`)
 
-/** `a`, `a and b`, `a, b and c`. */
+/** Joins words as an English list: `a`, `a and b`, `a, b and c`. */
 export const listed = (words: readonly string[]): string =>
   words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 
-/** Without a limit, a few kilobytes of nested brackets would expand to more text than a page can hold. */
+/** The deepest indentation level. Without a limit, a few kilobytes of nested brackets would expand to more than a page can hold. */
 const MAX_INDENT = 32
 
 /** Indents JSON token by token, because parsing and reserializing it would round large numbers. Returns null if it is not valid JSON. */

@@ -9,15 +9,15 @@ export class Refused extends Error {
   readonly isCertain: boolean
 
   constructor(status: number, text: string) {
-    // Stream errors start with the gRPC status.
+    // Strip the gRPC status that stream errors start with.
     const message = text.replace(/^(?:rpc error: code = \w+ desc = )?(?:etcdserver: )?/, '')
-    // etcd reports a missing login with this message.
+    // Reword "user name is empty", which is etcd's message for a missing login.
     super(message.endsWith('user name is empty') ? 'log in first' : message)
     this.name = 'Refused'
     this.status = status
     this.isCertain = status < 500
-    // As in etcd, a missing login gets status 400 and a denied watch is reported inside its stream, so the message is checked too. A 403
-    // alone is not enough, because a page whose origin the member does not allow also gets one.
+    // Check the message too: as in etcd, a missing login gets status 400, and a denied watch is reported inside its stream. Status 403 does
+    // not imply a missing login, because a page from a disallowed origin gets it too.
     this.wantsLogin = status === 401 || /user name is empty|permission denied|invalid auth token/.test(message)
   }
 }
@@ -31,12 +31,12 @@ export class Unreachable extends Error {
   }
 }
 
-/** Longer than the member's own request timeout. */
+/** The timeout of a gateway call. It is longer than the member's own request timeout. */
 const TIMEOUT_MS = 15_000
 
 export class Gateway {
   readonly #base: string
-  /** Kept only in memory, so it is lost when the page closes. */
+  /** The login token. It is kept only in memory, so it is lost when the page closes. */
   #token: string | null = null
 
   /** `base` is the prefix for all paths. If it is empty, they are relative to the page. */

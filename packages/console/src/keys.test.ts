@@ -19,7 +19,7 @@ const put = (key: string | Uint8Array, value = '') =>
   putIfUnchanged(gateway, typeof key === 'string' ? fromText(key) : key, fromText(value), 0)
 
 describe('a write', () => {
-  it('succeeds only if the key is unchanged, and returns its current entry', async () => {
+  it('writes or deletes a key only if it is unchanged, and returns its current entry', async () => {
     const key = Uint8Array.of(0xff, 0x00, 0x2f)
     expect(await put(key, 'one')).toMatchObject({ done: true, now: { key, value: fromText('one'), version: 1 } })
     expect(await put(key, 'again')).toMatchObject({ done: false, now: { value: fromText('one') } })
@@ -35,7 +35,7 @@ describe('a write', () => {
     expect(await readEntry(gateway, key)).toBeNull()
   })
 
-  it("keeps the key's lease", async () => {
+  it("keeps a key's lease when it overwrites the value", async () => {
     const { ID } = await gateway.call<{ ID: string }>('v3/lease/grant', { TTL: 60 })
     const key = fromText('leased')
     await gateway.call('v3/kv/put', { key: toBase64(key), value: '', lease: ID })
@@ -66,7 +66,7 @@ describe('key listings', () => {
     return { rows: rows.map(({ type, key }) => `${type === 'folder' ? '+' : ''}${showKey(key)}`), next }
   }
 
-  it("have a hundred keys per page, and give the next page's start", async () => {
+  it('lists a hundred keys per page, and returns where the next page starts', async () => {
     const names = Array.from({ length: 250 }, (_, at) => `k/${String(at).padStart(3, '0')}`)
     await Promise.all(names.map((name) => put(name)))
     const seen: string[] = []
@@ -81,7 +81,7 @@ describe('key listings', () => {
     expect([seen, pages]).toEqual([names, 3])
   })
 
-  it('collapse each folder into one row', async () => {
+  it('collapses each folder into one row of the listing', async () => {
     await Promise.all(Array.from({ length: 150 }, (_, at) => put(`app/${at}`)))
     for (const key of ['a', 'app', 'z/1', 'z/2', '/']) await put(key)
     await put(Uint8Array.of(0xff, 0x2f, 0x01))
@@ -90,7 +90,7 @@ describe('key listings', () => {
     expect(await shown('none', true)).toEqual({ rows: [], next: null })
   })
 
-  it('can move up to the parent folder', () => {
+  it('finds the parent folder of a prefix', () => {
     expect(['a/b/c', 'a/b/', 'a', ''].map((prefix) => showKey(parentOf(fromText(prefix))))).toEqual(['a/b/', 'a/', '', ''])
   })
 })

@@ -1,4 +1,3 @@
-/** A key with its value and metadata. */
 import { type KeyRange, prefixRange } from '@balsa/kv'
 import { beginsWith, fromBase64, toBase64 } from './bytes.js'
 import type { Gateway } from './gateway.js'
@@ -104,7 +103,7 @@ function folderOf(key: Uint8Array, prefix: Uint8Array): Uint8Array | null {
   return slash === -1 ? null : key.slice(0, slash + 1)
 }
 
-/** The prefix without its last part. */
+/** Returns the parent folder of a prefix. */
 export function parentOf(prefix: Uint8Array): Uint8Array {
   const end = prefix.at(-1) === SLASH ? prefix.length - 1 : prefix.length
   return prefix.slice(0, prefix.subarray(0, end).lastIndexOf(SLASH) + 1)

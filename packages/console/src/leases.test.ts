@@ -28,7 +28,7 @@ it('lists leases with their keys and remaining time, and deletes the keys on rev
   expect(await gateway.call('v3/kv/range', { key: toBase64(fromText('lock/a')) })).not.toHaveProperty('kvs')
 })
 
-it('listing leases needs permission to read all their keys', async () => {
+it('refuses to list leases for a user who may not read all their keys', async () => {
   const { gateway } = started
   const { ID } = await gateway.call<{ ID: string }>('v3/lease/grant', { TTL: 60 })
   await gateway.call('v3/kv/put', { key: toBase64(fromText('secret')), value: '', lease: ID })

@@ -31,7 +31,6 @@ export async function readLeases(gateway: Gateway, limit: number): Promise<Lease
   return { leases: found.filter((lease) => lease !== null), total: leases.length }
 }
 
-/** Returns null if the lease does not exist. */
 async function readLease(gateway: Gateway, ID: string): Promise<Lease | null> {
   interface TimeToLive {
     readonly TTL?: string
@@ -39,7 +38,7 @@ async function readLease(gateway: Gateway, ID: string): Promise<Lease | null> {
     readonly keys?: readonly string[]
   }
   const ask = (keys: boolean): Promise<TimeToLive> => gateway.call('v3/lease/timetolive', { ID, keys })
-  // One lease with forbidden keys must not fail the whole list.
+  // Treat "forbidden" as hidden keys, so that one such lease does not fail the whole list.
   const hidden = (error: unknown): null => {
     if (error instanceof Refused && error.status === FORBIDDEN) return null
     throw error

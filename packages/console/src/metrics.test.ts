@@ -5,7 +5,7 @@ const histogram = (name: string, counts: readonly (readonly [string, number])[])
   counts.map(([bound, count]) => `${name}_bucket{le="${bound}"} ${count}`).join('\n')
 
 describe('metrics', () => {
-  it('are parsed from the text format, ignoring comments and other lines', () => {
+  it('parses metrics from the text format, ignoring comments and other lines', () => {
     const text = '# HELP a b\n# TYPE a counter\na 3\nb{role="leader",x="a b"} 0.5\nc_bucket{le="+Inf"} +Inf\n\nno metric here!\n'
     expect([...parseMetrics(text)]).toEqual([
       ['a', 3],
@@ -14,7 +14,7 @@ describe('metrics', () => {
     ])
   })
 
-  it('have a rate, unless the counter is missing or was reset', () => {
+  it("computes a counter's rate, unless the counter is missing or was reset", () => {
     const [before, now] = [parseMetrics('a 10\nb 5\n'), parseMetrics('a 30\nb 1\nc 2\n')]
     expect(['a', 'b', 'c', 'd'].map((name) => rate(before, now, name, 2))).toEqual([10, null, null, null])
   })
@@ -30,7 +30,7 @@ describe('quantiles', () => {
     ]),
   )
 
-  it('cover the samples between two scrapes, interpolated within the bucket', () => {
+  it('computes a quantile from the samples between two scrapes, interpolating within the bucket', () => {
     const now = parseMetrics(
       histogram('t', [
         ['0.1', 100],
@@ -43,7 +43,7 @@ describe('quantiles', () => {
     expect(quantile(before, now, 't', 0.99)).toBeCloseTo(0.199)
   })
 
-  it('are null without samples, and equal the last bound for samples above it', () => {
+  it('returns a null quantile without samples, and the last bucket bound for samples above it', () => {
     expect(quantile(before, before, 't', 0.5)).toBeNull()
     expect(quantile(before, before, 'other', 0.5)).toBeNull()
     const slow = parseMetrics(
@@ -57,7 +57,7 @@ describe('quantiles', () => {
     expect(quantile(before, slow, 't', 0.5)).toBe(0.4)
   })
 
-  it('cover all samples since a restart when the counts were reset', () => {
+  it('computes a quantile from all samples since a restart if the counts were reset', () => {
     const young = parseMetrics(
       histogram('t', [
         ['0.1', 4],

@@ -4,7 +4,7 @@ import { nearestTo, pathOf, roundUp, xOf } from './plot.js'
 const frame = { fromMs: 1000, toMs: 2000, top: 10, width: 100, height: 50 }
 
 describe('a plot', () => {
-  it('rounds its upper limit up to 1, 2 or 5 times a power of ten', () => {
+  it('rounds the top of the y-axis up to 1, 2 or 5 times a power of ten', () => {
     expect([0, 1, 1.1, 3, 70, 200, 0.0003, 0.3].map(roundUp)).toEqual([1, 1, 2, 5, 100, 200, 0.0005, 0.5])
   })
 

@@ -5,7 +5,7 @@ import { Samples } from './samples.js'
 const metrics = (commands: number, more = '') => parseMetrics(`balsa_applied_commands_total ${commands}\n${more}`)
 
 describe('samples', () => {
-  it('are computed from two consecutive scrapes', () => {
+  it('computes a sample from two consecutive scrapes', () => {
     const samples = new Samples()
     samples.add(0, metrics(10))
     expect(samples.all).toEqual([])
@@ -17,7 +17,7 @@ describe('samples', () => {
     })
   })
 
-  it('leave a gap after a pause and a restart, and are bounded', () => {
+  it('leaves a gap after a pause or a restart, and keeps at most 900 samples', () => {
     const samples = new Samples()
     samples.add(0, metrics(10))
     samples.add(60_000, metrics(20))
@@ -30,7 +30,7 @@ describe('samples', () => {
     expect(samples.all).toHaveLength(900)
   })
 
-  it('get a mark at each leader or term change, which expires with the older samples', () => {
+  it('adds a mark at each leader or term change, and drops marks older than the oldest sample', () => {
     const samples = new Samples()
     samples.lead(0, 1, 'n1')
     samples.lead(1, 1, 'n1')

@@ -34,9 +34,9 @@ function difference(metrics: Metrics, more: string, less: string): number | null
   return a === undefined || b === undefined ? null : Math.max(0, a - b)
 }
 
-/** Half an hour, at one every two seconds. */
+/** The samples to keep: half an hour's worth, at one sample every two seconds. */
 const MAX_SAMPLES = 900
-/** After a longer pause, as in a background tab or an outage, an average would be meaningless, so the lines get a gap. */
+/** If two scrapes are further apart, as in a background tab or an outage, the chart shows a gap instead of a meaningless average. */
 const LONGEST_STEP_MS = 15_000
 
 export class Samples {

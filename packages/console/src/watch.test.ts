@@ -9,7 +9,7 @@ describe('following a prefix', () => {
   let started: Awaited<ReturnType<typeof startMember>>
   afterEach(() => started.close())
 
-  it('reports each change until it is aborted', async () => {
+  it('reports each change under a prefix until the watch is aborted', async () => {
     started = await startMember()
     const { gateway } = started
     const abort = new AbortController()
@@ -64,7 +64,7 @@ describe('an interrupted watch', () => {
     return { asked, errors, gaps, ended, listeners }
   }
 
-  it("resumes after its last event, not at the store's revision", async () => {
+  it("resumes an interrupted watch after its last event, not at the store's revision", async () => {
     const created = { created: true, header: { revision: '7' } }
     const { asked, listeners } = await run([[created], [created, { header: { revision: '20' }, events: [event(9), event(10)] }], [created]])
     expect(asked).toEqual([undefined, '8', '11', '11'])
@@ -72,7 +72,7 @@ describe('an interrupted watch', () => {
     expect(listeners).toBe(0)
   })
 
-  it('resumes at the compacted revision, and reports the reason', async () => {
+  it('resumes a watch at the compacted revision, and reports the reason', async () => {
     const { asked, errors } = await run([[{ canceled: true, compact_revision: '50', cancel_reason: 'compacted' }]])
     expect([asked, errors[0]]).toEqual([[undefined, '50'], 'compacted'])
   })
@@ -88,12 +88,12 @@ describe('an interrupted watch', () => {
     })
   })
 
-  it('ends when the watch is not allowed', async () => {
+  it('gives up on a watch that is refused with "permission denied"', async () => {
     const { ended } = await run([[{ canceled: true, cancel_reason: 'etcdserver: permission denied' }]])
     await expect(ended).rejects.toMatchObject({ wantsLogin: true })
   })
 
-  it('resumes without a gap after a new login', async () => {
+  it('resumes a watch without a gap after a new login', async () => {
     const place = new Place(fromText('k'))
     const { ended } = await run([[{ events: [event(9)] }, { canceled: true, cancel_reason: 'etcdserver: invalid auth token' }]], place)
     await expect(ended).rejects.toMatchObject({ wantsLogin: true })
@@ -104,7 +104,7 @@ describe('an interrupted watch', () => {
 describe('a line of the event list', () => {
   const entry = { key: fromText('k'), createRevision: 1, modRevision: 7, version: 1, lease: null }
 
-  it('keeps only a preview of a large value', () => {
+  it('keeps only a preview of a large value in the event list', () => {
     const line = lineOf({ type: 'put', entry: { ...entry, value: new Uint8Array(1_000_000).fill(0x61) } }, 5)
     expect(line).toEqual({ atMs: 5, type: 'put', revision: 7, key: 'k', value: `${'a'.repeat(200)}…` })
     expect(lineOf({ type: 'delete', entry: { ...entry, value: new Uint8Array(0) } }, 5).value).toBe('')
@@ -112,7 +112,7 @@ describe('a line of the event list', () => {
 })
 
 describe('Tail', () => {
-  it('keeps the newest lines, and freezes the view while it is held', () => {
+  it('keeps the newest lines, and freezes the visible ones while paused', () => {
     const tail = new Tail<number>(3)
     tail.add([1, 2])
     tail.hold(true)

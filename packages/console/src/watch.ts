@@ -1,4 +1,3 @@
-/** One watch event. */
 import { messageOf } from '@balsa/raft'
 import { prefixRange } from '@balsa/kv'
 import { showKey } from './bytes.js'
@@ -59,7 +58,7 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
         if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
         if (message.created === true) follower.onError(null)
         const events = (message.events ?? []).map(eventOf)
-        // The header has the store's revision, which is ahead of a lagging watch. Use it only to start a new watch.
+        // Resume after the last event. Use the header's revision only for a new watch, because it is ahead of a lagging watch.
         const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
         place.from = Math.max(place.from, last + 1)
         if (events.length > 0) follower.onEvents(events)
@@ -101,7 +100,7 @@ export interface Line {
 
 const PREVIEW_LENGTH = 200
 
-/** Keeps only a preview of the value, because hundreds of full values could take hundreds of megabytes. */
+/** Converts an event to a line with only a preview of the value, because hundreds of full values could take hundreds of megabytes. */
 export const lineOf = ({ type, entry }: WatchEvent, atMs: number): Line => ({
   atMs,
   type,
@@ -116,7 +115,7 @@ export const gapLine = (from: number, to: number, atMs: number): Line => {
   return { atMs, type: 'gap', revision: to, key: '', value }
 }
 
-/** Keeps the newest lines and counts all events. While it is held, `lines` does not change. */
+/** Keeps the newest lines and counts all events. While it is paused with `hold`, `lines` does not change. */
 export class Tail<Line> {
   readonly #limit: number
   #lines: Line[] = []
@@ -136,7 +135,7 @@ export class Tail<Line> {
     return this.#shown !== null
   }
 
-  /** `events` is how many of the lines count as events. A gap line does not. */
+  /** Appends lines. `events` is how many of them count as events, which a gap line does not. */
   add(lines: readonly Line[], events = lines.length): void {
     this.total += events
     this.#lines = [...this.#lines, ...lines].slice(-this.#limit)

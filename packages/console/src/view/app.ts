@@ -30,7 +30,7 @@ type ScreenName = keyof typeof SCREENS
 const NAMES = Object.keys(SCREENS) as ScreenName[]
 
 const POLL_MS = 2000
-/** Longer than the member waits for its peers' status. */
+/** The timeout of a poll. It is longer than the member waits for its peers' status. */
 const TIMEOUT_MS = 4000
 
 /** Returns the page's host as a `balsactl` endpoint, which always needs a port. */
@@ -65,7 +65,7 @@ function createContext(user: Value<string | null>): Context {
 /** Polls the member, then schedules the next poll, so that polls never overlap on a slow member. */
 async function poll(context: Context): Promise<void> {
   const { gateway, seen, samples, sampledAtMs } = context
-  // Do not load the cluster while the page is hidden.
+  // Skip the poll while the page is hidden, to spare the cluster.
   if (!document.hidden) {
     try {
       const [text, metrics] = await Promise.all([gateway.page('console/cluster', TIMEOUT_MS), gateway.page('metrics', TIMEOUT_MS)])
@@ -126,7 +126,7 @@ function start(): void {
       const link = links[at]
       if (link === undefined) return
       setAttribute(link, 'aria-current', name === wanted ? 'page' : false)
-      // Update the link, so that the user returns to the same place on this screen.
+      // Update the navigation link, so that the user later returns to the same folder and key on this screen.
       if (name === wanted) link.href = addressOf(wanted, place, key)
     })
     screen.show?.(place, key)

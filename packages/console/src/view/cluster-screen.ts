@@ -46,7 +46,7 @@ export function clusterScreen({ seen, commands }: Context): Screen {
     setChildren(body, shown)
     setText(scale, `The bars show entries ${formatCount(positions.from)} to ${formatCount(positions.to)} of the log:`)
     const held = h('div', {}, ...ownFacts(report))
-    // Replace the facts only when they change, so that a text selection survives.
+    // Replace the member's statistics only when they change, so that a text selection survives.
     if (held.textContent !== own.textContent) own.replaceChildren(held)
   }
   seen.watch(show)

@@ -1,4 +1,3 @@
-/** The state that all screens share. */
 import type { ClusterReport } from '@balsa/server'
 import type { Commands } from '../commands.js'
 import type { Gateway } from '../gateway.js'
@@ -19,7 +18,7 @@ export interface Context {
   /** Time of the newest sample. */
   readonly sampledAtMs: Value<number>
   readonly mayChange: Value<boolean>
-  /** Changes after each login. */
+  /** A counter that changes after each login. */
   readonly login: Value<number>
   /** Returns an error's message for display, and opens the login dialog if logging in may help. */
   readonly explain: (error: unknown) => string

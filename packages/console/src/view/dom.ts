@@ -83,7 +83,7 @@ export function commandLine(text: string): HTMLElement {
   const code = h('code', {}, text)
   const copy = button('Copy', async () => {
     getSelection()?.selectAllChildren(code)
-    // The clipboard is available only over HTTPS and on localhost.
+    // The clipboard is available only over HTTPS and on localhost. Elsewhere, the text is only selected.
     const copied = await (navigator.clipboard as Clipboard | undefined)?.writeText(text).then(
       () => true,
       () => false,

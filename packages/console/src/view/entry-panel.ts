@@ -1,5 +1,6 @@
 /**
- * Callbacks of the panel that shows and edits one key. Its writes are conditional, so they never overwrite another client's change unseen.
+ * Callbacks of the panel that shows and edits one key. The panel's writes are conditional, so it never silently overwrites another client's
+ * change.
  */
 import { bytesEqual } from '@balsa/kv'
 import { parseKey, showKey } from '../bytes.js'
@@ -26,7 +27,7 @@ const NO_FORM: Readonly<Record<Format, string>> = {
   json: 'This is not valid JSON.',
   hex: '',
 }
-/** A text field with more than this is too slow to edit. */
+/** The largest editable value. A text field with more content is too slow. */
 const MAX_EDITED_BYTES = 256 * 1024
 const TOO_LONG = `Only the first ${formatBytes(MAX_EDITED_BYTES)} are shown, and cannot be edited here.`
 
@@ -91,11 +92,11 @@ export class EntryPanel {
     )
     this.element = h('section', { class: 'panel', 'aria-label': 'One key' }, back, this.#hint, this.#body)
     context.mayChange.watch(() => this.#allow())
-    // A link may have opened a key before the user logged in.
+    // Read the key again after a login, because a link may have opened it before the user had permission.
     context.login.watch(() => {
       if (!this.#body.hidden && !this.#isNew && this.#entry === null) void this.#read()
     })
-    // The browser shows its own confirmation dialog.
+    // Make the browser ask for confirmation before it discards unsaved changes.
     addEventListener('beforeunload', (event) => {
       if (this.#isTouched) event.preventDefault()
     })
@@ -155,7 +156,7 @@ export class EntryPanel {
 
   #show(entry: Entry | null): void {
     this.#setEntry(entry)
-    // Truncated JSON is not valid, so it is shown as text.
+    // Truncate an oversized value. Truncated JSON is invalid, so it is shown as text.
     const value = headOf(entry?.value ?? new Uint8Array(0), MAX_EDITED_BYTES)
     this.#format = bestFormat(value)
     this.#fill(value)
@@ -232,7 +233,7 @@ export class EntryPanel {
   }
 
   async #store(key = this.#isNew ? parseKey(this.#keyField.value) : this.#key, over: Entry | null = this.#entry): Promise<void> {
-    // Check again here, because a conflict's Overwrite button also calls this, and the editor may hold a truncated value.
+    // Check editability again, because a conflict's Overwrite button also calls this method, and the editor may hold a truncated value.
     if (!this.#isEditable) return setText(this.#status, this.#isTooLong ? TOO_LONG : 'Changes are not allowed.')
     const value = this.#typed()
     if (typeof value === 'string') return setText(this.#status, value)
@@ -287,7 +288,7 @@ export class EntryPanel {
     }
   }
 
-  /** Shows both values, and lets the user choose one. */
+  /** Shows the user's value next to the conflicting current value, and lets the user choose one. */
   #showConflict(key: Uint8Array, now: Entry | null): void {
     const mine = this.#text.value
     setText(this.#status, 'Nothing was written.')

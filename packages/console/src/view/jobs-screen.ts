@@ -1,4 +1,4 @@
-/** Queues and schedules, and the jobs of the selected one. The address holds the namespace as its place, and the queue as its key. */
+/** The jobs screen: queues, schedules and the selected queue's jobs. The URL fragment is `#jobs/NAMESPACE?key=QUEUE`. */
 import type { JobInfo } from '@balsa/kv'
 import { CRON_PREFIX, KeyPrefix, Layout, QueueManager, type QueueSummary, summarize } from '@balsa/kv/internal'
 import { addressOf } from '../address.js'
@@ -12,7 +12,7 @@ import { button, commandLine, h, setAttribute, setChildren, setText, table, tabl
 const QUEUE_COLUMNS = ['Queue', 'Waiting', 'Oldest', 'Running', 'Dead', 'Workers'] as const
 const SCHEDULE_COLUMNS = ['Schedule', 'Pattern', 'Last run', 'Next run', 'Waiting', 'Running', 'Dead', 'Workers'] as const
 const JOB_COLUMNS = ['Job', 'State', 'Failures', 'Details', ''] as const
-/** Limited, because each queue takes one or two requests per refresh. */
+/** The most queues shown, because each queue takes one or two requests per refresh. */
 const MAX_QUEUES = 100
 const MAX_JOBS = 20
 const MAX_PAYLOAD_LENGTH = 2000
@@ -39,7 +39,7 @@ class Rows<Item> {
     element.hidden = true
   }
 
-  /** `context` is everything besides the item that its row depends on. */
+  /** Shows a row per item. A row is rebuilt only if its item or `context` has changed. */
   show(items: readonly Item[], context: unknown): void {
     const rowOf = (item: Item): HTMLElement =>
       tableRow(
@@ -85,7 +85,7 @@ class JobsScreen implements Screen {
   /** Counts loads, so that the result of an outdated one is dropped. */
   #loads = 0
   #isLoading = false
-  /** After a refusal only the user's action loads again. Otherwise the login dialog would keep coming back. */
+  /** Set when a load needs a login. It stops automatic refreshes, which would keep reopening the login dialog. */
   #isRefused = false
 
   constructor(context: Context) {

@@ -10,7 +10,7 @@ import { button, commandLine, h, setAttribute, setText } from './dom.js'
 import { EntryPanel } from './entry-panel.js'
 
 const FIRST = null
-/** The history state for a key that hides the list on a narrow screen. */
+/** The history state that is pushed when an opened key covers the list on a narrow screen. */
 const ONE_KEY = 'key'
 
 class KeysScreen {
@@ -102,7 +102,7 @@ class KeysScreen {
   show(place: string, key: string): void {
     const prefix = parseKey(place)
     if (!bytesEqual(prefix, this.#prefix)) {
-      // On a narrow screen one key may hide the list.
+      // Show the list again, because an opened key may cover it on a narrow screen.
       setAttribute(this.#columns, 'class', 'columns')
       this.#go(prefix)
     }
@@ -121,7 +121,7 @@ class KeysScreen {
     this.#opened = key
     if (this.element.hidden) return
     history.replaceState(history.state, '', addressOf('keys', showKey(this.#prefix), key === null ? '' : showKey(key)))
-    // replaceState fires no event, and the navigation link must follow.
+    // Fire hashchange by hand, because replaceState does not, and the navigation link is updated on that event.
     dispatchEvent(new HashChangeEvent('hashchange'))
   }
 
@@ -182,7 +182,7 @@ class KeysScreen {
       this.#list.querySelector('[aria-current]')?.removeAttribute('aria-current')
       made.setAttribute('aria-current', 'true')
       this.#select(() => this.#panel.open(key))
-      // On a narrow screen the list is gone.
+      // Move the focus to the panel if it now covers the list, as on a narrow screen.
       if (!this.#list.checkVisibility()) this.#panel.focus()
     })
     if (this.#opened !== null && bytesEqual(key, this.#opened)) made.setAttribute('aria-current', 'true')
@@ -195,7 +195,7 @@ class KeysScreen {
 
   #select(open: () => void): void {
     this.#showSelected(true)
-    // On a narrow screen the key hides the list, so let Back return to it.
+    // If the key covers the list, as on a narrow screen, add a history entry so that Back returns to the list.
     if (!this.#list.checkVisibility()) history.pushState(ONE_KEY, '')
     open()
   }

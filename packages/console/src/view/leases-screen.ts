@@ -8,7 +8,7 @@ import { confirm } from './dialogs.js'
 import { button, commandLine, h, setChildren, setText, table, tableRow } from './dom.js'
 
 const COLUMNS = ['Lease', 'Left', 'Keys', ''] as const
-/** Limited, because each lease takes its own request. */
+/** The most leases shown, because each lease takes its own request. */
 const MAX_LEASES = 50
 const MAX_KEYS = 10
 
@@ -25,7 +25,7 @@ export function leasesScreen(context: Context): Screen {
   const element = h('div', {}, h('h1', {}, 'Leases'), about, status, list, commandLine(commands.leases()))
   const rows = new Map<string, LeaseRow>()
   let isLoading = false
-  /** After a refusal only a user action loads again. Otherwise the login dialog would reappear every few seconds. */
+  /** Set when a load needs a login. It stops automatic refreshes, which would keep reopening the login dialog. */
   let isRefused = false
   const show = ({ leases, total }: LeasePage): void => {
     for (const id of rows.keys()) if (!leases.some((lease) => lease.id === id)) rows.delete(id)

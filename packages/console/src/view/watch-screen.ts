@@ -49,7 +49,7 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
   const start = h('button', { type: 'submit', class: 'main' }, 'Watch')
   const status = h('p', { class: 'note', role: 'status' }, 'Nothing is watched yet.')
   const same = h('div', {}, commandLine(commands.watch(new Uint8Array(0))))
-  /** Null while nothing is watched. Aborted while the page is hidden; the watch resumes when it is visible again. */
+  /** Cancels the current watch, or null if there is none. It is aborted while the page is hidden, and the watch resumes afterwards. */
   let abort: AbortController | null = null
   let watched: Place | null = null
   /** The position at which a refused watch resumes after a login. */
@@ -96,7 +96,7 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
     stop()
     if (refused !== null && gateway.isLoggedIn) begin(refused)
   })
-  // A browser allows six connections per host across all tabs, so a hidden tab must release its watch.
+  // Pause the watch in a hidden tab, because a browser allows only six connections per host across all tabs.
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) abort?.abort()
     else if (abort?.signal.aborted === true && watched !== null) begin(watched)
