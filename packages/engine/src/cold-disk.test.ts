@@ -5,12 +5,12 @@ import { open } from './engine.test-support.js'
 
 const KEYS = 300
 const READ_MS = 8
-/** A descent to a leaf and a value, for each of the two steps that begin a slice. */
+/** The most disk reads allowed in one event-loop iteration: a tree descent and a value, for each of a time slice's first two steps. */
 const FEW_READS = 10
 const ALL = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l') }
 const keyOf = (at: number): Uint8Array => bytes(`k${at}`)
 
-/** A state machine on reopened files, each read of which takes 8 ms. Keeps the highest number of reads in one event-loop iteration. */
+/** Opens a state machine with a cold cache on a disk that takes 8 ms per read. Records the most reads in one event-loop iteration. */
 async function onColdDisk() {
   const fileSystem = new MemoryFileSystem()
   const disk = { nowMs: 0, reads: 0, maxReads: 0, total: 0 }
@@ -71,7 +71,7 @@ async function keysWritten({ write }: Setup, operations: TxnOperation[]) {
   ).length
 }
 
-/** Reads like a connection, which yields to the event loop after 64 KiB. */
+/** Counts a watch's events. Like a client connection, it yields to the event loop after each 64 KiB. */
 function watch({ machine, clock }: Setup): Promise<number> {
   return new Promise((resolve) => {
     let seen = 0
@@ -91,7 +91,7 @@ function watch({ machine, clock }: Setup): Promise<number> {
   })
 }
 
-describe('on a cold disk, other work waits for a few reads at most', () => {
+describe('disk reads with a cold cache', () => {
   it.each<[string, (setup: Setup) => Promise<number | undefined>]>([
     ['a list', (setup) => list(setup)],
     [
@@ -111,7 +111,7 @@ describe('on a cold disk, other work waits for a few reads at most', () => {
     ['a transaction that writes and reads keys', (setup) => keysWritten(setup, [PUT, ...singleKeys])],
     ['a deletion that returns its keys', (setup) => keysWritten(setup, [{ type: 'delete', ...ALL, previous: true }])],
     ['a watch from the start', watch],
-  ])('%s', async (_, work) => {
+  ])('%s yields to the event loop every few disk reads', async (_, work) => {
     const setup = await onColdDisk()
     expect(await work(setup)).toBe(KEYS)
     expect(setup.disk.total).toBeGreaterThan(KEYS / 2)

@@ -15,18 +15,18 @@ export interface EngineLimits {
   readonly inlineBytes: number
   /** The size of one write call. */
   readonly chunkBytes: number
-  /** A synced file ends at a multiple of this, so that a torn write cannot damage what is already durable. */
+  /** A synced file is padded to a multiple of this size, so that a torn write cannot damage what is already durable. */
   readonly sectorBytes: number
-  /** The smallest size at which a file is full. Larger stores use larger files. */
+  /** The size at which the engine starts a new segment file. The engine raises this size as the store grows. */
   readonly segmentBytes: number
   readonly cacheBytes: number
   /** A checkpoint starts once changed nodes take this much memory. */
   readonly dirtyBytes: number
-  /** Garbage that is tolerated in a store of any size. A checkpoint also starts after this many bytes of values. */
+  /** Garbage bytes that are tolerated in a store of any size. Appending this many bytes of values also starts a checkpoint. */
   readonly slackBytes: number
   /** A checkpoint starts this long after a change, at the latest. */
   readonly maxDelayMs: number
-  /** Background work gives way to the event loop after this long. */
+  /** Background work yields to the event loop after this long. */
   readonly sliceMs: number
 }
 
@@ -52,7 +52,7 @@ export interface EngineFiles {
   readonly clock: Clock
   readonly crc32: Crc32
   readonly limits?: Partial<EngineLimits> | undefined
-  /** Repeats a call that failed for lack of space. It must give up before the engine closes. Without it, a full disk fails the engine. */
+  /** Retries a call that hit a full disk, and must stop retrying before the engine closes. If unset, a full disk fails the engine. */
   readonly retry?: (<Result>(attempt: () => Result | Promise<Result>) => Promise<Result>) | undefined
 }
 
@@ -66,7 +66,7 @@ export const stopped = (): BalsaError => new BalsaError('STOPPED', 'the backend 
 export const hasCode = (error: unknown, ...codes: readonly string[]): error is BalsaError =>
   error instanceof BalsaError && codes.includes(error.code)
 
-/** Reports an unreadable sector as corruption, so that it is repaired. */
+/** Converts an IO_ERROR (an unreadable sector) to CORRUPT, so that the member repairs the file. */
 export const asDamage = (error: unknown): unknown =>
   hasCode(error, 'IO_ERROR') ? new BalsaError('CORRUPT', `a data file is damaged: ${error.message}`, { cause: error }) : error
 
@@ -78,7 +78,7 @@ export class Context {
   readonly crc32: Crc32
   readonly limits: EngineLimits
   readonly retry: NonNullable<EngineFiles['retry']>
-  /** Reports a failed read or write, which ends the engine. */
+  /** Reports a failed read or write, which stops the engine. */
   readonly fail: (error: unknown) => void
   #waiters: (() => void)[] = []
 

@@ -7,7 +7,7 @@ import { ALL, dump, fill, forSeeds, open, randomBatch, send, ticks } from './eng
 
 const RECEIVED_INDEX = 100
 
-/** Uses every way in which files change, and records what a restart may find. */
+/** A workload that covers every kind of file change. It records the contents that a restart may find at each index. */
 class Scenario {
   readonly fileSystem = new MemoryFileSystem()
   readonly contents = new Map([[0, '']])
@@ -61,7 +61,7 @@ test('a power loss at every file call leaves a complete checkpoint, no older tha
     const scenario = new Scenario()
     const moments: [MemoryFileSystem, Scenario['promise']][] = []
     scenario.fileSystem.beforeOperation = ({ operation }) => {
-      // A read leaves the same files as the call after it.
+      // Skip reads: a crash at a read leaves the same files as a crash at the next call.
       if (operation !== 'read') moments.push([scenario.fileSystem.fork(), scenario.promise])
     }
     await scenario.run(random.int(1e9), 30)
@@ -72,7 +72,7 @@ test('a power loss at every file call leaves a complete checkpoint, no older tha
         crashed.crash(mode, random)
         await scenario.checkRestart(crashed, promise)
       }
-      // Only the process dies, and the power fails during the next start.
+      // Also test a process crash that is followed by a power loss during the next startup.
       let cut = files
       files.beforeOperation = () => {
         cut = files.fork()
@@ -99,7 +99,7 @@ test('an I/O error at every file call loses nothing that was durable', () =>
     }
   }))
 
-test('calls that find the disk full are repeated', () =>
+test('retries file calls that fail with DISK_FULL, and loses no data', () =>
   forSeeds(10, async (random) => {
     const scenario = new Scenario()
     scenario.fileSystem.beforeOperation = ({ operation }) => {

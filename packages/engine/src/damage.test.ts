@@ -16,7 +16,7 @@ async function closedStore(options = {}) {
   return { fileSystem, content }
 }
 
-/** One of: a flipped bit, zeros, noise, intact bytes from elsewhere (a stale or misdirected write), truncation, removal. */
+/** Corrupts a random file with a flipped bit, zeros, noise, bytes from another file (a misdirected write), truncation or removal. */
 async function corrupt(fileSystem: MemoryFileSystem, random: SeededRandom) {
   const paths = await pathsOf(fileSystem)
   const path = random.pick(paths)
@@ -71,7 +71,7 @@ test('after each of 1,000 corruptions, a running engine returns the right result
   expect(outcomes.size).toBe(2)
 })
 
-test('readers end with a result or a clear error on bytes that pass the checksum', async () => {
+test('reads return a result or a clear error if corrupt bytes pass the checksum', async () => {
   const blind = { crc32: () => 0 }
   const { fileSystem: original } = await closedStore(blind)
   await forSeeds(300, async (random) => {
@@ -101,7 +101,7 @@ test('a salvage scan returns every entry outside the ranges that it reports as l
     const kept = all.filter(({ key }) => !losses.some(({ from, to }) => key >= from && (to === null || key < to)))
     expect(scanned.filter((each) => 'key' in each)).toEqual(kept)
     expect(all.length - kept.length).toBe(losses[0]?.keys ?? 0)
-    // One bit costs at most one leaf.
+    // One flipped bit loses at most one leaf.
     expect(all.length - kept.length).toBeLessThanOrEqual(5)
   })
 })
@@ -109,7 +109,7 @@ test('a salvage scan returns every entry outside the ranges that it reports as l
 test.each([
   ['a failed device', '.seg', 'IO_ERROR'],
   ['bad sectors', null, 'CORRUPT'],
-])('%s: reads and the scrub fail the engine', async (_, all, code) => {
+])('with %s, a read or a scrub throws and fails the engine', async (_, all, code) => {
   const { fileSystem } = await closedStore()
   const [reading, scrubbing] = [await open(fileSystem), await open(fileSystem)]
   for (const path of (await pathsOf(fileSystem)).slice(1, -1))
@@ -135,7 +135,7 @@ test('no single sector holds both copies of the manifest or of a branch', async 
 describe.each(['first', 'second'])('the %s copy of the manifest', (which) => {
   const MANIFEST = 'state/MANIFEST'
 
-  /** Replaces that copy with one from `stale`, and checks the state before and after the scrub has rewritten it. */
+  /** Overwrites one copy in MANIFEST with a copy from `stale`. Checks the contents before and after the scrub repairs the file. */
   async function expectWhole(fileSystem: MemoryFileSystem, stale: Uint8Array, content: string) {
     const half = fileSystem.contents(MANIFEST).length / 2
     expect(stale.length).toBe(2 * half)
@@ -150,7 +150,7 @@ describe.each(['first', 'second'])('the %s copy of the manifest', (which) => {
     expect(dump(await open(fileSystem))).toBe(content)
   }
 
-  test.each([1, 60])('may be stale by %i batches', async (batches) => {
+  test.each([1, 60])('repairs a manifest copy that is %i batches out of date', async (batches) => {
     const { fileSystem } = await closedStore()
     const stale = fileSystem.contents(MANIFEST).slice()
     const engine = await open(fileSystem)
@@ -160,14 +160,14 @@ describe.each(['first', 'second'])('the %s copy of the manifest', (which) => {
     await expectWhole(fileSystem, stale, content)
   })
 
-  test('may come from another store that is further ahead', async () => {
+  test('repairs a manifest copy that comes from another store with a higher index', async () => {
     const [{ fileSystem, content }, other] = [await closedStore(), new MemoryFileSystem()]
     await fill(await open(other), new SeededRandom(9), 50)
     await expectWhole(fileSystem, other.contents(MANIFEST), content)
   })
 })
 
-test('a manifest that is stale as a whole is refused before any file changes, until a rewind has chosen one', async () => {
+test('refuses to open a MANIFEST whose two copies are both stale, until rewindTo selects a checkpoint', async () => {
   const { fileSystem, content } = await closedStore()
   const stale = fileSystem.contents('state/MANIFEST').slice()
   const engine = await open(fileSystem)
@@ -248,7 +248,7 @@ describe.each([
     return { fileSystem, patcher: new EnginePatcher(filesOf(fileSystem)) }
   }
 
-  test('are restored from a corrupt peer that is further ahead, but never from a different value', async () => {
+  test('restores a corrupt value from a peer that has other damage and newer data, but only if the value is identical', async () => {
     const own = await member({ a: 'apple', b: 'berry', c: 'cocoa' }, 'apple')
     const damage = await own.patcher.findDamage()
     const patchFrom = async (peer: typeof own) => damage?.patch([await peer.patcher.copiesFor(damage.request)])

@@ -7,7 +7,7 @@ import { Engine, type EngineOptions } from './engine.js'
 export const DIRECTORY = 'state'
 export const ALL = { from: '', to: null }
 
-/** A few dozen keys already make a deep tree in several files. */
+/** Limits so small that a few dozen keys make a deep tree in several files. */
 export const TINY: Partial<EngineLimits> = {
   leafBytes: 256,
   fanout: 5,
@@ -21,7 +21,7 @@ export const TINY: Partial<EngineLimits> = {
   sliceMs: 0,
 }
 
-/** Time does not advance, and deferred work runs as microtasks, so a run depends only on its seed. */
+/** A clock that never advances and runs deferred work as microtasks, so that a test depends only on its seed. */
 export const stillClock = (): Clock => ({
   now: () => 0,
   setTimer: () => ({ cancel: () => undefined }),
@@ -60,7 +60,7 @@ export function randomValue(random: SeededRandom, length = random.int(random.pic
   return new Uint8Array(Buffer.alloc(length, `${random.int(1e9)},`))
 }
 
-/** A batch that has the same effect on every backend. */
+/** Returns a function that applies the same random puts and deletes to any backend. */
 export function randomBatch(random: SeededRandom, deleteRate = 0.25) {
   const changes = Array.from({ length: 1 + random.int(8) }, () => ({
     table: randomTable(random),

@@ -36,7 +36,7 @@ function readsOf(fileSystem: MemoryFileSystem) {
   return reads
 }
 
-test('a start reads only the manifest and its copies', async () => {
+test('opening the engine reads only the manifest and the spare files', async () => {
   const { fileSystem, engine } = await filled()
   await engine.close()
   const reads = readsOf(fileSystem)
@@ -44,7 +44,7 @@ test('a start reads only the manifest and its copies', async () => {
   expect(new Set(reads.filter((path) => !path.endsWith('.spare')))).toEqual(new Set(['state/MANIFEST']))
 })
 
-test('a change becomes durable after the delay, and an idle engine has no timer', async () => {
+test('a change becomes durable after maxDelayMs, and an idle engine has no timer', async () => {
   const clock = new ManualClock()
   const engine = await open(new MemoryFileSystem(), { clock, limits: {} })
   engine.write(1, randomBatch(new SeededRandom(1)))
@@ -55,7 +55,7 @@ test('a change becomes durable after the delay, and an idle engine has no timer'
   expect([engine.durableIndex, clock.pending]).toEqual([1, 0])
 })
 
-test('a flush ends although the log always lags behind the tables', async () => {
+test('a flush completes even if the durability limit always lags behind the applied index', async () => {
   const engine = await open(new MemoryFileSystem())
   const random = new SeededRandom(1)
   for (let index = 1; index <= 20; index++) {
@@ -68,7 +68,7 @@ test('a flush ends although the log always lags behind the tables', async () => 
   expect(engine.durableIndex).toBeGreaterThanOrEqual(5)
 })
 
-test('the front of a queue is found without reading what was deleted', async () => {
+test('finds the first key with one disk read after all lower keys were deleted', async () => {
   const fileSystem = new MemoryFileSystem()
   const engine = await open(fileSystem)
   const keys = Array.from({ length: 2000 }, (_, at) => String(10_000 + at))
@@ -82,14 +82,14 @@ test('the front of a queue is found without reading what was deleted', async () 
   expect(reads).toHaveLength(1)
 })
 
-test('a received state is deleted once the log has overtaken it', async () => {
+test('deletes a received state transfer once the engine has checkpointed the same index itself', async () => {
   const [{ engine: leader }, { engine, fileSystem }] = [await filled(20), await filled(10)]
   expect(await send(leader, engine)).toBe(true)
   await fill(engine, new SeededRandom(2), 10)
   expect((await pathsOf(fileSystem)).filter((path) => path.startsWith('state/2'))).toEqual([])
 })
 
-test('a state without its manifest is refused, and opens empty only after a quarantine', async () => {
+test('refuses to open a directory that has lost its manifest, and opens it empty after quarantineFiles', async () => {
   const { fileSystem, engine } = await filled()
   await engine.close()
   await fileSystem.remove('state/MANIFEST')

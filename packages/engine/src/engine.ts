@@ -33,13 +33,13 @@ import { ForkedTables } from './tree/forked-tables.js'
 import { TablesReader } from './tree/tables-reader.js'
 
 export interface EngineOptions extends EngineFiles {
-  /** Free bytes on the disk, or null if unknown. Reclamation uses at most half of them. */
+  /** Returns the free bytes on the disk, or null if unknown. Reclaiming space temporarily uses at most half of them. */
   readonly freeBytes?: (() => Promise<number | null>) | undefined
   /** Opens a state whose segments may be missing or short. The caller must do nothing with it but `replace` it. */
   readonly toleratesDamage?: boolean | undefined
   /** Called with the duration of each checkpoint, once it is durable. */
   readonly onCheckpoint?: ((ms: number) => void) | undefined
-  /** Called after each pass that has emptied segments. */
+  /** Called after each reclamation pass that has emptied segments. */
   readonly onReclaimed?: (() => void) | undefined
 }
 
@@ -50,7 +50,7 @@ interface Live {
   readonly reclaimer: Reclaimer
 }
 
-/** While the disk makes progress, back-pressure admits a batch this often, so that the member does not count as stalled. */
+/** How long back-pressure delays a batch at most while the disk makes progress, so that the member does not count as stalled. */
 const MAX_WAIT_MS = 500
 
 export class Engine extends ReadThrough implements Backend {
@@ -65,14 +65,14 @@ export class Engine extends ReadThrough implements Backend {
   readonly #options: EngineOptions
   readonly #context: Context
   #live: Live
-  /** Received states. The log may refer to one until a checkpoint has passed its index. */
+  /** States that were received from a peer but not adopted yet. The Raft log may need one until a checkpoint reaches its index. */
   #staged: readonly Manifest[]
   /** The files of replaced states that snapshots may still read. */
   #replaced: readonly SegmentSet[] = []
   #lastGeneration: number
   #replacement: Replacement | null = null
   #incoming: IncomingFiles | null = null
-  /** Installations and removals of whole states, one at a time. Never rejects. */
+  /** Serializes the installation and removal of whole states. Never rejects. */
   #switching: Promise<unknown> = Promise.resolve()
   #limit = Number.POSITIVE_INFINITY
   #isWriting = false
@@ -235,7 +235,7 @@ export class Engine extends ReadThrough implements Backend {
     await this.#context.until(() => isDurable() || this.#usable() !== live)
   }
 
-  /** Returns the space of all garbage while batches continue. @throws UNAVAILABLE if the disk has no room to work in. */
+  /** Reclaims all garbage while writes continue. @throws UNAVAILABLE if the disk has too little free space for the copies. */
   defragment(): Promise<void> {
     return this.#maintain(({ reclaimer }) => reclaimer.defragment())
   }
@@ -251,7 +251,7 @@ export class Engine extends ReadThrough implements Backend {
       await work(live)
     } catch (error) {
       await this.#switching
-      // The work is moot if the state has been replaced.
+      // Ignore the error if the state has been replaced in the meantime.
       if (this.#usable() !== live) return
       if (hasCode(error, 'CORRUPT')) this.#fail(error)
       throw error
@@ -270,7 +270,7 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   async #share(): Promise<SharedState> {
-    // Damaged garbage would fail the transfer; the scrub removes it. Without room for that, the transfer reports the damage.
+    // Scrub first: corrupt garbage would fail the transfer. If the disk is too full to scrub, the transfer reports the corruption.
     await this.verify().catch((error: unknown) => {
       if (!hasCode(error, 'UNAVAILABLE')) throw error
     })
@@ -307,7 +307,7 @@ export class Engine extends ReadThrough implements Backend {
       const state = await open()
       const old = this.#live
       try {
-        // A late checkpoint of the old state would overwrite the new manifest.
+        // Stop the old state's background work first, because a late checkpoint would overwrite the new manifest.
         await Promise.all([old.reclaimer.stop(), old.checkpointer.stop()])
         this.#usable()
         await activate()
@@ -330,12 +330,12 @@ export class Engine extends ReadThrough implements Backend {
     const obsolete = this.#staged.filter(({ appliedIndex }) => appliedIndex <= this.durableIndex)
     this.#staged = this.#staged.filter((manifest) => !obsolete.includes(manifest))
     for (const name of obsolete.flatMap((manifest) => [stagedName(manifest.generation), ...segmentNames(manifest)])) {
-      // The next start removes what is left after an error.
+      // Errors are ignored, because the next startup removes leftover files.
       this.#switching = this.#switching.then(() => this.#context.fileSystem.remove(this.#context.path(name))).catch(() => undefined)
     }
   }
 
-  /** `flush: false` leaves the files as a crash would. */
+  /** Writes a last checkpoint and closes the files. With `flush: false`, it leaves the files as a crash would. */
   close({ flush = true }: { readonly flush?: boolean } = {}): Promise<void> {
     this.#closing ??= this.#close(flush)
     this.#context.notify()

@@ -39,7 +39,7 @@ function compareReads(random: SeededRandom, actual: TableReader, expected: Table
   expect(read(actual)).toBe(read(expected))
 }
 
-test('batches, open batches, snapshots and restarts agree, and an emptied store has no segments', async () => {
+test('matches the in-memory backend across batches, snapshots and restarts, and has no segments once emptied', async () => {
   let passes = 0
   await forSeeds(8, async (random) => {
     const fileSystem = new MemoryFileSystem()
@@ -109,7 +109,7 @@ const EPOCH: Command = { type: 'epoch', clusterVersion: 3, id: 1, maxHistoryByte
 const apply = (machine: KvStateMachine, command: Command) =>
   machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs: 0, command: encodeCommand(command) }])
 
-test('commands give the same results and tables when the history shares its values', () =>
+test('commands give the same results and tables on the engine as on the in-memory backend', () =>
   forSeeds(5, async (random) => {
     const fileSystem = new MemoryFileSystem()
     const model = new MemoryBackend({ persistent: true })
@@ -127,7 +127,7 @@ test('commands give the same results and tables when the history shares its valu
     }
   }))
 
-test('an overwrite neither reads nor writes the old value', async () => {
+test('overwriting a key neither reads nor copies its old value', async () => {
   const fileSystem = new MemoryFileSystem()
   const engine = await open(fileSystem, { limits: {} })
   const machine = new KvStateMachine({ backend: engine })

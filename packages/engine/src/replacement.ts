@@ -11,10 +11,10 @@ export interface ReplacementHooks {
   install(activate: () => Promise<void>): Promise<void>
 }
 
-/** Entries arrive in key order, so a node is rarely changed again and can be written early. */
+/** Nodes are written at this fraction of `dirtyBytes`. Entries arrive in key order, so a written node rarely changes again. */
 const DIRTY_SHARE = 1 / 8
 
-/** Builds a new generation from entries. */
+/** Builds a new generation of the state from individual entries, and then replaces the current state with it. */
 export class Replacement implements BackendReplacement {
   readonly #state: State
   readonly #hooks: ReplacementHooks

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Engine } from './engine.js'
 import { diskBytes, dump, forSeeds, idle, open, pathsOf, stillClock, TINY } from './engine.test-support.js'
 
-/** The default proportions, 4,096 times smaller. */
+/** `slackBytes` and the related limits below are the defaults divided by 4,096. */
 const SLACK_BYTES = 16_384
 const limits = {
   ...TINY,
@@ -29,7 +29,7 @@ async function churn(engine: Engine, random: SeededRandom, puts: number, valueBy
   return peak
 }
 
-test.each([20, 200, 1000])('under churn of %d-byte values the files stay within twice the data, plus four times the slack', (valueBytes) =>
+test.each([20, 200, 1000])('overwriting %d-byte values keeps the files within twice the data plus 4 * slackBytes', (valueBytes) =>
   forSeeds(1, async (random) => {
     const fileSystem = new MemoryFileSystem()
     const engine = await open(fileSystem, { limits })
@@ -38,7 +38,7 @@ test.each([20, 200, 1000])('under churn of %d-byte values the files stay within 
   }),
 )
 
-test('a snapshot keeps its own files, but not those written after it', async () => {
+test('an open snapshot keeps its own files from being deleted, but not files written later', async () => {
   const [engine, random] = [await open(new MemoryFileSystem(), { limits }), new SeededRandom(1)]
   await churn(engine, random, KEYS)
   const [snapshot, content, pinnedBytes] = [engine.snapshot(), dump(engine), engine.totalBytes]
@@ -49,7 +49,7 @@ test('a snapshot keeps its own files, but not those written after it', async () 
   expect(engine.totalBytes).toBeLessThan(1.1 * engine.usedBytes)
 })
 
-test('without free space nothing is copied, and a defragmentation is refused', async () => {
+test('defragment fails with UNAVAILABLE on a full disk, and succeeds once space is free', async () => {
   let freeBytes = 0
   const engine = await open(new MemoryFileSystem(), { limits, freeBytes: async () => freeBytes })
   await churn(engine, new SeededRandom(1), 3 * KEYS)
@@ -59,7 +59,7 @@ test('without free space nothing is copied, and a defragmentation is refused', a
   expect(engine.totalBytes).toBeLessThan(1.1 * engine.usedBytes)
 })
 
-test('reclamation that ran out of space resumes without a further write', async () => {
+test('reclamation that found the disk full resumes by itself when space is free', async () => {
   let freeBytes = 0
   const timers = new ManualClock()
   const clock = { ...stillClock(), setTimer: timers.setTimer.bind(timers) }
@@ -74,10 +74,10 @@ test('reclamation that ran out of space resumes without a further write', async 
   expect(engine.totalBytes).toBeLessThan(bytesBefore - SLACK_BYTES)
 })
 
-test('reclamation ends on a quiet store although moving its nodes makes as much garbage as it frees', () =>
+test('reclamation stops on an idle store even if each pass creates as much garbage as it frees', () =>
   forSeeds(2, async (random) => {
     let [isQuiet, passes] = [false, 0]
-    // Throwing fails the engine, which ends a loop.
+    // A failed assertion here fails the engine, which stops an endless series of passes.
     const onReclaimed = () => void (isQuiet && expect(++passes).toBeLessThan(30))
     const engine = await open(new MemoryFileSystem(), { limits: { ...limits, fanout: 6, sectorBytes: 512 }, onReclaimed })
     for (let index = 1; index <= 700; index++) {
@@ -122,7 +122,7 @@ test('writers wait while the disk is stalled', async () => {
   expect(engine.appliedIndex).toBeLessThan(KEYS)
 })
 
-test.each([true, false])('a large open batch writes its leaves early, and leaks no space (committed: %s)', async (isCommitted) => {
+test.each([true, false])('a large open batch spills leaves to disk and leaks no space (committed: %s)', async (isCommitted) => {
   const [fileSystem, random] = [new MemoryFileSystem(), new SeededRandom(1)]
   const engine = await open(fileSystem, { limits })
   await churn(engine, random, KEYS, 20)

@@ -25,10 +25,10 @@ export class State {
   readonly nodes: NodeStore
   readonly tables: Tables
   appliedIndex: number
-  /** The newest durable checkpoint, and the time of its cut. */
+  /** The newest durable checkpoint, and the logical time at which it froze the tables. */
   manifest: Manifest
   manifestTime = 1
-  /** When the open batch began; null without one. */
+  /** The logical time at which the open batch began, or null if no batch is open. */
   openBatchTime: number | null = null
 
   constructor(context: Context, manifest: Manifest) {
@@ -62,7 +62,7 @@ export class State {
     return { appliedIndex, usedBytes: tables.usedBytes, roots: tables.freeze(), changes: tables.takeChanges(), time }
   }
 
-  /** Appends the nodes of a cut. Cuts are written one at a time, in order. `check` cancels by throwing. */
+  /** Appends the changed nodes of a frozen version. Versions must be written one at a time, in order. `check` cancels by throwing. */
   async writeNodes(cut: Cut, check: () => void): Promise<void> {
     await this.context.inSlices(this.#nodeSteps(cut), () => {
       check()
@@ -76,14 +76,14 @@ export class State {
     for (const root of roots) if (root !== null) yield* this.nodes.write(root)
   }
 
-  /** Makes everything that a cut refers to durable, and returns the manifest that would switch to it. */
+  /** Makes all data of a frozen version durable. Returns its manifest, which the caller must write. */
   async prepare(cut: Cut, check: () => void): Promise<Manifest> {
     await this.writeNodes(cut, check)
     const { appliedIndex, usedBytes, roots } = cut
     return { generation: this.segments.generation, appliedIndex, usedBytes, roots, segments: await this.segments.sync() }
   }
 
-  /** Called once that manifest is durable. */
+  /** Called once the manifest from `prepare` is durable. */
   checkpointed(manifest: Manifest, { time }: Cut): Promise<void> {
     this.manifest = manifest
     this.manifestTime = time

@@ -1,5 +1,5 @@
 /**
- * A state transfer sends the files of one checkpoint. Both sides check each segment against the manifest's checksum.
+ * A state transfer sends the files of one checkpoint. Sender and receiver both verify each segment against the manifest's checksum.
  *
  *     "BALSASEG" | u32 manifest length | manifest | the segments, in the manifest's order
  */
@@ -17,14 +17,14 @@ const PREFIX_BYTES = MAGIC.length + 4
 /** Whether a transfer that starts with these bytes, at least 8 of them, comes from this engine. */
 export const isEngineTransfer = (start: Uint8Array): boolean => bytesEqual(start.subarray(0, MAGIC.length), MAGIC)
 
-/** A segment in the stream, with the checksum of the bytes that have passed. */
+/** A segment in transfer. `crc` is the checksum of its first `checked` bytes. */
 interface Passing {
   readonly info: SegmentInfo
   checked: number
   crc: number
 }
 
-/** Pins the newest checkpoint of a state. */
+/** Serves the newest checkpoint as a byte stream, and keeps its files from being deleted until `close`. */
 export class OutgoingFiles implements SharedState {
   readonly index: number
   readonly sizeBytes: number
@@ -47,7 +47,7 @@ export class OutgoingFiles implements SharedState {
     this.sizeBytes = this.#files.reduce((sum, { info }) => sum + info.length, this.#head.length)
   }
 
-  /** One at a time, because the checksum needs the bytes in order. */
+  /** Reads run one at a time, because the checksum needs the bytes in order. */
   read(offset: number, length: number): Promise<Uint8Array> {
     const read = this.#reads.then(() => this.#read(offset, length))
     this.#reads = read.catch(() => undefined)
@@ -71,7 +71,7 @@ export class OutgoingFiles implements SharedState {
     const segment = segments.get(file.info.id)
     const bytes = await segment.readDurable(offset, into.length, into)
     if (bytes !== into) into.set(bytes)
-    // The receiver starts again after a wrong checksum, so the check does too.
+    // Reset the checksum at offset 0, because the receiver restarts the transfer after a mismatch.
     if (offset === 0) [file.checked, file.crc] = [0, 0]
     if (offset > file.checked || offset + into.length <= file.checked) return
     file.crc = context.crc32(into.subarray(file.checked - offset), file.crc)
@@ -125,7 +125,7 @@ export class IncomingFiles implements IncomingState {
     })
   }
 
-  /** Returns the bytes after the manifest. */
+  /** Consumes the header and the manifest. Returns the remaining bytes. */
   #takeHead(data: Uint8Array): Uint8Array {
     this.#head.raw(data)
     const head = this.#head.view()
@@ -138,7 +138,7 @@ export class IncomingFiles implements IncomingState {
     return head.subarray(end)
   }
 
-  /** Returns the bytes after the end of the current segment. */
+  /** Writes bytes to the current segment. Returns the bytes that belong to later segments. */
   async #takeSegment({ segments }: Manifest, data: Uint8Array): Promise<Uint8Array> {
     const { fileSystem, retry, crc32, limits } = this.#context
     if (this.#file === null) {
@@ -182,7 +182,7 @@ export class IncomingFiles implements IncomingState {
       }
       const manifest = { ...this.#manifest, generation: this.#generation }
       await this.#context.fileSystem.syncDirectory(this.#context.directory)
-      // From here on a manifest may name the files, even if writing it fails.
+      // Keep `abort` from deleting the files: from here on a manifest may refer to them, even if writing it fails.
       this.#paths.length = 0
       await writeManifest(this.#context, stagedName(this.#generation), manifest)
       this.#status = 'staged'

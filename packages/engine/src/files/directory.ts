@@ -24,19 +24,19 @@ const spareNames = ({ generation, segments }: Manifest): string[] => segments.ma
 export const namesIn = async ({ fileSystem, directory }: Context): Promise<readonly string[]> =>
   (await fileSystem.exists(directory)) ? fileSystem.list(directory) : []
 
-/** Returns null if the directory has never held a state. Changes nothing. */
+/** Reads the current manifest, without changing any file. Returns null if the directory has never held a state. */
 export async function findManifest(context: Context): Promise<Manifest | null> {
   const names = await namesIn(context)
   if (names.includes(MANIFEST)) return readUnlessStale(context, names)
-  // The first manifest is durable before any segment is created.
+  // The first manifest is durable before any segment is created, so segments without a manifest mean corruption.
   if (names.some((name) => name.endsWith('.seg'))) throw corrupt(context.path(MANIFEST), 'it is missing')
   return null
 }
 
-/** Opening a stale manifest would delete the segments of the newer state, which the log may no longer replace. */
+/** Reads MANIFEST. Throws if a spare file has a newer manifest, because opening the stale one would delete the newer state's segments. */
 async function readUnlessStale(context: Context, names: readonly string[]): Promise<Manifest> {
   const copies: (Manifest | null)[] = []
-  // Before the manifest, which a running engine may replace meanwhile.
+  // Read the spare files first, because a running engine may replace MANIFEST in the meantime.
   for (const name of names.filter(isSpareName)) copies.push(await lastManifestIn(context, name))
   const manifest = await readManifest(context, MANIFEST)
   for (const copy of copies) {
@@ -57,7 +57,7 @@ export async function createDirectory(context: Context): Promise<Manifest> {
 /** Removes the files of unfinished work. Returns the received states that can still be adopted. */
 export async function removeLeftovers(context: Context, current: Manifest): Promise<Manifest[]> {
   const { fileSystem, directory } = context
-  // After a process crash the manifest may not be durable yet, and a power cut would bring back one that needs these files.
+  // Sync first: after a process crash MANIFEST may not be durable, and a power loss could restore an older one that needs these files.
   await fileSystem.syncDirectory(directory)
   const names = (await namesIn(context)).filter((name) => GENERATION_FILE.test(name))
   const staged: Manifest[] = []
@@ -66,7 +66,7 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
       const manifest = await readManifest(context, name)
       if (manifest.appliedIndex > current.appliedIndex) staged.push(manifest)
     } catch (error) {
-      // If the log needs this state, the replica reports the loss.
+      // Skip a corrupt staged state. If the Raft log needs that state, the replica reports the loss.
       if (!hasCode(error, 'CORRUPT')) throw error
     }
   }
@@ -74,7 +74,7 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
   const kept = new Set([...[current, ...staged].flatMap(segmentNames), ...spareNames(current), ...stagedNames])
   const leftovers = names.filter((name) => !kept.has(name))
   for (const name of leftovers) await fileSystem.remove(context.path(name))
-  // Their names will be used again.
+  // Make the removals durable, because the file names will be reused.
   if (leftovers.length > 0) await fileSystem.syncDirectory(directory)
   return staged
 }
@@ -83,6 +83,6 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
 export async function quarantineFiles({ fileSystem, directory }: EngineFiles): Promise<void> {
   if (!(await fileSystem.exists(directory))) return
   await quarantine(fileSystem, directory, (name) => GENERATION_FILE.test(name))
-  // Last, because segments without a manifest would hide how old the state is.
+  // Move the manifest last, because segments without a manifest would hide how old the state is.
   await quarantine(fileSystem, directory, (name) => name === MANIFEST)
 }

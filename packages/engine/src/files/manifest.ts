@@ -37,7 +37,6 @@ export const emptyManifest = (generation: number): Manifest => ({
   segments: [],
 })
 
-/** Orders manifests from the oldest to the newest. */
 export const byAge = (a: Manifest, b: Manifest): number => a.generation - b.generation || a.appliedIndex - b.appliedIndex
 
 export function encodeManifest({ crc32, limits }: Context, manifest: Manifest, unitBytes: number = limits.sectorBytes): Uint8Array {
@@ -64,7 +63,7 @@ export function encodeManifest({ crc32, limits }: Context, manifest: Manifest, u
   return bytes
 }
 
-/** Returns null for anything but an intact copy. @throws NEWER_VERSION */
+/** Returns the manifest, or null if the bytes are not an intact copy. @throws NEWER_VERSION */
 export function decodeManifest({ crc32 }: Context, bytes: Uint8Array): Manifest | null {
   const body = bytes.subarray(0, -4)
   if (!bytesEqual(body.subarray(0, MAGIC.length), MAGIC) || crc32(body) !== u32At(bytes, body.length)) return null
@@ -96,7 +95,7 @@ function parse(reader: ByteReader): Manifest {
   return manifest
 }
 
-/** `isIntact` is false if one of the two copies is damaged or stale. @throws CORRUPT if neither can be used. */
+/** Reads a manifest file. `isIntact` is false if one of its two copies is corrupt or stale. @throws CORRUPT if neither is usable. */
 export async function readManifest(context: Context, name: string): Promise<Manifest & { readonly isIntact: boolean }> {
   const handle = await context.retry(() => context.fileSystem.open(context.path(name), 'read'))
   try {
@@ -113,7 +112,7 @@ export async function readManifest(context: Context, name: string): Promise<Mani
     }
     const [manifest, spare] = copies.filter((copy) => copy !== null)
     if (manifest === undefined) throw corrupt(handle.path, failure?.message ?? 'wrong checksum')
-    // A sector that was never written can still hold a copy of an earlier manifest.
+    // The copies can differ: after a lost write, a sector may still hold an earlier manifest.
     if (spare !== undefined && !bytesEqual(encodeManifest(context, manifest), encodeManifest(context, spare))) {
       const chosen = await chooseCopy(context, [manifest, spare])
       if (chosen === undefined) throw corrupt(handle.path, 'its two copies differ')
@@ -126,8 +125,8 @@ export async function readManifest(context: Context, name: string): Promise<Mani
 }
 
 /**
- * The newer of the copies that describe these files; a stale sector may even come from another store. One intact root proves that, and any
- * other damage is left to the usual repair: falling back to the older copy would delete the newer one's segments.
+ * Returns the newest copy that belongs to these segment files (a stale sector may come from another store). One intact root is enough
+ * proof. Other damage is left to repair, because falling back to the older copy would delete the newer copy's segments.
  */
 async function chooseCopy(context: Context, copies: readonly Manifest[]): Promise<Manifest | undefined> {
   const candidates: { readonly manifest: Manifest; readonly missingFiles: number }[] = []
@@ -137,7 +136,7 @@ async function chooseCopy(context: Context, copies: readonly Manifest[]): Promis
     const found = await Promise.all(paths.map((path) => context.fileSystem.exists(path)))
     candidates.push({ manifest, missingFiles: found.filter((exists) => !exists).length })
   }
-  // Reclamation writes the same state again, and then deletes files of the earlier copy.
+  // Break ties by missing files: reclamation checkpoints the same index again, and then deletes files of the earlier manifest.
   return candidates.sort((a, b) => byAge(b.manifest, a.manifest) || a.missingFiles - b.missingFiles)[0]?.manifest
 }
 
@@ -156,7 +155,7 @@ export async function hasIntactRoot(context: Context, { generation, roots }: Man
   return false
 }
 
-/** Atomic and durable. The segments must be durable already. */
+/** Writes a manifest file atomically and durably. The segments that it lists must already be durable. */
 export async function writeManifest(context: Context, name: string, manifest: Manifest): Promise<void> {
   const { fileSystem, retry, directory } = context
   const bytes = encodeManifest(context, manifest)

@@ -1,8 +1,8 @@
 /**
  * The segments of one state, and the rule for deleting them.
  *
- * A segment is dead once a durable checkpoint refers to none of its bytes and no later version can, because it was finished before that
- * checkpoint's cut. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
+ * A segment is dead if it was closed to appends before a durable checkpoint froze the tables, and that checkpoint refers to none of its
+ * bytes. A dead segment is deleted when no older reader pins it. A logical clock orders these events.
  */
 import { invariant } from '@balsa/raft'
 import { asDamage, type Context, corrupt, hasCode, stopped } from '../context.js'
@@ -11,17 +11,17 @@ import type { Pointer } from './pointer.js'
 import { Segment, type SegmentInfo, segmentName, type WriteBuffers } from './segment.js'
 import { SpareWriter } from './spare-file.js'
 
-/** Bytes with different lifetimes go to different files, so that whole files tend to die together. */
+/** Selects the file for an append. Data with different lifetimes goes to different files, so that whole files become garbage together. */
 export type Stream = 'nodes' | 'values' | 'moved'
 const STREAMS: readonly Stream[] = ['nodes', 'values', 'moved']
 
 interface Pin {
   readonly time: number
-  /** Unknown until the next checkpoint has written the nodes that the reader shares with the live tables. */
+  /** The highest segment id that the reader may need. It is infinite until the next checkpoint has written the reader's nodes. */
   lastSegment: number
 }
 
-/** Every file stays open, so files grow with the store. */
+/** The target number of segment files. Every file stays open, so a larger store gets larger files instead of more files. */
 const FILES_PER_STORE = 32
 const MAX_SEGMENT_BYTES = 2 ** 30
 
@@ -30,7 +30,7 @@ export class SegmentSet {
   readonly generation: number
   readonly #spares: SpareWriter
   readonly #all = new Map<number, Segment>()
-  /** With the time at which each died. */
+  /** The dead segments, each with the logical time at which it became dead. */
   readonly #dead = new Map<Segment, number>()
   readonly #active: Record<Stream, Segment | null> = { nodes: null, values: null, moved: null }
   readonly #buffers: WriteBuffers = { free: [], unwrittenBytes: 0 }
@@ -61,12 +61,11 @@ export class SegmentSet {
     return bytes
   }
 
-  /** Whether every file is closed. */
   get isGone(): boolean {
     return this.#all.size === 0 && this.#closesInFlight === 0
   }
 
-  /** The size at which a segment is finished. */
+  /** The size at which a segment is closed to appends. */
   get fullBytes(): number {
     return this.#fullBytes
   }
@@ -96,7 +95,7 @@ export class SegmentSet {
     return pointer
   }
 
-  /** Appends two copies that share no sector, and a third to the spare file. The second starts `spacing` bytes after the first. */
+  /** Appends two copies in different sectors, and a third to the spare file. The second copy starts `spacing` bytes after the first. */
   appendTwice(stream: Stream, bytes: Uint8Array): Pointer & { readonly spacing: number } {
     if (this.#isClosed) throw stopped()
     const segment = this.#active[stream] ?? this.#begin(stream)
@@ -108,7 +107,7 @@ export class SegmentSet {
     return { ...second, offset, spacing: second.offset - offset }
   }
 
-  /** Fills `into`, which has the pointer's length. After a failure it tries the second copy, or the same place once more. */
+  /** Reads and verifies the bytes at `pointer`. After a failure it retries once, at the second copy if `spacing` is not 0. */
   read(pointer: Pointer, into: Uint8Array, spacing = 0): void {
     try {
       this.#readVerified(pointer, pointer.offset, into)
@@ -116,7 +115,7 @@ export class SegmentSet {
       try {
         this.#readVerified(pointer, pointer.offset + spacing, into)
       } catch (cause) {
-        // A bad sector needs a repair. If nothing else can be read either, the device has failed, and a repair cannot help.
+        // Report a bad sector as corruption, which triggers a repair. If no file is readable, the device has failed: keep the I/O error.
         const error = hasCode(cause, 'IO_ERROR') && this.live.some((segment) => segment.responds) ? asDamage(cause) : cause
         if (!this.#isDiscarded) this.context.fail(error)
         throw error
@@ -124,7 +123,6 @@ export class SegmentSet {
     }
   }
 
-  /** Every node and value is read through this check. */
   #readVerified({ segment: id, crc }: Pointer, offset: number, into: Uint8Array): void {
     const segment = this.get(id)
     segment.read(offset, into)
@@ -147,7 +145,7 @@ export class SegmentSet {
     return this.#activate(stream, this.#add({ id: this.#lastId + 1, holdsNodes: stream === 'nodes', length: 0, crc: 0, liveBytes: 0 }))
   }
 
-  /** Continues the newest segments that have room, so that short-lived processes leave no small files. Call it before they are opened. */
+  /** Appends to the newest unfilled segments again, so that short-lived processes leave no small files. Call it before opening them. */
   resume(): void {
     const unfilled = this.live.filter(({ length }) => length < this.#fullBytes && length % this.context.limits.sectorBytes === 0)
     for (const stream of STREAMS) {
@@ -170,14 +168,14 @@ export class SegmentSet {
     void segment.sync()
   }
 
-  /** Finishes the segments in use that have at least `minBytes`, so that they can be reclaimed. Returns whether there were any. */
+  /** Closes the active segments of at least `minBytes` to appends, so that they can be reclaimed. Returns whether there were any. */
   finishActive(minBytes = 0): boolean {
     const streams = STREAMS.filter((stream) => (this.#active[stream]?.length ?? -1) >= minBytes)
     for (const stream of streams) this.#finish(stream)
     return streams.length > 0
   }
 
-  /** Makes the segments with live bytes durable, names included, and describes them for a manifest. */
+  /** Syncs the segments that have live bytes, and their directory entries. Returns their descriptions for a manifest. */
   async sync(): Promise<SegmentInfo[]> {
     const used = this.live.filter(({ liveBytes }) => liveBytes !== 0)
     const synced = used.map((segment) => segment.sync())
@@ -190,7 +188,7 @@ export class SegmentSet {
     return infos
   }
 
-  /** Writes the spare copies of a manifest that is durable, and of its branches. Without one, it only bounds their memory. */
+  /** Writes a durable manifest and the buffered branches to the spare files. With null, it writes only if the buffer has grown large. */
   async writeSpares(manifest: Manifest | null): Promise<void> {
     if (manifest === null && this.#spares.pendingBytes < this.context.limits.segmentBytes / 4) return
     const newest = manifest?.segments.findLast(({ holdsNodes }) => holdsNodes)
@@ -207,7 +205,7 @@ export class SegmentSet {
     }
   }
 
-  /** Called when the checkpoint of the cut at `time` is durable. */
+  /** Called when the checkpoint that froze the tables at logical `time` is durable. Marks unreferenced segments as dead. */
   checkpointed(time: number): void {
     for (const pin of this.#pins) if (pin.time < time) pin.lastSegment = Math.min(pin.lastSegment, this.#lastId)
     for (const segment of this.live) if (segment.liveBytes === 0 && segment.finishedAt < time) this.#dead.set(segment, this.tick())
@@ -233,7 +231,7 @@ export class SegmentSet {
     this.#all.delete(segment.id)
     this.#resize()
     this.#closesInFlight += 1
-    // One at a time: removing a large file occupies a thread that the log's fsync may need.
+    // Close segments one at a time: removing a large file occupies a thread that the log's fsync may need.
     this.#closing = this.#closing.then(async () => {
       await segment.close({ remove })
       if (remove && segment.holdsNodes) await this.#spares.remove(segment.id)
@@ -241,7 +239,6 @@ export class SegmentSet {
     })
   }
 
-  /** Resolves when the deletions in flight have ended. */
   async settled(): Promise<void> {
     await this.#closing
   }

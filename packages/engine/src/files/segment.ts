@@ -20,7 +20,7 @@ interface Chunk {
   length: number
 }
 
-/** Shared by the segments of one state. */
+/** The pool of chunk buffers and the count of unwritten bytes, which all segments of one state share. */
 export interface WriteBuffers {
   readonly free: Uint8Array[]
   unwrittenBytes: number
@@ -37,11 +37,11 @@ export class Segment implements SegmentInfo {
   readonly holdsNodes: boolean
   readonly path: string
   length: number
-  /** Covers all appended bytes only after `sync`. */
+  /** The file's running checksum. It covers all appended bytes only after `sync`. */
   crc: number
-  /** As of the newest checkpoint. */
+  /** The bytes that the newest checkpoint refers to. */
   liveBytes: number
-  /** The logical time (see SegmentSet) from which nothing is appended. */
+  /** The logical time (see SegmentSet) at which the segment was closed to appends. Infinite while it is active. */
   finishedAt = 0
   /** Whether its directory entry is durable. */
   isNamed: boolean
@@ -50,11 +50,11 @@ export class Segment implements SegmentInfo {
   readonly #sealed: Chunk[] = []
   #tail: Chunk | null = null
   #handle: FileHandle | null = null
-  /** A crash can leave bytes after `length`. */
+  /** The file size at opening. It can exceed `length` after a crash. */
   #sizeAtOpen = 0
   #writtenLength: number
   #syncedLength: number
-  /** File calls run one at a time. After a failure this stays rejected. */
+  /** The queue that runs file calls one at a time. After a failure it stays rejected. */
   #calls: Promise<void> = Promise.resolve()
   #isClosed = false
 
@@ -80,7 +80,7 @@ export class Segment implements SegmentInfo {
     return Math.max(this.length, this.#sizeAtOpen)
   }
 
-  /** @throws CORRUPT if the file is missing or too short. What is left of it can still be read. */
+  /** @throws CORRUPT if the file is missing or too short. The remaining bytes of a short file can still be read. */
   async open(): Promise<void> {
     const { fileSystem, retry } = this.#context
     if (!(await fileSystem.exists(this.path))) throw corrupt(this.path, 'it is missing')
@@ -101,7 +101,7 @@ export class Segment implements SegmentInfo {
       this.length += count
       if (tail.length === tail.memory.length) this.#seal()
     }
-    // Many dirty pages would delay the log's next fsync.
+    // Sync early, because many dirty pages in the OS cache would delay the log's next fsync.
     if (this.length - this.#syncedLength >= this.#context.limits.segmentBytes) this.#startSync()
   }
 
@@ -110,7 +110,7 @@ export class Segment implements SegmentInfo {
     if (this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
   }
 
-  /** Resolves when all that was appended is durable. `length` and `crc` describe it as soon as the call returns. */
+  /** Resolves when all appended bytes are durable. `length` and `crc` cover those bytes as soon as the call returns. */
   sync(): Promise<void> {
     if (this.#isAppendable) this.padToSector()
     if (this.length > this.#syncedLength) this.#startSync()
@@ -145,7 +145,7 @@ export class Segment implements SegmentInfo {
     const handle = this.#handle
     const chunks = this.#sealed.slice(0, CHUNKS_PER_SLICE)
     for (const { offset, memory, length } of chunks) await retry(() => handle.write(offset, memory.subarray(0, length)))
-    // A file system that waits for free space queues its writes; this call returns after them. It also ends the time slice.
+    // Wait for the writes, which the file system may have queued until it has free space. This call also ends the time slice.
     await handle.size()
     this.#release(chunks.length)
   }
@@ -192,7 +192,7 @@ export class Segment implements SegmentInfo {
     return this.#handle?.read(offset, length, memory) ?? new Uint8Array(0)
   }
 
-  /** Drops what is not written yet. Never rejects: nothing depends on the outcome, and the next start removes a leftover file. */
+  /** Drops unwritten bytes and closes the file. Never rejects: if the removal fails, the next startup removes the file. */
   async close({ remove }: { readonly remove: boolean }): Promise<void> {
     this.#isClosed = true
     await this.#calls.catch(() => undefined)

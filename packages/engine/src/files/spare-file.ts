@@ -1,11 +1,11 @@
 /**
- * `G-N.spare` lies beside each segment of nodes, and is deleted with it. It holds a further copy of that segment's branches, and the
- * manifests that were written while the segment was the newest. Only repair and salvage depend on it, so it may be missing or
- * incomplete: a received state and releases up to 0.3.0 have none.
+ * Each segment of tree nodes has a spare file, `G-N.spare`, which is deleted with it. The file holds another copy of the segment's
+ * branches, and the manifests that were written while the segment was the newest. Only repair and salvage need it, so it may be missing
+ * or incomplete: a received state has no spare files, and releases up to 0.3.0 wrote none.
  *
  *     record   u32 length | u32 CRC-32 | a branch, or a manifest without padding | u32 length
  *
- * A manifest is appended only once it is durable as `MANIFEST`. A newer one here therefore proves that `MANIFEST` is stale.
+ * A manifest is appended only once it is durable as `MANIFEST`, so a newer manifest in a spare file proves that `MANIFEST` is stale.
  */
 import { type FileHandle, ByteWriter } from '@balsa/raft'
 import { type Context, hasCode } from '../context.js'
@@ -25,7 +25,7 @@ export interface SpareRecord {
   readonly end: number
 }
 
-/** Skips damaged bytes. */
+/** Yields the intact records of a spare file, and skips corrupt bytes. */
 export function* recordsIn({ crc32 }: Context, file: Uint8Array): Generator<SpareRecord, void> {
   for (let at = 0; at + HEADER_BYTES + TRAILER_BYTES < file.length; ) {
     const [length, crc] = [u32At(file, at), u32At(file, at + 4)]
@@ -38,7 +38,7 @@ export function* recordsIn({ crc32 }: Context, file: Uint8Array): Generator<Spar
   }
 }
 
-/** A file that cannot be read counts as missing. */
+/** Calls `use` with the opened file. Returns null if the file is missing or unreadable. */
 async function reading<Result>(context: Context, name: string, use: (handle: FileHandle) => Promise<Result>): Promise<Result | null> {
   try {
     const handle = await context.fileSystem.open(context.path(name), 'read')
@@ -71,7 +71,7 @@ async function append(context: Context, name: string, bytes: Uint8Array): Promis
 export const readSpare = async (context: Context, name: string): Promise<Uint8Array> =>
   (await reading(context, name, async (handle) => handle.read(0, await handle.size()))) ?? new Uint8Array(0)
 
-/** Reads only the last record. */
+/** Returns the manifest in the last record of a spare file, or null if that record is not a manifest. */
 export const lastManifestIn = (context: Context, name: string): Promise<Manifest | null> =>
   reading(context, name, async (handle) => {
     const end = (await handle.size()) - TRAILER_BYTES
@@ -79,7 +79,7 @@ export const lastManifestIn = (context: Context, name: string): Promise<Manifest
     return length > end ? null : decodeManifest(context, await handle.read(end - length, length))
   })
 
-/** The records of one generation that are not in their files yet. */
+/** Buffers the records for one generation's spare files. */
 export class SpareWriter {
   pendingBytes = 0
   readonly #context: Context
@@ -101,7 +101,7 @@ export class SpareWriter {
     this.pendingBytes += bytes.length
   }
 
-  /** One call at a time. */
+  /** Appends the buffered records to their files. Calls must not overlap. */
   async flush(isLive: (segment: number) => boolean): Promise<void> {
     const pending = this.#pending
     this.#pending = new Map()
@@ -110,7 +110,7 @@ export class SpareWriter {
       if (isLive(segment)) await append(this.#context, spareName(this.#generation, segment), writer.view())
   }
 
-  /** Never rejects: the next start removes a leftover file. */
+  /** Never rejects: if the removal fails, the next startup removes the file. */
   async remove(segment: number): Promise<void> {
     await this.#context.fileSystem.remove(this.#context.path(spareName(this.#generation, segment))).catch(() => undefined)
   }

@@ -1,5 +1,5 @@
 /**
- * Decides when the tables become durable.
+ * Decides when the tables become durable. It freezes them (a "cut") and writes that version as a checkpoint.
  *
  * Safety: the Raft log is the only write-ahead log, and the state must never be ahead of it. A cut is therefore written only once the
  * durability limit has reached its applied index. Values may reach the disk earlier, but no manifest refers to them.
@@ -16,13 +16,13 @@ export interface CheckpointHooks {
   onCheckpoint(ms: number): void
 }
 
-/** `change` numbers the last change that the cut contains. */
+/** A frozen version of the tables, with the sequence number of the last change that it contains. */
 type NumberedCut = Cut & { readonly change: number }
 
 export class Checkpointer {
   readonly #state: State
   readonly #hooks: CheckpointHooks
-  /** Oldest first. */
+  /** The frozen versions that wait to be written, oldest first. */
   readonly #cuts: NumberedCut[] = []
   #lastChange = 0
   #cutChange = 0
@@ -42,13 +42,12 @@ export class Checkpointer {
     return this.#state.tables.changes.nodeBytes >= this.#state.context.limits.dirtyBytes
   }
 
-  /** Keeps a version that a shutdown may write, if the coming batch takes the tables past the limit. */
+  /** Freezes the tables before a batch takes them past the durability limit, so that a shutdown has a version that it may write. */
   beforeBatch(appliedIndex: number): void {
     const limit = this.#hooks.limit()
     if (appliedIndex > limit && this.#state.appliedIndex <= limit && this.#cuts.length === 0) this.#cut()
   }
 
-  /** Called after each change of the tables. */
   changed(): void {
     this.#lastChange += 1
     const { tables, context } = this.#state
@@ -70,10 +69,10 @@ export class Checkpointer {
     return () => this.#durableChange >= change
   }
 
-  /** Starts the checkpoint that is wanted, if the limit allows it. */
+  /** Starts the requested checkpoint, if the durability limit allows it. */
   advance(): void {
     if (this.#running !== null || this.#isStopped || this.#wantedChange <= this.#durableChange) return
-    // A cut that waits for the log is not replaced by newer ones, or it might wait forever.
+    // Do not freeze a newer version while one waits for the durability limit, or the checkpoint might be postponed forever.
     if ((this.#cuts.at(-1)?.appliedIndex ?? 0) <= this.#hooks.limit() && this.#cutChange < this.#wantedChange) this.#cut()
     const cut = this.#takeAllowed()
     if (cut === null) return
@@ -90,7 +89,7 @@ export class Checkpointer {
     this.#cuts.push({ ...this.#state.cut(), change: this.#lastChange })
   }
 
-  /** The newest cut within the limit, with the changes of those before it. */
+  /** Dequeues the frozen versions within the durability limit. Returns the newest, merged with the changes of the older ones. */
   #takeAllowed(): NumberedCut | null {
     const allowed = this.#cuts.splice(0, this.#cuts.findLastIndex(({ appliedIndex }) => appliedIndex <= this.#hooks.limit()) + 1)
     const newest = allowed.pop() ?? null
@@ -101,7 +100,7 @@ export class Checkpointer {
   async #write(cut: NumberedCut): Promise<void> {
     const { context } = this.#state
     const startMs = context.clock.now()
-    // Leave the caller's batch first.
+    // Let the caller's synchronous batch finish first.
     await Promise.resolve()
     const manifest = await this.#state.prepare(cut, () => this.#hooks.check())
     this.#hooks.check()
@@ -123,7 +122,7 @@ export class Checkpointer {
     await this.#running
   }
 
-  /** After `stop`: writes as much as the limit allows. */
+  /** Writes a final checkpoint of the newest version within the durability limit. Call it after `stop`. */
   async writeLast(): Promise<void> {
     this.#cut()
     const cut = this.#takeAllowed()

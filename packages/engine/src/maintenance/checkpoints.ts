@@ -1,9 +1,9 @@
 /**
- * The checkpoints that a stopped member's spare files still describe. Segments are append-only, so an earlier checkpoint stays readable
- * until one of its segments is deleted.
+ * Finds earlier checkpoints in a stopped member's spare files, and rewinds to one. Segments are append-only, so an earlier checkpoint
+ * stays readable until one of its segments is deleted.
  *
- * Safety: every manifest here was once durable, so it names a prefix of the committed log. One is used only after all its entries have
- * passed their checksums. The caller must know that the log continues it.
+ * Safety: every manifest here was once durable, so it names a prefix of the committed log. A checkpoint is used only after all its entries
+ * have passed their checksums. The caller must check that the Raft log has the entries that follow it.
  */
 import { Context, type EngineFiles, hasCode } from '../context.js'
 import { namesIn } from '../files/directory.js'
@@ -17,7 +17,7 @@ function nullIfUnreadable(error: unknown): null {
   throw error
 }
 
-/** Newest first. */
+/** Returns the manifests in MANIFEST and the spare files, newest first. */
 export async function listCheckpoints(files: EngineFiles): Promise<Manifest[]> {
   const context = new Context(files)
   const names = await namesIn(context)
@@ -25,11 +25,11 @@ export async function listCheckpoints(files: EngineFiles): Promise<Manifest[]> {
   for (const name of names.filter(isSpareName).sort((a, b) => a.length - b.length || (a < b ? -1 : 1)))
     for (const { bytes } of recordsIn(context, await readSpare(context, name))) found.push(...[decodeManifest(context, bytes) ?? []].flat())
   const current = names.includes(MANIFEST) ? await readManifest(context, MANIFEST).catch(nullIfUnreadable) : null
-  // Reclamation writes one state several times, and the sort is stable.
+  // Reclamation checkpoints the same index several times. The stable sort preserves the order of those manifests.
   return [...(current === null ? [] : [current]), ...found].sort(byAge).reverse()
 }
 
-/** The first of `checkpoints` that is wholly intact, or at least one near it: each attempt may read the whole state. */
+/** Returns an intact checkpoint from early in the list, or null. It tries only a sample, as each attempt may read the whole state. */
 export async function firstIntact(files: EngineFiles, checkpoints: readonly Manifest[]): Promise<Manifest | null> {
   const sizes = await segmentSizes(new Context(files))
   const complete = checkpoints.filter(({ generation, segments }) =>
@@ -60,13 +60,13 @@ async function segmentSizes(context: Context): Promise<Map<string, number>> {
   return sizes
 }
 
-/** Makes the checkpoint current. The next opening deletes what was written after it. Can be repeated after a crash. */
+/** Makes the checkpoint current. The next startup deletes what was written after it. Safe to repeat after a crash. */
 export async function rewindTo(files: EngineFiles, manifest: Manifest): Promise<void> {
   const context = new Context(files)
   const temporary = context.path(`${manifest.generation}.tmp`)
   if (await context.fileSystem.exists(temporary)) await context.fileSystem.remove(temporary)
   await writeManifest(context, MANIFEST, manifest)
-  // A later manifest would make this one look stale.
+  // Truncate newer manifests from the spare files, because they would make the new MANIFEST look stale.
   for (const name of (await namesIn(context)).filter(isSpareName)) {
     let keptBytes = 0
     for (const { bytes, end } of recordsIn(context, await readSpare(context, name))) {

@@ -19,7 +19,7 @@ import type { Link } from '../tree/node.js'
 import { type Loss, scanTable } from './scan.js'
 import { openStored } from './stored-state.js'
 
-/** The limit per repair round. Further damage is found in the next round. */
+/** The maximum number of values in one repair request. The next request covers any further damage. */
 const MAX_VALUES = 512
 const MAX_MESSAGE_BYTES = 4 * 1024 * 1024
 
@@ -28,11 +28,11 @@ type Copies = (key: ByteString) => readonly Uint8Array[]
 
 interface DamagedPlace {
   readonly table: Table
-  /** The values that it holds parts of. */
+  /** The keys whose values are stored, wholly or partly, in the damaged bytes. */
   readonly keys: readonly ByteString[]
   readonly path: string
   readonly pointer: Pointer
-  /** What the place may have held. */
+  /** Builds candidates for the original bytes from the peers' copies. */
   guesses(copies: Copies): Iterable<Uint8Array>
 }
 
@@ -43,7 +43,7 @@ export class EnginePatcher implements StatePatcher {
     this.#files = files
   }
 
-  /** `canPatch` tells whether `patch` would restore anything. */
+  /** Returns the damaged values, or null if none are found. `canPatch` tells whether `patch` would restore anything. */
   async findDamage(): Promise<(StateDamage & { canPatch(answers: readonly Uint8Array[]): boolean }) | null> {
     const places: DamagedPlace[] = []
     await this.#withState((state) => state.context.inSlices(findPlaces(state, places)))
@@ -71,7 +71,7 @@ export class EnginePatcher implements StatePatcher {
     return answer.take()
   }
 
-  /** Stops quietly without a manifest, or when a running engine has just deleted a file. */
+  /** Calls `use` with the stored state. Ignores a missing manifest and read errors, since a running engine may delete files at any time. */
   async #withState(use: (state: State) => void | Promise<void>): Promise<void> {
     let state: State | null = null
     try {
@@ -158,7 +158,7 @@ function unverifiedLeaf(state: State, link: Link): Leaf | null {
   return leaf.isWellFormed(link.count) ? leaf : null
 }
 
-/** The requester checks the copy. A peer can therefore help even if another value in the same leaf or history block is damaged. */
+/** Reads a value without checksums, so that other damage in its leaf or history block is no obstacle. The requester verifies the copy. */
 function unverifiedValue(state: State, table: Table, key: ByteString): Uint8Array | undefined {
   const link = state.tables.leafOf(table, key)
   const [leaf, position] = [link === null ? null : unverifiedLeaf(state, link), new Position()]
@@ -180,7 +180,7 @@ function valuePlaces(state: State, table: Table, key: ByteString, cell: Uint8Arr
   return places
 }
 
-/** A leaf can be restored if the damage has hit only the bytes of values: of one, or of several if the peer has changed none of them. */
+/** Describes how to rebuild a corrupt leaf. Only value bytes can be restored: one value, or several if the peer has changed none. */
 function leafPlaces(state: State, table: Table, link: Link): DamagedPlace[] {
   const { path, bytes } = readUnverified(state, link)
   const leaf = unverifiedLeaf(state, link)
@@ -200,7 +200,7 @@ function leafPlaces(state: State, table: Table, link: Link): DamagedPlace[] {
   return [{ table, keys, path, pointer: link, guesses }]
 }
 
-/** Overwrites the bytes that a cell holds of its value. */
+/** Overwrites the inline bytes of a cell with the corresponding bytes of `value`. */
 function refill(cell: Uint8Array, value: Uint8Array): void {
   for (let part = 0, at = 0; nextPart(cell, part) <= cell.length; at += lengthOf(cell, part), part = nextPart(cell, part)) {
     if (hasHead(cell, part)) cell.set(value.subarray(at, at + HEAD_BYTES), part + POINTER_PART_BYTES)

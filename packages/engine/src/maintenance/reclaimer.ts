@@ -1,11 +1,11 @@
 /**
- * Returns disk space by emptying the segments with the most garbage.
+ * Frees disk space in passes. A pass copies the live data out of the segments with the most garbage (its victims).
  *
- * The shares below keep the files within twice the live bytes, plus a few times `slackBytes`: a pass starts at half the live bytes in
- * garbage, copies at most a fifth of them, and, once it is late, lets writers add less than it will free.
+ * The ratios below keep the files within twice the live bytes, plus a few times `slackBytes`. A pass starts when garbage reaches half the
+ * live bytes, and copies at most a fifth of the live bytes. If garbage keeps growing, writers may add only less than the pass will free.
  *
- * A pass makes garbage too, because it rewrites the branches above the nodes that it moves. With very long keys that can be as much as it
- * frees. The share of garbage at which that happened is then tolerated, or the passes would never end.
+ * A pass also creates garbage, because it rewrites the branches above the nodes that it moves. With very long keys it can create as much as
+ * it frees. The reclaimer then tolerates that level of garbage, because otherwise the passes would never end.
  */
 import { BalsaError, type Timer } from '@balsa/raft'
 import { hasCode, stopped } from '../context.js'
@@ -17,25 +17,23 @@ import { Relocation } from './relocation.js'
 const START_SHARE = 0.5
 const COPY_SHARE = 0.2
 const WRITE_SHARE = 0.15
-/** Fuller segments are not worth copying, except in a defragmentation. */
+/** A segment with a higher fraction of live bytes is not worth copying, except in a defragmentation. */
 const MAX_FILL = 0.75
 const MAX_DEFRAGMENTED_FILL = 0.95
-/** Files from when the store was smaller are merged beyond this number, to bound the open descriptors. */
+/** Small segments, left from when the store was smaller, are merged once there are more than this many. That bounds the open files. */
 const MAX_SMALL_FILES = 32
-/** Writers that add more than this share of the victims' garbage may be the reason why a pass has not shrunk the files. */
+/** The store counts as idle during a pass if writers add at most this fraction of the garbage that the pass removes. */
 const QUIET_SHARE = 0.1
 
 export interface ReclaimHooks {
-  /** Throws once the engine has failed. */
   check(): void
-  /** Null if unknown. */
   freeBytes(): Promise<number | null>
   onReclaimed(): void
 }
 
 interface Pass {
   readonly relocation: Relocation
-  /** What writers may add until the pass ends. */
+  /** The bytes that writers may add before the pass ends. */
   readonly allowance: number
   written: number
 }
@@ -50,12 +48,11 @@ export class Reclaimer {
   readonly #checkpointer: Checkpointer
   readonly #hooks: ReclaimHooks
   #pass: Pass | null = null
-  /** Jobs run one at a time. */
   #queue: Promise<unknown> = Promise.resolve()
   #retry: Timer | null = null
   /** The garbage that is tolerated, as a share of the live bytes. */
   #startShare = START_SHARE
-  /** What writers have added since the latest pass began. */
+  /** The bytes that writers have added since the latest pass began. */
   #writtenBytes = 0
   #isScheduled = false
   #hasConsidered = false
@@ -68,7 +65,7 @@ export class Reclaimer {
     this.#hooks = hooks
   }
 
-  /** Whether writers must wait for the pass to advance. Half of the allowance is for the checkpoint that ends it. */
+  /** Whether writers must wait for the pass to advance. Half of their byte allowance is reserved for the pass's final checkpoint. */
   get isBehind(): boolean {
     const pass = this.#pass
     if (pass === null || !this.#isLate) return false
@@ -76,13 +73,13 @@ export class Reclaimer {
   }
 
   wrote(bytes: number): void {
-    // A short-lived process has its only checkpoint when it closes.
+    // Check for garbage at the first write too: a short-lived process has no checkpoint until it closes.
     if (!this.#hasConsidered) this.consider()
     this.#writtenBytes += bytes
     if (this.#pass !== null && this.#isLate) this.#pass.written += bytes
   }
 
-  /** The segments whose live bytes the newest checkpoint has counted for good. */
+  /** The segments that were closed to appends before the newest checkpoint. Their live bytes can no longer grow. */
   get #settled(): Segment[] {
     return this.#state.segments.live.filter(({ finishedAt }) => finishedAt < this.#state.manifestTime)
   }
@@ -91,12 +88,12 @@ export class Reclaimer {
     return this.#startShare * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes
   }
 
-  /** Called after each checkpoint. */
+  /** Schedules a pass if there is enough garbage. Called after each checkpoint. */
   consider(): void {
     const { segments, context } = this.#state
     if (this.#isStopped) return
     this.#hasConsidered = true
-    // The store has shrunk, and a file in use is now too large to keep its garbage.
+    // If the store has shrunk, close oversized active segments to appends, so that their garbage can be reclaimed.
     if (segments.finishActive(2 * segments.fullBytes)) this.#checkpointer.changed()
     this.#isLate = garbageOf(this.#settled) > 1.2 * this.#toleratedBytes
     if (this.#isScheduled || this.#candidates().length === 0) return
@@ -106,7 +103,7 @@ export class Reclaimer {
       const candidates = this.#candidates()
       const victims = await this.#affordable(candidates)
       this.#retry?.cancel()
-      // A quiet store has no further checkpoint that would notice new free space.
+      // If the disk is too full for a pass, retry on a timer: an idle store has no further checkpoint that would trigger one.
       if (victims.length === 0 && candidates.length > 0 && !this.#isStopped)
         this.#retry = context.clock.setTimer(context.limits.maxDelayMs, () => this.consider())
       await this.#reclaim(victims)
@@ -122,11 +119,11 @@ export class Reclaimer {
     }
     const sparse = settled.filter((segment) => fillOf(segment) <= MAX_FILL)
     const nodes = sparse.filter(({ holdsNodes }) => holdsNodes)
-    // A pass that moves no values does not have to read every leaf.
+    // Prefer node segments if they hold half of the garbage: a pass that moves no values does not have to read every leaf.
     return 2 * garbageOf(nodes) >= garbageOf(sparse) ? nodes : sparse
   }
 
-  /** The emptiest candidates that one pass may copy. It must not fill the disk, because its space returns only at its end. */
+  /** Picks the emptiest candidates that fit the copy budget. A pass must not fill the disk, because it frees space only at its end. */
   async #affordable(candidates: readonly Segment[]): Promise<Segment[]> {
     const usableBytes = ((await this.#hooks.freeBytes()) ?? Number.POSITIVE_INFINITY) / 2
     const budget = COPY_SHARE * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes / 2
@@ -137,14 +134,14 @@ export class Reclaimer {
     return victims
   }
 
-  /** Runs a pass, and adjusts the tolerated garbage to whether the files have shrunk. */
+  /** Runs a pass. If the files should have shrunk but did not, it raises the tolerated share of garbage. */
   async #reclaim(victims: readonly Segment[]): Promise<void> {
     if (victims.length === 0) return
     const { segments, manifest } = this.#state
     const [size, garbage, freed] = [sizeOf(segments.live), garbageOf(this.#settled), garbageOf(victims)]
-    // A merge of small files need not free anything. Moving values rewrites their leaves, and only a later pass frees the old ones.
+    // Only a pass over node segments with excess garbage must shrink the files. Moving values leaves old leaves for a later pass.
     const mustShrink = garbage > this.#toleratedBytes && victims.every(({ holdsNodes }) => holdsNodes)
-    // The checkpoint that ends this pass may also write changes from before it.
+    // Count the earlier writes too, because the checkpoint that ends this pass may include them.
     const writtenBefore = this.#writtenBytes
     this.#writtenBytes = 0
     await this.#empty(victims)
@@ -163,7 +160,7 @@ export class Reclaimer {
     try {
       await state.context.inSlices(relocation.steps(), () => {
         this.#check()
-        // An open batch has forked the tables, and its commit would undo the step.
+        // Pause while a batch is open: it has forked the tables, so its commit would undo the step.
         return state.openBatchTime === null && state.segments.hasBufferSpace && !this.#checkpointer.isBehind
       })
       await this.#checkpoint()
@@ -183,13 +180,15 @@ export class Reclaimer {
     })
   }
 
-  /** Rewrites all segments with garbage: first values, which changes leaves, then nodes. @throws UNAVAILABLE without room to work. */
+  /**
+   * Rewrites segments with garbage: values first, since moving them changes leaves, then nodes. @throws UNAVAILABLE if the disk is full.
+   */
   async defragment(): Promise<void> {
     for (const holdsNodes of [false, true])
       await this.rewrite((segment) => segment.holdsNodes === holdsNodes && fillOf(segment) < MAX_DEFRAGMENTED_FILL)
   }
 
-  /** Writes a new manifest, and empties the segments that `isChosen` selects. @throws UNAVAILABLE without room to work. */
+  /** Writes a new manifest, and empties the segments that `isChosen` selects. @throws UNAVAILABLE if the disk is too full. */
   rewrite(isChosen: (segment: Segment) => boolean): Promise<void> {
     const { segments } = this.#state
     return this.#enqueue(async () => {

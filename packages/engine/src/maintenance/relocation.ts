@@ -9,11 +9,11 @@ import type { Tables } from '../tree/tables.js'
 import { TABLE_INDEX } from '../tree/tables-reader.js'
 
 /**
- * Empties a set of finished segments in one pass over the live tables, a leaf at a time. Nodes in them are marked as changed, so that the
- * next checkpoint writes them elsewhere. Values in them are copied, in key order.
+ * Moves the live data out of a set of segments (the victims), in one pass over the tables, a leaf at a time. Nodes in those segments are
+ * marked as changed, so that the next checkpoint writes them elsewhere. Values are copied, in key order.
  *
  * Batches run between the steps. They move pointers only from `current` to `history`, and the pass visits those tables in that order, so
- * no pointer can escape it.
+ * the pass cannot miss a pointer.
  */
 export class Relocation {
   isFinished = false
@@ -32,7 +32,7 @@ export class Relocation {
     this.#totalEntries = tables.roots.reduce((sum, root) => sum + (root?.count ?? 0), 1)
   }
 
-  /** From 0 to about 1. */
+  /** The approximate fraction of entries visited so far. */
   get progress(): number {
     return this.#visitedEntries / this.#totalEntries
   }
@@ -44,7 +44,7 @@ export class Relocation {
     this.isFinished = true
   }
 
-  /** Works on the leaf that `from` belongs in. Returns where to continue. */
+  /** Relocates the leaf that covers the key `from`. Returns the key to continue from, or null at the end of the table. */
   #visit(table: Table, from: ByteString): ByteString | null {
     const { nodes, roots, editors } = this.#tables
     let link = roots[TABLE_INDEX[table]] ?? null
@@ -79,7 +79,7 @@ export class Relocation {
     return parts
   }
 
-  /** Returns false if the values are too large for one step. */
+  /** Copies the values at `parts` to a new segment. Returns false if it stopped early because the step's byte budget ran out. */
   #move({ bytes }: Leaf, parts: readonly number[]): boolean {
     const { changes, nodes } = this.#tables
     const until = changes.valueBytes + nodes.limits.chunkBytes

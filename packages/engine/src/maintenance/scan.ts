@@ -1,4 +1,4 @@
-/** Reads a durable checkpoint from its files, past the cache, and continues after damage. */
+/** Reads a durable checkpoint from its files, bypassing the cache, and continues after corrupt data. */
 import { type ByteString, TABLES, type Table, type TableEntry } from '@balsa/kv'
 import type { Steps } from '@balsa/kv/internal'
 import type { BalsaError } from '@balsa/raft'
@@ -10,13 +10,13 @@ import type { Branch, Link, Roots } from '../tree/node.js'
 import type { NodeStore } from '../tree/node-store.js'
 import { TABLE_INDEX } from '../tree/tables-reader.js'
 
-/** `keys` entries from `from` up to, but not including, `to` cannot be read. */
+/** An unreadable key range, [`from`, `to`), which held `keys` entries. */
 export interface Loss {
   readonly from: ByteString
   readonly to: ByteString | null
   readonly keys: number
   readonly error: BalsaError
-  /** The damaged node; or, if only the value of the key `from` is damaged, its cell. */
+  /** The link to the corrupt node, or the leaf cell of the key `from` if only its value is corrupt. */
   readonly place: Link | Uint8Array
 }
 

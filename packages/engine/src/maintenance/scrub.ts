@@ -7,8 +7,8 @@ import { readEverything } from './scan.js'
 const CHUNKS_PER_READ = 4
 
 /**
- * Compares the files of the newest checkpoint with their checksums, reading sequentially. Damage that has hit only garbage or a spare copy
- * is repaired by rewriting the file. `check` cancels by throwing.
+ * Reads the files of the newest checkpoint sequentially and verifies their checksums. If only garbage or a redundant copy is corrupt, it
+ * repairs the file by rewriting it. `check` cancels the scrub by throwing.
  *
  * @throws CORRUPT if live data is damaged.
  */
@@ -48,7 +48,7 @@ async function damagedSegments({ context, segments }: State, manifest: Manifest,
       bytes += count
       onProgress(bytes, totalBytes)
     }
-    // A removed file is readable only until the next start.
+    // A deleted file counts as damaged: its open handle still reads, but the next startup would fail.
     if (found !== crc || isUnreadable || !(await context.fileSystem.exists(segment.path))) damaged.push(id)
   }
   return damaged

@@ -13,7 +13,7 @@ export async function openStored(files: EngineFiles): Promise<State | null> {
   return manifest === null ? null : State.open(context, manifest, 'salvage')
 }
 
-/** The files of a stopped member, for checking and salvage. Nothing is changed. */
+/** Read-only access to the files of a stopped member, for checking and salvage. */
 export class StoredState {
   readonly #state: State
 
@@ -27,12 +27,12 @@ export class StoredState {
     return state === null ? null : new StoredState(state)
   }
 
-  /** Opens another checkpoint than the current one. */
+  /** Opens the checkpoint that `manifest` describes, which need not be the current one. */
   static async openAt(files: EngineFiles, manifest: Manifest): Promise<StoredState> {
     return new StoredState(await State.open(new Context(files), manifest, 'salvage'))
   }
 
-  /** From now on, reads also use the spare files, as a running engine does not. Keeps the copies that they need in memory. */
+  /** Makes later reads fall back to the spare files for corrupt branches, which a running engine never does. Keeps the copies in memory. */
   async useSpares(): Promise<void> {
     const { context, nodes, manifest } = this.#state
     const found = new Map<number, Map<number, Uint8Array>>()
@@ -73,7 +73,7 @@ export class StoredState {
   /** Reads every entry, and returns their number. @throws CORRUPT or IO_ERROR. */
   async verify(onProgress?: Progress): Promise<number> {
     const { context, nodes, manifest } = this.#state
-    // A start refuses a truncated file even if it has lost only garbage.
+    // Check the file sizes first: on startup the engine refuses a truncated file, even if only garbage was lost.
     await (await State.open(context, manifest, 'check')).segments.close()
     return context.inSlices(readEverything(nodes, manifest, onProgress))
   }

@@ -3,10 +3,10 @@
  *
  *     u16 length below 0xfffe | bytes          inline bytes
  *     u16 0xffff | pointer                     bytes in a value segment
- *     u16 0xfffe | pointer | 20 bytes          the same, with a copy of their first bytes
+ *     u16 0xfffe | pointer | 20 bytes          the same, with a copy of their first bytes (the head)
  *
- * The copy lets a put read the revisions of the old version without its value. The pointer then moves into a cell of the history, so a
- * value is written once.
+ * The head lets a put read the old version's revisions without reading its value. The put then moves the pointer into a history cell, so
+ * each value is written only once.
  */
 import { MAX_TABLE_VALUE_BYTES } from '@balsa/kv'
 import { SHARED_HEAD_BYTES } from '@balsa/kv/internal'
@@ -46,7 +46,7 @@ export function setPointerPart(bytes: Uint8Array, part: number, pointer: Pointer
   copy(content, 0, bytes, part + POINTER_PART_BYTES, HEAD_BYTES)
 }
 
-/** Copies a cell, without the head of its first part. */
+/** Copies a cell, but omits the 20-byte head (see above) that follows its first pointer. */
 export function copyCell(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
   if (!hasHead(from, start)) return copy(from, start, to, at, end - start)
   copy(from, start, to, at, POINTER_PART_BYTES)
@@ -63,7 +63,7 @@ export function valueLength(bytes: Uint8Array, start: number, end: number): numb
   return length
 }
 
-/** Returns a verified copy of the value. An outline has zeros in place of the parts that came from another cell. */
+/** Returns a verified copy of the value. With `isOutline`, parts that were moved from another cell are not read, and stay zero. */
 export function readValue(
   segments: Pick<SegmentSet, 'read'>,
   bytes: Uint8Array,
@@ -82,7 +82,7 @@ export function readValue(
   return value
 }
 
-/** Small values share memory, because an allocation costs more than reading one. */
+/** Small values are allocated from a shared buffer of this size, because a separate allocation costs more than the read. */
 const SLAB_BYTES = 16 * 1024
 let slab = new ArrayBuffer(0)
 let slabUsed = SLAB_BYTES

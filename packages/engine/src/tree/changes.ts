@@ -7,9 +7,9 @@ export class Changes {
   nodeBytes = 0
   /** Bytes appended to value segments. */
   valueBytes = 0
-  /** The change of each segment's live value bytes. */
+  /** The change in live value bytes, by segment id. */
   readonly #liveValues = new Map<number, number>()
-  /** Nodes that were replaced by copies. An earlier checkpoint may still write them, so their place is looked up only in `settle`. */
+  /** Nodes that were replaced by copies. An earlier checkpoint may still write them, so only `settle` looks up their segments. */
   #replaced: Link[] = []
 
   get bytes(): number {

@@ -5,8 +5,8 @@ import { memoryOf } from './node-store.js'
 import { Tables } from './tables.js'
 
 /**
- * The private tables of an open batch. One command can change a million leaves before a checkpoint may include any of them, so the oldest
- * are written early. Like the batch's values, they count as live only once it is committed.
+ * The private tables of an open batch. One command can change a million leaves before a checkpoint may include any, so the oldest changed
+ * leaves are written to disk early. Like the batch's values, those leaves count as live only once the batch is committed.
  */
 export class ForkedTables extends Tables {
   readonly #leaves = new Fifo<Link>()
@@ -33,7 +33,7 @@ export class ForkedTables extends Tables {
     const { changes, nodes } = this
     while (this.#leaves.length * nodes.limits.leafBytes > nodes.limits.dirtyBytes / 2) {
       const link = this.#leaves.shift() as Link
-      // It has left the tree.
+      // Skip a leaf that was emptied and removed from the tree.
       if (link.count === 0) continue
       changes.nodeBytes -= memoryOf(link)
       nodes.spill(link)

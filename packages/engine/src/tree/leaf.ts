@@ -15,7 +15,7 @@ export class Position {
   at = 0
   index = 0
   isFound = false
-  /** If it was not found: the lengths of the prefixes that it shares with the previous and the next key. */
+  /** For a key that was not found: the lengths of the prefixes that it shares with the previous key and the next key. */
   sharedBefore = 0
   sharedAfter = 0
 }
@@ -28,7 +28,7 @@ const decodedKey = (length: number): ByteString => keyToString(keyViews[length] 
 const start = new Position()
 
 export class Leaf {
-  /** May be longer than `length`. */
+  /** The leaf's buffer. Only the first `length` bytes are in use. */
   bytes: Uint8Array
   length = 0
 
@@ -40,7 +40,7 @@ export class Leaf {
     return at + HEADER_BYTES + u16At(this.bytes, at + 2)
   }
 
-  /** Also the start of the next entry. */
+  /** The end of the cell, which is also the start of the next entry. */
   cellEnd(at: number): number {
     return this.cellStart(at) + u16At(this.bytes, at + 4)
   }
@@ -57,7 +57,7 @@ export class Leaf {
     return at === this.length && seen === count
   }
 
-  /** Compares only the entries that differ from their predecessor where `key` does; the prefix length decides about the others. */
+  /** Finds the position of `key`. Most entries are skipped by their shared prefix length alone, without a comparison of bytes. */
   seek(key: ByteString, position: Position): void {
     const { bytes, length } = this
     let at = 0
@@ -98,8 +98,8 @@ export class Leaf {
   }
 
   /**
-   * Like `entries`, for at most `limit` entries with `from` <= key < `to`, in one pass. The first of them shares no more with its
-   * predecessor than `from` does, so `from` supplies that prefix and the entries before it need no decoding.
+   * Like `entries`, but returns at most `limit` entries with `from` <= key < `to`, in one pass. Earlier entries need no decoding, because
+   * the prefix that the first result shares with its predecessor is also a prefix of `from`.
    */
   entriesFrom(from: ByteString, to: ByteString | null, limit: number): ReturnType<Leaf['entries']> {
     const keys: ByteString[] = []
@@ -133,7 +133,7 @@ export class Leaf {
     for (let from = sharedBefore, to = at + HEADER_BYTES; from < key.length; ) bytes[to++] = key.charCodeAt(from++)
   }
 
-  /** Keeps the start of the cell. */
+  /** Changes the length of a cell, preserving its leading bytes. */
   resizeCell(at: number, cellBytes: number): void {
     invariant(cellBytes <= MAX_CELL_BYTES, 'a cell fits its length field')
     this.#splice(this.cellStart(at), u16At(this.bytes, at + 4), cellBytes)
@@ -146,7 +146,7 @@ export class Leaf {
     if (at < this.length && u16At(this.bytes, at) > shared) this.#reshare(at, shared, key)
   }
 
-  /** Moves the entries from number `index` on to the empty leaf `right`. Returns the lowest of the shortest keys that separate the two. */
+  /** Moves entry number `index` and all later entries to the empty leaf `right`. Returns a shortest key that separates the two leaves. */
   split(index: number, right: Leaf): ByteString {
     let [at, length] = [0, 0]
     for (let seen = 0; seen < index; seen++, at = this.cellEnd(at)) length = this.#decodeKey(at)
@@ -164,7 +164,7 @@ export class Leaf {
     this.bytes.set(bytes)
   }
 
-  /** Changes how much of its key an entry shares. Bytes that it no longer shares come from `neighbour`. */
+  /** Sets the length of an entry's shared key prefix. If the prefix shrinks, the missing key bytes are copied from `neighbour`. */
   #reshare(at: number, shared: number, neighbour: ByteString): void {
     const added = u16At(this.bytes, at) - shared
     if (added === 0) return

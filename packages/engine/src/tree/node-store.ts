@@ -5,7 +5,7 @@ import type { SegmentSet } from '../files/segment-set.js'
 import { Leaf } from './leaf.js'
 import { type Branch, type Link, readBranch, writeBranch } from './node.js'
 
-/** Heap bytes of a link with its separator, and of the objects around a leaf's bytes. */
+/** Estimated heap bytes of one child of a branch (link and separator), and of a leaf's wrapper objects. */
 const CHILD_BYTES = 160
 const LEAF_OVERHEAD_BYTES = 256
 
@@ -20,7 +20,7 @@ export const memoryOf = ({ node, length }: Link): number =>
 export class NodeStore {
   readonly segments: SegmentSet
   readonly limits: EngineLimits
-  /** For a salvage: finds a branch whose two copies in the segment are lost. */
+  /** Set during a salvage. Returns the spare file's copy of a branch whose two copies in the segment are unreadable. */
   findSpare: ((link: Link) => Uint8Array | undefined) | null = null
   readonly #cached: Link[] = []
   readonly #freeLeaves: Leaf[] = []
@@ -32,7 +32,7 @@ export class NodeStore {
   constructor(segments: SegmentSet) {
     this.segments = segments
     this.limits = segments.context.limits
-    // With room for the entry that makes it split.
+    // Leave extra capacity for the entry that makes a leaf split.
     this.#leafCapacity = this.limits.leafBytes + (this.limits.leafBytes >>> 4)
   }
 
@@ -53,7 +53,7 @@ export class NodeStore {
     return node
   }
 
-  /** Reads from the file, past the cache. */
+  /** Reads a node from its file, bypassing the cache. */
   read(link: Link): Leaf | Branch {
     return link.height === 0 ? this.#readLeaf(link) : this.#readBranch(link)
   }
@@ -96,7 +96,7 @@ export class NodeStore {
     this.#freeLeaves.push(leaf)
   }
 
-  /** A private copy of the node. A written node is taken out of the cache instead, since other versions can read it again. */
+  /** Returns a node that the caller may change. A written node is moved out of the cache, since other versions can reread it. */
   copyOf(link: Link): Leaf | Branch {
     const { node } = link
     if (node === null) return this.read(link)

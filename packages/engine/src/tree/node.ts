@@ -19,18 +19,18 @@ export interface Branch {
   readonly children: Link[]
 }
 
-/** Leads to a node in memory, on disk, or both. All versions of a tree that contain the node share its link. */
+/** A reference to a node in memory, on disk, or both. All versions of a tree that contain the node share its link. */
 export class Link implements Pointer {
-  /** 0 until a checkpoint has written the node. From then on `node` is only a cache. */
+  /** The segment id, or 0 until a checkpoint has written the node. After that write, `node` is only a cached copy. */
   segment = 0
   offset = 0
   length = 0
-  /** From the start of a branch to the start of its second copy. */
+  /** The distance in bytes from a branch to its second copy. */
   spacing = 0
-  /** Signed, so that V8 stores it without a heap object. */
+  /** The checksum as a signed integer, so that V8 stores it without a heap object. */
   #crc = 0
   readonly height: number
-  /** Entries below this link. */
+  /** The number of entries in the subtree. */
   count: number
   node: Leaf | Branch | null
   /** Only the version with this token may change the node in place. */

@@ -16,7 +16,6 @@ import type { NodeStore } from './node-store.js'
 
 export const TABLE_INDEX: Readonly<Record<Table, number>> = perTable((table) => TABLES.indexOf(table))
 
-/** Receives the entries of a range. */
 interface Visitor {
   readonly reverse: boolean
   /** How many more entries it accepts. */
@@ -26,7 +25,6 @@ interface Visitor {
 
 const position = new Position()
 
-/** Reads one version of the tables. */
 export class TablesReader implements TableReader {
   readonly nodes: NodeStore
   readonly roots: (Link | null)[]
@@ -46,7 +44,7 @@ export class TablesReader implements TableReader {
     return link
   }
 
-  /** The leaf that has the key, at `position`; null if there is no such key. */
+  /** Returns the leaf that holds the key, and sets the module's `position` to its entry. Returns null if the key does not exist. */
   #find(table: Table, key: ByteString): Leaf | null {
     const link = this.leafOf(table, key)
     if (link === null) return null
@@ -93,7 +91,7 @@ export class TablesReader implements TableReader {
     return keys
   }
 
-  /** Links carry counts, so a range of any size costs two descents. */
+  /** Counts the whole range in two tree descents, because each link stores the size of its subtree. */
   countSome(table: Table, { from, to }: TableRange): CountedKeys {
     const root = this.roots[TABLE_INDEX[table]] ?? null
     return { keys: root === null ? 0 : Math.max(0, this.#rank(root, to) - this.#rank(root, from)), rest: null }

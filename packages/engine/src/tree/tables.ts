@@ -22,7 +22,7 @@ import type { NodeStore } from './node-store.js'
 import { TABLE_INDEX, TablesReader } from './tables-reader.js'
 import { TreeEditor, type Version } from './tree-editor.js'
 
-/** Values of the other tables are rewritten often and never move to the history, so longer ones stay inline. */
+/** Multiplies `inlineBytes` for tables other than `current`, whose values are rewritten often and never move to the history. */
 const OTHER_INLINE_FACTOR = 8
 const MAX_SCRATCH_BYTES = 2 * 1024 * 1024
 
@@ -53,7 +53,7 @@ export class Tables extends TablesReader implements SharingBatch, Version {
     return changes
   }
 
-  /** Takes over the content of a version that was forked from this one. This one must not have changed since. */
+  /** Adopts the content of `fork`. These tables must not have changed since `fork` was created from them. */
   merge(fork: Tables): void {
     this.roots.splice(0, this.roots.length, ...fork.freeze())
     this.usedBytes = fork.usedBytes

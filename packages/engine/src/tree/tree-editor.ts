@@ -9,14 +9,14 @@ export interface Version {
   readonly nodes: NodeStore
   readonly roots: (Link | null)[]
   readonly changes: Changes
-  /** Replaced when the version is frozen. Nodes with another owner are copied before they change. */
+  /** The version's ownership token, replaced at each freeze. A node with a different token is copied before it is changed. */
   readonly owner: object
   usedBytes: number
-  /** Told of each leaf that is created or copied. */
+  /** Called for each leaf that is created or copied. */
   addedLeaf?(link: Link): void
 }
 
-/** Nodes with long keys grow beyond their usual size, so that a tree of such keys stays shallow. */
+/** A node may exceed its size limit to hold this many keys, so that a tree of long keys stays shallow. */
 const MIN_KEYS_PER_NODE = 8
 const NO_LEAF = new Leaf(0)
 
@@ -26,7 +26,7 @@ const NO_LEAF = new Leaf(0)
  * Nodes are stored at their actual length, so a sparse node wastes no disk space. They are removed when empty, and never merged.
  */
 export class TreeEditor {
-  /** The private leaf that `seek` has reached. */
+  /** The leaf that `seek` has reached. This version owns it and may change it in place. */
   leaf: Leaf = NO_LEAF
   readonly position: Position = new Position()
   readonly #version: Version
@@ -49,7 +49,7 @@ export class TreeEditor {
     return this.leaf.cellEnd(this.position.at)
   }
 
-  /** Makes the path to the key private. Returns whether the key exists. Free for the same key again. */
+  /** Finds the key, and copies the shared nodes on its path. Returns whether the key exists. Seeking the same key again costs nothing. */
   seek(key: ByteString): boolean {
     const { roots, owner } = this.#version
     const root = roots[this.#table] ?? null
@@ -92,7 +92,7 @@ export class TreeEditor {
     return link
   }
 
-  /** Gives the key a cell of this length, which keeps the start of the old one. The caller fills it. */
+  /** Creates or resizes the cell of the key that `seek` was given, preserving its leading bytes. The caller fills the cell. */
   resize(cellBytes: number): void {
     const version = this.#version
     if (version.roots[this.#table] === null) this.#plant()
@@ -181,5 +181,5 @@ export class TreeEditor {
   }
 }
 
-/** Keys often arrive in ascending order. Splitting off only the newest entry then leaves full nodes behind. */
+/** Where to split a node: in the middle, or before the changed entry if it is the last, so that ascending inserts leave full nodes. */
 const splitIndex = (count: number, changed: number): number => (changed === count - 1 ? changed : count >>> 1)

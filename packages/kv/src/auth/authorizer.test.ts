@@ -31,7 +31,7 @@ const keysOfLease = (lease: bigint) => (LEASES.has(lease) ? (LEASES.get(lease) ?
 const txn = (operation: TxnOperation | null, compare?: string): Txn => ({
   compares: compare === undefined ? [] : [{ key: bytes(compare), rangeEnd: NONE, result: 'equal', target: 'version', operand: 0 }],
   success: [],
-  // The operation is nested in the branch that does not run.
+  // Nest the operation in the branch that does not run, to show that both branches are checked at every depth.
   failure: operation === null ? [] : [{ type: 'txn', txn: { compares: [], success: [operation], failure: [] } }],
 })
 const put = (key: string, more: Partial<TxnOperation & { type: 'put' }> = {}): TxnOperation => ({ type: 'put', key: bytes(key), value: NONE, lease: 0n, previous: false, ...more }) // biome-ignore format: one line
@@ -82,7 +82,7 @@ const QUERIES: readonly (readonly [string, KvQuery, boolean])[] = [
 ] // biome-ignore format: a table
 
 describe('authorization of a user', () => {
-  it.each(COMMANDS)('checks a command: %s', (_what, command, allowed) => {
+  it.each(COMMANDS)("allows a command only if the user's roles permit it: %s", (_what, command, allowed) => {
     expect(authorizer.ofCommand({ ...command, user: 'ann' }, keysOfLease)).toBe(allowed ? null : 'PERMISSION_DENIED')
     for (const principal of ['root', '']) expect(authorizer.ofCommand({ ...command, user: principal }, keysOfLease)).toBeNull()
     expect(authorizer.ofCommand(command, keysOfLease)).toBe('UNAUTHENTICATED')
@@ -90,7 +90,7 @@ describe('authorization of a user', () => {
     expect(new Authorizer({ ...state, enabled: false }).ofCommand(command, keysOfLease)).toBeNull()
   })
 
-  it.each(QUERIES)('checks a read: %s', (_what, query, allowed) => {
+  it.each(QUERIES)("allows a read only if the user's roles permit it: %s", (_what, query, allowed) => {
     expect(authorizer.ofQuery('ann', query)).toBe(allowed ? null : 'PERMISSION_DENIED')
     expect(authorizer.ofQuery('root', query)).toBeNull()
     expect(authorizer.ofQuery(null, query)).toBe('UNAUTHENTICATED')

@@ -51,7 +51,7 @@ export class Authorizer {
    * write permission on its keys, and a lease may have any number of keys.
    */
   ofCommand(command: Command, leases: KeysOfLease | TableReader): RefusalCode | null {
-    // Only leaders propose maintenance commands; admission rejects them from clients.
+    // Maintenance commands need no permission: only leaders propose them, and admission rejects them from clients.
     if (!this.enabled || command.type === 'advance' || command.type === 'space' || command.type === 'epoch' || command.type === 'clock')
       return null
     const rights = this.#of(command.user ?? null)
@@ -63,7 +63,7 @@ export class Authorizer {
     return mayChange(rights, command, mayEnd) ? null : 'PERMISSION_DENIED'
   }
 
-  /** Returns null if the query is allowed. The keys in a lease's response are checked afterwards, by `ofLeaseKeys`. */
+  /** Returns a refusal code, or null if the query is allowed. `ofLeaseKeys` later checks the keys that a lease query returns. */
   ofQuery(principal: Principal, query: KvQuery): RefusalCode | null {
     // `stats` also serves as a read barrier, so it needs no permission.
     if (!this.enabled || query.type === 'stats') return null
@@ -76,7 +76,7 @@ export class Authorizer {
     return this.#allowed(principal, ({ read }) => keys.every((key) => covers(read, only(key))))
   }
 
-  /** Returns the leases on the first page whose keys are all readable by the principal. */
+  /** Returns the leases, from the first page of the lease list, whose keys the principal may all read. */
   readableLeases(principal: Principal): readonly bigint[] {
     const [rights, tables] = [this.#of(principal), this.#tables]
     return rights === null || tables === null ? [] : pageOfLeases(tables, 0n).leases.filter(leaseCoverage(rights.read, tables))
@@ -103,7 +103,7 @@ export class Authorizer {
     return rights.root || may(rights) ? null : 'PERMISSION_DENIED'
   }
 
-  /** Returns null if the principal is unauthenticated or the user does not exist. */
+  /** Returns the principal's permissions, or null if it is unauthenticated or the user does not exist. */
   #of(principal: Principal): Rights | null {
     if (principal === null) return null
     if (principal === '') return ALL_RIGHTS
@@ -123,7 +123,7 @@ export class Authorizer {
 const only = (key: ByteString): Bounds => ({ from: key, to: `${key}\0` })
 const ofKey = (key: Uint8Array): Bounds => only(keyToString(key))
 
-/** The most lease keys checked per command. Every member does this work while other commands wait. */
+/** The maximum number of lease keys checked per command. It is bounded because every member does this work while other commands wait. */
 const MAX_LEASE_KEYS = 8192
 
 type MayEnd = (lease: bigint) => boolean
@@ -136,7 +136,7 @@ function leaseCheck({ write }: Rights, keysOfLease: KeysOfLease): MayEnd {
     const before = known.get(lease)
     if (before !== undefined) return before
     const keys = left > 0 ? keysOfLease(lease) : null
-    // A lease without keys also costs one.
+    // Charge one extra key per lease, so that empty leases use up the budget too.
     left -= 1 + (keys?.length ?? 0)
     const may = keys?.every((key) => covers(write, only(key))) === true
     known.set(lease, may)
@@ -144,10 +144,10 @@ function leaseCheck({ write }: Rights, keysOfLease: KeysOfLease): MayEnd {
   }
 }
 
-/** Lookups for one request. Each permission that holds keys of a lease costs one. */
+/** The maximum number of table lookups to check the leases of one request. Each permitted range that holds keys of a lease costs one. */
 const MAX_LEASE_LOOKUPS = 32_768
 
-/** Tells whether all keys of a lease are permitted. It skips to the end of each permitted interval, so the number of keys is irrelevant. */
+/** Returns a check that all keys of a lease lie in `permitted`. It reads one key per permitted range, however many keys the lease has. */
 function leaseCoverage(permitted: Intervals, tables: TableReader): MayEnd {
   const covered = new Set<bigint>()
   let left = MAX_LEASE_LOOKUPS
@@ -183,7 +183,7 @@ function mayChange(rights: Rights, command: Command, mayEnd: MayEnd): boolean {
       const from = keyToString(command.key)
       return covers(rights.read, { from, to: behindPrefix(from) }) && covers(rights.write, ofKey(queueKey(command.key, command.lease)))
     }
-    // Both decide when the lease's keys are deleted.
+    // Renewing or revoking a lease decides when its keys are deleted, so both need write permission on those keys.
     case 'leaseKeepAlive':
     case 'leaseRevoke':
       return mayEnd(command.lease)

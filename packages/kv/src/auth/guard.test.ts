@@ -1,4 +1,3 @@
-/** Users and roles in the state machine: checked in log order, and kept across restarts and snapshots. */
 import { type AppliedCommand, asIndex, asTerm, ByteWriter } from '@balsa/raft'
 import { describe, expect, it, vi } from 'vitest'
 import { MemoryBackend } from '../backend/memory-backend.js'
@@ -113,7 +112,7 @@ describe('a state machine with users', () => {
     expect(new Set(log.machines.map(({ stateHash }) => stateHash)).size).toBe(1)
   })
 
-  it('writes the auth state once per batch, however many changes it has', () => {
+  it('writes the auth state once per batch, however many auth changes the batch contains', () => {
     const log = new Log(new KvStateMachine())
     const addUser = (at: number): Command => auth({ type: 'addUser', user: `u${at}`, passwordHash: NONE })
     log.apply(...SET_UP, ...Array.from({ length: 500 }, (_, at) => addUser(at)))

@@ -5,7 +5,6 @@ import { addedBytes, readAuth, writeAuth } from '../model/auth-codec.js'
 import { type AuthChange, type AuthState, changed, NO_AUTH } from '../model/auth-state.js'
 import { Authorizer, type KeysOfLease } from './authorizer.js'
 
-/** The part of the session table that authorization needs. */
 interface SessionOwners {
   isOf(session: number, user: string): boolean
 }
@@ -19,7 +18,6 @@ export const MAX_AUTH_BYTES: number = 512 * 1024
 /** Holds the state machine's users and roles, saves them, and authorizes commands. */
 export class Guard {
   #state: AuthState = NO_AUTH
-  /** The encoded size of `#state`. */
   #bytes = 0
   #authorizer = new Authorizer()
   #unsaved = false
@@ -30,7 +28,6 @@ export class Guard {
     return this.#state
   }
 
-  /** The authorizer for the current users and roles. */
   get authorizer(): Authorizer {
     return this.#authorizer
   }
@@ -41,7 +38,6 @@ export class Guard {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Loads the users and roles from the tables. */
   load(tables: TableReader): void {
     this.#tables = tables
     const state = readAuth(tables)
@@ -50,7 +46,7 @@ export class Guard {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Returns why the command's user may not run it or use its session, or null. */
+  /** Returns a refusal code if the command's user may not run the command or use its session, or else null. */
   refusalOf(command: Command, leases: KeysOfLease | TableReader, sessions: SessionOwners): RefusalCode | null {
     if (!this.#authorizer.enabled) return null
     const refusal = this.#authorizer.ofCommand(command, leases)
@@ -69,12 +65,11 @@ export class Guard {
     return { type: 'advanced' }
   }
 
-  /** Writes the users and roles to the batch if they have changed. */
   save(batch: Pick<WriteBatch, 'put'>): void {
     if (this.#unsaved) writeAuth(batch, this.#state)
   }
 
-  /** Notifies the listeners, once the batch is visible. */
+  /** Notifies the listeners if users or roles have changed. Call it once the batch is visible. */
   saved(): void {
     if (!this.#unsaved) return
     this.#unsaved = false

@@ -62,11 +62,10 @@ export interface TableRange {
   readonly to: ByteString | null
   /** Highest key first. */
   readonly reverse?: boolean
-  /** For `page`: a disk backend may end the page early, after any entry for which this returns true. */
+  /** Lets a disk backend end a `page` early: it may stop after any entry once this returns true. */
   readonly isTimeUp?: () => boolean
 }
 
-/** The result of `countSome`. */
 export interface CountedKeys {
   readonly keys: number
   /** The key at which to resume, or null if the range is finished. */
@@ -81,25 +80,25 @@ export interface TableReader {
    * in reverse set `to` to the last key.
    */
   page(table: Table, range: TableRange, limit: number, maxBytes?: number): readonly TableEntry[]
-  /** As `page`, without reading values. */
+  /** Like `page`, but returns only the keys and reads no values. */
   keys(table: Table, range: TableRange, limit: number): readonly ByteString[]
   /**
-   * Counts one step of a large range, upwards from `from`: about `limit` keys, or fewer if they are slow to read or the range ends. Ignores
-   * `reverse`.
+   * Counts the keys at the start of a range, and returns where to resume. It counts about `limit` keys, or fewer if they are slow to read.
+   * Ignores `reverse`.
    */
   countSome(table: Table, range: TableRange, limit: number): CountedKeys
 }
 
 export interface WriteBatch extends TableReader {
   /**
-   * Like `get`, without a copy. The bytes stay valid across `put`, `scratch` and `memory`, but no other call. Absent if `get` does not
-   * copy.
+   * Like `get`, but without a copy. The bytes are valid until the next call other than `put`, `scratch` or `memory`. A backend whose `get`
+   * does not copy omits this method.
    */
   peek?(table: Table, key: ByteString): Uint8Array | undefined
   put(table: Table, key: ByteString, value: Uint8Array): void
   /** Does nothing if the key is missing. It returns no result, so that a delete need not read. */
   delete(table: Table, key: ByteString): void
-  /** A hint after a mass deletion that the range is now empty, so that reads can skip its tombstones. Absent if deletes leave none. */
+  /** Hints that a mass deletion has emptied the range, so that reads can skip its tombstones. Backends without tombstones omit it. */
   emptied?(table: Table, range: { readonly from: ByteString; readonly to: ByteString }): void
   /**
    * Returns an uninitialized, reusable buffer of this length. The caller fills it, passes it to `put` next, and must not use it again. If
@@ -107,8 +106,8 @@ export interface WriteBatch extends TableReader {
    */
   scratch?(bytes: number): Uint8Array | undefined
   /**
-   * Returns an uninitialized buffer for consecutive values that are put repeatedly as they grow. The caller only appends after the bytes
-   * that it has put. `old` is the part of the previous buffer that holds the latest bytes. If this is absent, the caller allocates.
+   * Returns an uninitialized buffer for values that the caller puts repeatedly as they grow. The caller only appends, and never changes
+   * bytes that it has put. `old` is the used part of the previous buffer. If this method is absent, the caller allocates.
    */
   memory?(bytes: number, old: Uint8Array): Uint8Array
 }
@@ -142,9 +141,9 @@ export interface BackendReplacement {
 
 /** Copies the raw content between backends of the same kind. See `StateTransfer` in `@balsa/raft`. */
 export interface BackendTransfer {
-  /** Pins the durable state, of now or slightly later, for reading while batches continue. */
+  /** Pins a durable state that is at least as new as the current one, so that it can be read while batches continue. */
   share(): Promise<SharedState>
-  /** Starts receiving a state beside the current content. An unfinished earlier transfer is abandoned. */
+  /** Starts receiving a state, which is stored separately from the current content. An unfinished earlier transfer is abandoned. */
   receive(appliedIndex: number): Promise<IncomingState>
   /**
    * Atomically and durably switches to the received state with this applied index, even one received before a restart. Returns false if
@@ -153,11 +152,10 @@ export interface BackendTransfer {
   adopt(appliedIndex: number): Promise<boolean>
 }
 
-/** Space accounting and maintenance. */
 export interface BackendDisk {
   /** The bytes in used file pages, or an estimate of memory use. For quotas and metrics. */
   readonly usedBytes: number
-  /** `usedBytes` plus free pages. Absent if there are none. */
+  /** `usedBytes` plus the bytes in free file pages. Absent if the backend has no free pages. */
   readonly totalBytes?: number
   /** The number of durable changes that are not yet merged into their tables. Absent if the backend has no such buffer. */
   readonly bufferedChanges?: number
@@ -188,7 +186,7 @@ export interface Backend extends TableReader, BackendDisk {
    * never wait.
    */
   ready(): Promise<void> | null
-  /** Keeps batches above this index from becoming durable until the next call. Initially there is no limit. */
+  /** Keeps batches above this index from becoming durable until the limit is raised. Initially there is no limit. */
   limitDurability(index: number): void
   snapshot(): BackendSnapshot
   /** Resolves when all earlier writes are durable; at once for a memory backend. */

@@ -12,7 +12,7 @@ describe('keyToString', () => {
     )
   })
 
-  it('converts a key with more bytes than a call can take as arguments', () => {
+  it('converts a key that has more bytes than a function call can have arguments', () => {
     const key = Uint8Array.from({ length: 500_001 }, (_, at) => at % 251)
     expect(compareBytes(keyFromString(keyToString(key)), key)).toBe(0)
   })

@@ -4,13 +4,13 @@
  */
 export type ByteString = string
 
-/** Bounds the arguments of `fromCharCode`, which go on the stack. Keys are converted before their length is validated. */
+/** The most arguments per `fromCharCode` call, since they go on the stack. A key may be huge: it is converted before it is validated. */
 const MAX_ARGUMENTS = 16 * 1024
 const LONGEST_SPREAD = 64
 /** A reusable array for each short length. V8 spreads a plain array twice as fast as a Uint8Array. */
 const codes: number[][] = Array.from({ length: LONGEST_SPREAD + 1 }, (_, length) => Array.from({ length }, () => 0))
 
-/** Builds the string in one call, because a concatenated string is a rope, which takes twice as long to compare. */
+/** Converts a key to a ByteString. It avoids concatenation, because V8 takes twice as long to compare the resulting rope string. */
 export function keyToString(key: Uint8Array): ByteString {
   if (key.length > LONGEST_SPREAD) return longKeyToString(key)
   const same = codes[key.length] as number[]

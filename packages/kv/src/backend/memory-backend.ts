@@ -96,7 +96,7 @@ export class MemoryBackend extends ReadThrough implements Backend {
   #replacement: MemoryReplacement | null = null
   #closed = false
 
-  /** `persistent` makes it pose as a disk backend, for tests that reuse the object across a restart. */
+  /** With `persistent`, it reports itself as a disk backend, for tests that reuse the object across a simulated restart. */
   constructor({ persistent = false }: { readonly persistent?: boolean } = {}) {
     super()
     this.persistent = persistent

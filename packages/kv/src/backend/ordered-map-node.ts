@@ -17,7 +17,6 @@ export interface Branch<V> {
 
 export type Node<V> = Leaf<V> | Branch<V>
 
-/** Returns the first position whose key is >= `key`. */
 export function lowerBound(keys: readonly string[], key: string): number {
   let low = 0
   let high = keys.length
@@ -41,7 +40,6 @@ export function childIndex(keys: readonly string[], key: string): number {
   return low
 }
 
-/** The leaf where the key is, or would be. */
 export function leafOf<V>(root: Node<V>, key: string): Leaf<V> {
   let node = root
   while (node.kind === 'branch') node = node.children[childIndex(node.keys, key)] as Node<V>

@@ -9,7 +9,7 @@ import { childIndex, find, type Leaf, leafOf, lowerBound, type Branch, type Node
 const MAX_KEYS = 64
 /** A node with fewer keys tries to merge with a neighbour. */
 const FEW_KEYS = 20
-/** A merged node leaves room, so that the next insertion does not split it again. */
+/** Two nodes merge only if they have fewer keys than this in total, so that the next insertion does not split them again. */
 const MERGED_KEYS = 48
 
 interface Split<V> {
@@ -103,7 +103,7 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
   #root: Node<V> = { kind: 'leaf', owner: this.#owner, keys: [], values: [] }
   #size = 0
   #replaced: V | undefined = undefined
-  /** The position of the last key that was read or set, because it is often set next. `set` checks the leaf's owner before it uses this. */
+  /** Caches the position of the last key read or set, which is often set next. `set` uses it only if this map still owns the leaf. */
   #lastLeaf: Leaf<V> | null = null
   #lastAt = 0
 
@@ -168,7 +168,7 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
   delete(key: string): V | undefined {
     const removed = find(this.#root, key)
     if (removed === undefined) return undefined
-    // The cached leaf may be merged away.
+    // Drop the cached leaf, because the deletion may merge it into a neighbour.
     this.#lastLeaf = null
     const root = this.#editable(this.#root)
     this.#remove(root, key)
@@ -208,7 +208,7 @@ export class OrderedMap<V> implements OrderedMapReader<V> {
     return node.keys.length > MAX_KEYS ? this.#splitBranch(node) : null
   }
 
-  /** Ascending inserts, such as revisions, would leave half-full leaves behind, so for those the left leaf keeps most of the keys. */
+  /** Splits a leaf. For ascending inserts, such as revisions, the left leaf keeps most keys, so that it does not stay half empty. */
   #splitLeaf(node: Leaf<V>, ascending: boolean): Split<V> {
     const half = ascending ? MAX_KEYS - FEW_KEYS : node.keys.length >>> 1
     const right: Leaf<V> = { kind: 'leaf', owner: this.#owner, keys: node.keys.splice(half), values: node.values.splice(half) }

@@ -3,10 +3,9 @@ import type { CountedKeys, TableEntry } from './backend.js'
 /** The page size for stepwise reads. An entry limit alone is not enough: 64 values of 1 MiB would block other work too long. */
 export const PAGE_BYTES: number = 256 * 1024
 
-/** The page size when keys are listed to count them. On disk, a key of a few KiB costs as much as a hundred ordinary ones. */
+/** The byte limit of a page that lists keys only to count them. On disk, a key of a few KiB costs as much as a hundred ordinary keys. */
 const COUNTED_BYTES = 128 * 1024
 
-/** Collects the result of `TableReader.page`. */
 export class Page {
   readonly entries: TableEntry[] = []
   readonly #limit: number
@@ -18,7 +17,7 @@ export class Page {
     this.#bytesLeft = maxBytes
   }
 
-  /** A page for a `countSome` that has to list the keys. */
+  /** Creates a page for a backend that implements `countSome` by listing the keys. */
   static toCount(limit: number): Page {
     return new Page(limit, COUNTED_BYTES)
   }
@@ -36,7 +35,7 @@ export class Page {
     return this.#bytesLeft
   }
 
-  /** A complete page that is not full holds the rest of its range. */
+  /** Whether the entry or byte limit is reached. If a finished page is not full, its range has no more entries. */
   get isFull(): boolean {
     return this.entriesLeft <= 0 || this.#bytesLeft <= 0
   }
@@ -48,7 +47,6 @@ export class Page {
     return !this.isFull
   }
 
-  /** Adds entries until the page is full. */
   addAll(entries: readonly TableEntry[]): this {
     for (const entry of entries) if (!this.add(entry)) break
     return this

@@ -51,7 +51,6 @@ export class SwitchableReader extends ReadThrough {
   }
 }
 
-/** Wraps a point-in-time reader as a snapshot that can be closed. */
 export class ReaderSnapshot extends ReadThrough implements BackendSnapshot {
   readonly appliedIndex: number
   #reader: TableReader | null

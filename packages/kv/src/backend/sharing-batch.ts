@@ -1,25 +1,25 @@
 import type { Table, TableReader, WriteBatch } from './backend.js'
 import type { ByteString } from './byte-string.js'
 
-/** Part of the storage engine's file format. */
+/** The number of leading bytes of a value that `readHead` returns. It is part of the storage engine's file format. */
 export const SHARED_HEAD_BYTES = 20
 
 /** A batch that can move a value from `current` to `history` without reading or copying it. Readers see no difference. */
 export interface SharingBatch extends WriteBatch, OutlineReader {
   /**
-   * For a current key that is about to change: copies the first SHARED_HEAD_BYTES of its value to `head`, and returns the value's length.
-   * Undefined if there is no such key.
+   * Copies the first SHARED_HEAD_BYTES of the key's value in `current` to `head`, and returns the value's length, or undefined if the key
+   * is missing. Call it only for a key that is about to change.
    */
   readHead(key: ByteString, head: Uint8Array): number | undefined
-  /** Appends to a history block, or creates it: the first `length` of `bytes`, then the value that `currentKey` has now. */
+  /** Appends `length` bytes of `bytes` to a history block, followed by the current value of `currentKey`. Creates a missing block. */
   extendHistory(block: ByteString, bytes: Uint8Array, length: number, currentKey: ByteString | null): void
 }
 
-/** Tables that keep values apart from keys, and can say something about a value without reading it. */
+/** A reader whose values are stored separately from the keys, so that it can report a value's size without reading the value. */
 export interface OutlineReader extends TableReader {
-  /** 0 if there is no such key. */
+  /** Returns the length of the value, or 0 if the key is missing. */
   lengthOf(table: Table, key: ByteString): number
-  /** A history block with zeros in place of the values that `extendHistory` has shared. */
+  /** Returns a history block, with zeros in place of the values that `extendHistory` took from `current`. */
   historyOutline(block: ByteString): Uint8Array | undefined
 }
 

@@ -6,7 +6,7 @@ it.each([
   [0, ['corrupt']],
   [1, [1, 2, 'corrupt']],
   [2, [1, 2, 3]],
-])('with %d successful verifications the reader gets %j, and the snapshot is closed', async (successes, expected) => {
+])('when %d verifications succeed, the stream yields %j and closes the snapshot', async (successes, expected) => {
   let calls = 0
   const verify = (): Promise<void> => (calls++ < successes ? Promise.resolve() : Promise.reject(new Error('corrupt')))
   const tables = Object.assign(new MemoryBackend().snapshot(), { verify })

@@ -2,8 +2,8 @@ import type { BackendSnapshot } from './backend.js'
 import { ReaderSnapshot } from './read-through.js'
 
 /**
- * Passes on a stream that reads `tables`, verifying them before it starts and again before its last chunk, so a backup of corrupt tables
- * never completes. `encode` gets a snapshot that it may close.
+ * Returns the stream that `encode` makes from `tables`. The tables are verified before the first chunk and again before the last, so a
+ * backup of corrupt tables never completes. `encode` gets a snapshot that it may close.
  */
 export function verifiedStream(
   tables: BackendSnapshot,

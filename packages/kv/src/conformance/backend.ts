@@ -17,7 +17,6 @@ export interface BackendConformanceCase {
   run(): Promise<void>
 }
 
-/** What the suite needs from the implementation under test. */
 export interface BackendFixture {
   readonly backend: Backend
   /** Closes and reopens the backend. Absent if it is not persistent; those cases are then left out. */
@@ -31,13 +30,11 @@ export interface BackendFixture {
 export interface BackendCapabilities {
   readonly canReopen: boolean
   readonly canLosePower: boolean
-  /** Whether the backend implements `transfer`. */
   readonly canTransfer: boolean
 }
 
 type Check = (fixture: BackendFixture) => Promise<void>
 
-/** A deterministic pseudo-random sequence. */
 function* numbers(seed: number): Generator<number, never, undefined> {
   for (let state = seed; ; ) {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
@@ -272,7 +269,7 @@ const writing: Readonly<Record<string, Check>> = {
         }
       })
       if (index % 50 !== 0) continue
-      // The flush includes deletes of missing keys.
+      // Flush before every second check, so that deletes of missing keys are also tested on disk.
       if (index % 100 === 0) await backend.flush()
       const sorted = [...expected].sort(([a], [b]) => (a < b ? -1 : 1))
       assertEntries(backend, 'history', sorted, `after ${index} batches`)
@@ -570,7 +567,7 @@ const transferring: Readonly<Record<string, Check>> = {
   },
 }
 
-/** The requirements of {@link Backend}. `create` makes a fresh, empty one for each case. */
+/** Returns the test cases for the {@link Backend} contract. `create` must make a new, empty backend for each case. */
 export function backendConformance(
   create: () => BackendFixture | Promise<BackendFixture>,
   capabilities: BackendCapabilities,

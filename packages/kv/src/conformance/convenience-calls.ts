@@ -2,7 +2,7 @@ import type { Store } from '../api/convenience/types.js'
 import { keyText } from '../api/store-types.js'
 import { all, equal, refuses } from './store-assertions.js'
 
-/** One requirement on every {@link Store}, checked on an empty one. A case fails by rejecting. */
+/** A conformance test for a {@link Store}. `run` needs an empty store, and rejects on failure. */
 export interface DailyCallCase {
   readonly name: string
   run(store: Store): Promise<void>
@@ -12,7 +12,7 @@ const HOUR_MS = 3_600_000
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1)
 const leaseOf = async (store: Store, key: string): Promise<bigint> => (await store.get(key))?.lease ?? 0n
 
-/** Waits for revocations, which may run in the background. */
+/** Returns the number of leases, after waiting for background revocations to bring it down to `expected`. */
 async function leasesLeft(store: Store, expected: number): Promise<number> {
   for (let round = 0; round < 100 && (await store.leases()).length > expected; round++) await store.put('wait', '')
   return (await store.leases()).length
@@ -185,5 +185,5 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
   },
 }
 
-/** Every case needs a store without keys and leases. */
+/** Returns the test cases for the convenience API. Each case needs a store without keys and leases. */
 export const dailyCallConformance = (): readonly DailyCallCase[] => Object.entries(cases).map(([name, run]) => ({ name, run }))

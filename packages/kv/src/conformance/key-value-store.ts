@@ -3,7 +3,7 @@ import type { Selection, WatchEvent, WatchOptions } from '../api/store-types.js'
 import { MAX_KEY_BYTES } from '../model/limits.js'
 import { all, equal, refuses, shown, textOf } from './store-assertions.js'
 
-/** One requirement on every KeyValueStore, checked on an empty one. A case fails by rejecting. */
+/** A conformance test for a KeyValueStore. `run` needs an empty store, and rejects on failure. */
 export interface StoreConformanceCase {
   readonly name: string
   run(store: KeyValueStore): Promise<void>
@@ -380,5 +380,5 @@ async function takeFrom(store: KeyValueStore, selection: Selection, options: Wat
   return taken
 }
 
-/** Every case needs a new, empty store. */
+/** Returns the test cases for the KeyValueStore contract. Each case needs a new, empty store. */
 export const storeConformance = (): readonly StoreConformanceCase[] => cases.map(([name, run]) => ({ name, run }))

@@ -33,7 +33,7 @@ interface NaiveLease {
   readonly id: bigint
   readonly ttlMs: number
   readonly deadlineMs: number
-  /** Downtime brings the deadline forward. */
+  /** If true, time that the cluster spent stopped is subtracted from the deadline. */
   readonly countsDowntime?: boolean
 }
 
@@ -47,8 +47,8 @@ const lexical = (a: readonly number[], b: readonly number[]): number => {
 const text = (bytes: readonly number[]): string => String.fromCharCode(...bytes)
 
 /**
- * The reference model: the same rules written as plainly as possible. Every revision is a whole copy, and nothing is shared, indexed or
- * swept. It chooses session and lease ids as cluster version 1 does, and has no increments.
+ * A reference model of the state machine for tests, written as plainly as possible: it stores a full copy of the keys for every revision.
+ * It chooses session and lease ids as cluster version 1 does, and does not support increments.
  */
 export class NaiveStore {
   records: Records = {}
@@ -158,7 +158,7 @@ export class NaiveStore {
     return this.leases.find((lease) => lease.id === id && this.timeMs <= lease.deadlineMs)
   }
 
-  /** An old version counts as expired unless its key lives on. */
+  /** Whether the record's TTL has run out. An old version of a key is not expired while the key still exists and has not expired itself. */
   #hasExpired({ key, lease, createRevision }: NaiveRecord): boolean {
     const isOver = (id: bigint): boolean => this.epoch !== null && isKeyLease(id) && this.living(id) === undefined
     const current = this.records[key.join()]
@@ -272,7 +272,7 @@ export class NaiveStore {
     this.leases = [...this.leases.filter((lease) => lease.id !== id), { id, ttlMs, deadlineMs: this.timeMs + ttlMs, countsDowntime }]
   }
 
-  /** A lease that was live when the cluster restarted gets a grace period. */
+  /** Deletes an overdue lease, or extends it by a grace period if it was still live when the cluster restarted. */
   #expire(lease: NaiveLease): void {
     const deadlineMs = this.restartedAtMs + Math.min(lease.ttlMs, LEASE_GRACE_MS)
     if (isKeyLease(lease.id) || lease.deadlineMs < this.restartedAtMs || this.timeMs > deadlineMs) this.#endLease(lease)

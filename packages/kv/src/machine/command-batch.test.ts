@@ -11,7 +11,7 @@ const putAt = (index: number): AppliedCommand => ({
   command: encodeCommand({ type: 'put', stamp: null, key: Uint8Array.of(index), value: Uint8Array.of(index) }),
 })
 
-it("stops after the command that uses up the time, and stores that command's index", () => {
+it("apply stops after the command that exhausts the time slice, and stores that command's index", () => {
   const backend = new MemoryBackend({ persistent: true })
   let asked = 0
   expect(new KvStateMachine({ backend }).apply([2, 4, 6, 8].map(putAt), () => ++asked === 2)).toHaveLength(2)
@@ -19,7 +19,7 @@ it("stops after the command that uses up the time, and stores that command's ind
   expect(new KvStateMachine({ backend }).query({ type: 'stats' })).toMatchObject({ appliedIndex: 4, keys: 2 })
 })
 
-it('applies at least one command, and does not decode those that it leaves', () => {
+it('apply runs at least one command when the time is up, and does not decode the remaining ones', () => {
   const ofNewerFormat = { ...putAt(2), command: Uint8Array.of(255, 4) }
   const machine = new KvStateMachine()
   expect(machine.apply([putAt(1), ofNewerFormat], () => true)).toHaveLength(1)

@@ -16,13 +16,13 @@ export class CommandBatch {
   readonly results: CommandResult[] = []
   /** The log index of the last entry, whether or not it gets applied. */
   readonly lastIndex: number
-  /** Null when the batch is finished. */
+  /** The next command to apply, or null when the batch is finished. */
   next: DecodedEntry | null
   readonly #entries: readonly AppliedCommand[]
   readonly #isTimeUp: (() => boolean) | undefined
   readonly #maxVersion: number | undefined
 
-  /** Throws like `answer`. */
+  /** Throws NEWER_VERSION (fatal) if the first command has a newer format. */
   constructor(entries: readonly AppliedCommand[], isTimeUp?: () => boolean, maxVersion?: number) {
     this.#maxVersion = maxVersion
     this.#entries = entries

@@ -63,7 +63,7 @@ export class CommandExecutor {
     return result
   }
 
-  /** Checks against the state at this log index, because the member that accepted the command may have had an older one. */
+  /** Checks cluster version and permissions at apply time, because the member that accepted the command may have had an older state. */
   #guarded(writes: StoreWrites, command: Command): RefusalCode | null {
     if (requiredVersion(command) > writes.cluster.version) return 'FEATURE_UNAVAILABLE'
     if (hasRule(writes.cluster.version, 'leaseAuthorization')) return this.#guard.refusalOf(command, writes.tables, this.#sessions)
@@ -79,13 +79,13 @@ export class CommandExecutor {
     return result
   }
 
-  /** Bounds the memory of clients that never acknowledge results: past the limit, a transaction's result is kept without its responses. */
+  /** Returns the result to store for retries. Above the memory limit for unacknowledged results, a transaction's responses are dropped. */
   #kept(result: CommandResult): CommandResult {
     const isFull = this.#sessions.responseBytes > MAX_KEPT_RESPONSE_BYTES && hasRule(this.#clusterVersion(), 'boundedSessionResponses')
     return isFull && result.type === 'txn' ? { ...result, responses: null } : keptResult(result)
   }
 
-  /** Returns the recorded result of a retry or the session's refusal, or null if the write should run. */
+  /** Returns the stored result if the write is a retry, a refusal if its session rejects it, or null if the write should run. */
   #answered(stamp: WriteStamp | null): CommandResult | null {
     const check = stamp === null ? 'execute' : this.#sessions.check(stamp)
     if (check === 'execute') return null

@@ -33,7 +33,7 @@ export class DrivenMachine extends KvStateMachine {
     return { index: asIndex(this.appliedIndex + 1), term: asTerm(this.term), timeMs: this.nowMs, command: bytes }
   }
 
-  /** Returns the last result. */
+  /** Applies the commands one by one, and returns the last result. */
   run(...commands: readonly (Command | Uint8Array)[]): CommandResult {
     const result = commands.flatMap((command) => this.applyAtOnce([this.entry(command)])).at(-1)
     invariant(result !== undefined, 'there is a command')

@@ -4,7 +4,7 @@ import { HashMarks } from './hash-marks.js'
 
 const hashAt = (index: number): string => `hash of ${index}`
 
-/** Returns the marks after applying commands at these indexes, which follow `start`. */
+/** Returns the hash checkpoints of a member that starts at log index `start` and applies commands at `indexes`. */
 function marksOf(indexes: readonly number[], start = 0): HashMarks {
   const marks = new HashMarks()
   let previous = start
@@ -18,7 +18,7 @@ function marksOf(indexes: readonly number[], start = 0): HashMarks {
 const every = (last: number, step: number): number[] => Array.from({ length: Math.floor(last / step) }, (_, at) => (at + 1) * step)
 
 describe('HashMarks', () => {
-  it('places marks at indexes that do not depend on where a member started', () => {
+  it('records hash checkpoints at the same indexes, regardless of where a member started', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 300 }), fc.nat(299), (steps, from) => {
         const indexes: number[] = []
@@ -26,7 +26,7 @@ describe('HashMarks', () => {
         const begin = Math.min(from, indexes.length - 1)
         const restored = marksOf(indexes.slice(begin + 1), indexes[begin])
         const whole = new Map(marksOf(indexes).all.map(({ index, hash }) => [index, hash]))
-        // A member that started later may keep old marks longer, but each of them follows a multiple of the spacing.
+        // A member that started later may keep old checkpoints longer, but each is at the first command at or past a multiple of 64.
         for (const { index } of restored.all) {
           const at = indexes.indexOf(index)
           expect(Math.floor(index / 64)).toBeGreaterThan(Math.floor((indexes[at - 1] ?? 0) / 64))
@@ -37,7 +37,7 @@ describe('HashMarks', () => {
     )
   })
 
-  it('leaves two members a common mark, even if one is a million entries behind', () => {
+  it('gives two members a common hash checkpoint, even if one is a million entries behind', () => {
     const all = every(2_000_000, 1)
     const ahead = new Set(marksOf(all).all.map(({ index }) => index))
     for (const behind of [10, 600, 8_000, 100_000, 1_000_000]) {
@@ -47,7 +47,7 @@ describe('HashMarks', () => {
     expect(ahead.size).toBeLessThanOrEqual(40)
   })
 
-  it('drops all marks on clear', () => {
+  it('drops all hash checkpoints on clear', () => {
     const marks = marksOf(every(1000, 1))
     marks.clear()
     expect(marks.all).toEqual([])

@@ -6,22 +6,22 @@ export interface HashMark {
   readonly hash: string
 }
 
-/** The number of log entries between marks of the finest level. */
+/** The number of log entries between two hash checkpoints at the finest level. */
 const FINEST_SPACING = 64
 /** The ratio between the spacings of consecutive levels. */
 const FACTOR = 16
 const LEVELS = 5
-/** The number of marks kept per level. */
+/** The number of hash checkpoints kept per level. */
 const KEPT = 8
 
 /**
- * Records the state hash after the first command at or past each multiple of a spacing, so all members choose the same indexes. With
- * several ever coarser levels, a few dozen marks give two members a common index even if one lags far behind.
+ * Records the state hash after the first command at or past each multiple of a spacing, so that all members choose the same indexes. Each
+ * level uses a wider spacing, so with a few dozen checkpoints two members share an index even if one lags far behind.
  */
 export class HashMarks {
   readonly #levels: HashMark[][] = Array.from({ length: LEVELS }, () => [])
 
-  /** Call after applying the command at `index`; `previous` is the index of the one before. `hash` is called only if a mark is due. */
+  /** Call after applying the command at `index`. `previous` is the preceding command's index. `hash` runs only if a checkpoint is due. */
   applied(previous: number, index: number, hash: () => string): void {
     if (Math.floor(index / FINEST_SPACING) === Math.floor(previous / FINEST_SPACING)) return
     const mark = { index, hash: hash() }
@@ -34,7 +34,6 @@ export class HashMarks {
     }
   }
 
-  /** Call when the state has been replaced. */
   clear(): void {
     for (const level of this.#levels) level.length = 0
   }

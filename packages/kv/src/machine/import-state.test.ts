@@ -18,17 +18,17 @@ async function imported(changes: ImportedChange[], compactedRevision = 0): Promi
   return [machine.revision, machine.history.compactedRevision, machine.keys]
 }
 
-it('keeps the revision of a store that is empty, or compacted past its last change', async () => {
+it("an import keeps the source's revision if the source is empty or was compacted past its last change", async () => {
   expect(await imported([])).toEqual([1, 0, 0])
   expect(await imported([put(2)], 1_000_204)).toEqual([1_000_204, 1_000_204, 1])
 })
 
-it('takes the last of several changes to a key in one revision', async () => {
+it('an import keeps only the last of several changes to a key in one revision', async () => {
   expect(await imported([put(2), deletion(2)])).toEqual([2, 0, 0])
   expect(await imported([put(2), deletion(3), put(3, 1, 3)])).toEqual([3, 3, 1])
 })
 
-it('compacts past an old value that is too large, and refuses a live one', async () => {
+it('an import compacts away an oversized old value, but fails on an oversized current value', async () => {
   const large = put(3, LARGE_REQUEST_BYTES + 1)
   expect(await imported([put(2), large, put(4), put(5)])).toEqual([5, 4, 1])
   await expect(imported([put(2), large])).rejects.toThrow('cannot import the key "k"')

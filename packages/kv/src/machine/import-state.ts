@@ -27,13 +27,13 @@ export interface ImportedState {
   /** In revision order: at least the version of each key at `compactedRevision`, and all later changes. */
   readonly changes: Iterable<ImportedChange>
   readonly compactedRevision: number
-  /** Each starts with its full TTL. */
+  /** Each imported lease starts with its full TTL. */
   readonly leases: Iterable<{ readonly id: bigint; readonly ttlMs: number }>
   readonly auth: AuthState
 }
 
 /**
- * Yields the state stream of `state`, at log index 1 and cluster version 2. `scratch` is an empty backend that is used up.
+ * Yields a snapshot stream that holds `state`, at log index 1 and cluster version 2. `scratch` must be an empty, disposable backend.
  *
  * @throws TOO_LARGE (refused) if a live key, or the users and roles, exceed the limits of this store.
  */
@@ -69,9 +69,9 @@ function* byRevision(changes: Iterable<ImportedChange>): Generator<Iterable<Impo
   yield group.values()
 }
 
-/** Where an old version cannot be represented, the history is compacted past it rather than served wrongly. */
+/** Writes the imported changes to the tables. If an old version cannot be represented, the history is compacted past that version. */
 class KeyImport {
-  /** Lets members that were restored from different data show up as diverged. */
+  /** A hash of the imported data, so that members restored from different data are detected as diverged. */
   readonly hash = new StateHash()
   readonly #counters = newCounters()
   readonly #history: HistoryEnd

@@ -36,8 +36,8 @@ function restart(machine: DrivenMachine, elapsedMs: number, ...beforeClock: Comm
   machine.run(epoch(++machine.term, { ...V3, restarted: true }), ...beforeClock, clock(machine.term, elapsedMs))
 }
 
-describe('downtime', () => {
-  it('counts for expiring keys, while a lock gets its grace period', () => {
+describe('cluster downtime', () => {
+  it('subtracts downtime from the TTL of expiring keys, but gives a lock a grace period', () => {
     const machine = started(expiring('code', 5000), increment('rate'), acquire('lock/', 7n))
     machine.nowMs = 1000
     restart(machine, 3000)
@@ -49,7 +49,7 @@ describe('downtime', () => {
     expect(['code', 'rate', 'lock/7'].map((key) => machine.text(key))).toEqual([null, null, '1'])
   })
 
-  it('does not count against a key that was written after it, but before the clock command', () => {
+  it('does not subtract downtime from a key written between the restart and the clock command', () => {
     const machine = started(...Array.from({ length: 500 }, (_, at) => expiring(`old${at}`, 5000)))
     restart(machine, 60_000, expiring('new', 5000))
     expect([machine.keys, remainingMs(machine, 'new')]).toEqual([1, 5000])
@@ -57,7 +57,7 @@ describe('downtime', () => {
     expect(remainingMs(machine, 'new')).toBe(3000)
   })
 
-  it('counts for the keys of cluster version 2 from the upgrade on', () => {
+  it('subtracts downtime from keys written at cluster version 2, but only downtime after the upgrade', () => {
     const lease = keyLeaseId(5)
     const machine = machineAfter(epoch(1), { type: 'leaseGrant', stamp: null, lease, ttlMs: 5000 }, put('k', 'v', lease))
     machine.nowMs = 1000
@@ -66,13 +66,13 @@ describe('downtime', () => {
     expect(remainingMs(machine, 'k')).toBe(1000)
   })
 
-  it('ignores a clock command of another term, and refuses one from a client', () => {
+  it('ignores a clock command from another term, and refuses a clock command from a client', () => {
     const machine = started(expiring('k', 5000))
     restart(machine, 1000, clock(1, 60_000))
     expect([remainingMs(machine, 'k'), machine.admit(clock(2, 0))?.code]).toEqual([4000, 'INVALID'])
   })
 
-  it('survives a salvage and an export to etcd', async () => {
+  it('keeps downtime-adjusted TTLs through a salvage and an export to etcd', async () => {
     const persistent = () => Object.assign(new MemoryBackend(), { persistent: true })
     const backend = persistent()
     const machine = new DrivenMachine({ backend })
@@ -87,7 +87,7 @@ describe('downtime', () => {
     expect((await salvage.rebuild(persistent())).advanceAtMs).toBe(3001)
   })
 
-  it('survives a state transfer, and includes the age of a backup', async () => {
+  it('keeps downtime-adjusted TTLs through a state transfer, and counts the age of a restored backup as downtime', async () => {
     const machine = started(expiring('k', 5000))
     restart(machine, 1000)
     expect(remainingMs(await machine.copy(), 'k')).toBe(4000)
@@ -99,14 +99,14 @@ describe('downtime', () => {
 })
 
 describe('key leases', () => {
-  it('do not pile up when a key is rewritten', () => {
+  it('rewriting a key with a TTL leaves no unused leases', () => {
     const machine = started(expiring('k', 9000), expiring('k', 5000))
     machine.nowMs = 4000
     machine.run(txn(touch('k', 5000)))
     expect([leases(machine), remainingMs(machine, 'k')]).toEqual([[leaseOf(machine, 'k')], 5000])
   })
 
-  it('keep their deadline for another key that is attached to them', () => {
+  it("changing one key's TTL does not move the deadline of another key on the same lease", () => {
     const machine = started(expiring('a', 5000))
     const lease = leaseOf(machine, 'a')
     machine.run(txn(touch('a', 9000), { type: 'put', key: bytes('b'), value: bytes(''), lease, previous: false }), put('c', '', lease))
@@ -115,7 +115,7 @@ describe('key leases', () => {
     expect(['a', 'b', 'c'].map((key) => remainingMs(machine, key))).toEqual([5000, 1000, 5000])
   })
 
-  it('end before a write to their key, however many others are overdue', () => {
+  it('an overdue key expires before a write to it, however many other keys are overdue', () => {
     const others = Array.from({ length: 100 }, (_, at) => expiring(`k${at}`, 1000))
     const machine = started(...others, expiring('session', 5000), increment('rate'), acquire('lock/', 7n))
     machine.nowMs = 6000
@@ -128,18 +128,18 @@ describe('key leases', () => {
 describe('commands of cluster version 3', () => {
   const commands = [expiring('k', 5000), txn(touch('k', 5000)), acquire('lock/', 7n), clock(1, 0)]
 
-  it.each(commands)('$type has format 11 only, and is refused at version 2', (command) => {
+  it.each(commands)('a $type command of cluster version 3 decodes only in format 11, and is refused at cluster version 2', (command) => {
     const encoded = encodeCommand(command)
     expect([encoded[0], decodeCommand(encoded)]).toEqual([11, command])
     for (const format of [9, 10]) expect(() => decodeCommand(Uint8Array.of(format, ...encoded.subarray(1)))).toThrow(/not supported/)
     expect(machineAfter(epoch(1)).run(command)).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })
   })
 
-  it('does not accept a transaction without a TTL in format 11', () => {
+  it('rejects a transaction that is encoded in format 11 but has no TTL', () => {
     expect(() => decodeCommand(Uint8Array.of(11, ...encodeCommand(put('k')).subarray(1)))).toThrow(/not supported/)
   })
 
-  it.each([expiring('k/7', 5000), acquire('k/', 7n)])('$type runs once when it is retried', (command) => {
+  it.each([expiring('k/7', 5000), acquire('k/', 7n)])('a retried $type command takes effect only once', (command) => {
     const machine = started()
     const opened = machine.run({ type: 'openSession', ttlMs: 60_000, clientNonce: new Uint8Array(16) })
     const stamped = { ...command, stamp: { session: 'session' in opened ? opened.session : 0, sequence: 1, firstUnanswered: 1 } }
@@ -148,7 +148,7 @@ describe('commands of cluster version 3', () => {
     expect([machine.run(stamped), remainingMs(machine, 'k/7')]).toEqual([first, 4000])
   })
 
-  it('acquire queues behind a holder that used separate commands, and respects the quota', () => {
+  it('acquire queues behind a holder that took the lock with leaseGrant and put, and respects the quota', () => {
     const machine = started({ type: 'leaseGrant', stamp: null, lease: 5n, ttlMs: 5000 }, put('a/5', '', 5n))
     expect(machine.run(acquire('a/', 6n))).toMatchObject({ succeeded: false, revision: 3 })
     expect(machine.run(acquire('b/', 7n))).toMatchObject({ succeeded: true, revision: 4 })
@@ -156,7 +156,7 @@ describe('commands of cluster version 3', () => {
     expect(machine.run({ type: 'space', full: true }, acquire('c/', 8n))).toMatchObject({ code: 'NO_SPACE' })
   })
 
-  it('requires write permission, and for a lock also read permission on its queue', () => {
+  it("a write with a TTL needs write permission, and acquire also needs read permission on the lock's queue", () => {
     const grant = (access: 'read' | 'write', from: string, to: string): AuthChange => ({
       type: 'grant',
       role: 'app',

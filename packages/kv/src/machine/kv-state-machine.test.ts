@@ -61,7 +61,7 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
   return whole
 }
 
-/** `toEqual` takes seconds to compare a megabyte. */
+/** Compares two streams directly, because `toEqual` takes seconds for a megabyte. */
 const sameBytes = (a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean => bytesEqual(joined(a), joined(b))
 
 const codeOf = async (action: () => unknown): Promise<string> => {
@@ -118,7 +118,7 @@ describe('exactly once', () => {
 })
 
 describe('limits and bad commands', () => {
-  it('refuses a malformed command, and stops at one of a newer format', async () => {
+  it('refuses a malformed command, and throws NEWER_VERSION for a command in a newer format', async () => {
     const machine = new KvStateMachine()
     const [format = 0] = encodeCommand(put('k', 'v'))
     expect(machine.applyAtOnce([entry(1, Uint8Array.of(format, 4, 0, 99))])).toEqual([{ type: 'refused', code: 'INVALID' }])
@@ -199,7 +199,7 @@ describe('snapshot', () => {
     return machine
   }
 
-  it('captures the state at the call, although writes continue while it is read', async () => {
+  it('a snapshot captures the state at the time of the call, although writes continue while it is read', async () => {
     const machine = filled(3000)
     const before = await collect(machine.snapshot())
     const stream = machine.snapshot()[Symbol.asyncIterator]()
@@ -216,7 +216,7 @@ describe('snapshot', () => {
     expect(sameBytes(later, before)).toBe(true)
   })
 
-  it('is written in chunks of at most 64 KiB, and restored from chunks of any size', async () => {
+  it('a snapshot is written in chunks of at most 64 KiB, and can be restored from chunks of any size', async () => {
     const machine = filled(500)
     machine.applyAtOnce([
       entry(1000, append('big', new Uint8Array(1_000_000).fill(7))),
@@ -233,7 +233,7 @@ describe('snapshot', () => {
     }
   })
 
-  it('has the same bytes on a restored copy as on a machine that applied the log', async () => {
+  it('a restored machine produces the same snapshot bytes as a machine that applied the log', async () => {
     const upwards = new KvStateMachine()
     const withDetours = new KvStateMachine()
     for (let at = 0; at < 400; at++) upwards.applyAtOnce([entry(at + 1, put(`k${at}`, 'v'))])
@@ -250,7 +250,7 @@ describe('snapshot', () => {
     expect(machine.applyAtOnce([entry(1, put('k', 'v'))])[0]).toMatchObject({ metadata: { modRevision: 2 } })
   })
 
-  it('reports truncation as CORRUPT and keeps the old state; a flipped bit gives a clear error or a valid state', async () => {
+  it('restore rejects a truncated snapshot and keeps the old state; a flipped bit gives a clear error or a valid state', async () => {
     const machine = filled(20)
     machine.applyAtOnce([entry(100, open(1)), entry(101, put('a', 'b', 100))])
     const whole = joined(await collect(machine.snapshot()))
@@ -263,14 +263,14 @@ describe('snapshot', () => {
     for (let at = 0; at < whole.length; at++) {
       const damaged = Uint8Array.from(whole)
       damaged[at] = (damaged[at] ?? 0) ^ (1 << (at % 8))
-      // Byte 5 is the format. The storage that holds a stream verifies its checksum.
+      // Byte 5 is the format number. Other flips may go unnoticed here, because the storage layer is what verifies checksums.
       expect(at === 5 ? ['NEWER_VERSION'] : ['CORRUPT', 'no error']).toContain(
         await codeOf(() => new KvStateMachine().restore(chunksOf([damaged]))),
       )
     }
   })
 
-  it('yields to the event loop between slices if the machine has a clock', async () => {
+  it('a snapshot yields to the event loop between time slices if the machine has a clock', async () => {
     const clock = new ManualClock()
     let slow = 0
     const machine = new KvStateMachine({
@@ -290,7 +290,7 @@ describe('snapshot', () => {
     expect(turns).toBeGreaterThan(1)
   })
 
-  it('is requested after snapshotAfterBytes of commands', () => {
+  it('requests a snapshot after snapshotAfterBytes of commands', () => {
     const machine = new KvStateMachine({ snapshotAfterBytes: 100 })
     machine.applyAtOnce([entry(1, put('k', 'v'.repeat(50)))])
     expect(machine.wantsSnapshot()).toBe(false)
@@ -374,7 +374,7 @@ describe('against the naive store', () => {
     return { ...given, stamp: { ...given.stamp, session: real(given.stamp.session) } }
   }
 
-  it('gives the same results and states across restores, and earlier snapshots stay unchanged', async () => {
+  it('matches the reference model on random commands and restores, and leaves earlier snapshots unchanged', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 100, maxLength: 300, size: 'max' }), async (steps) => {
         const naive = new NaiveStore()
@@ -409,7 +409,7 @@ describe('against the naive store', () => {
           expect(restored.revision).toBe(expected.revision)
         }
       }),
-      // Shrinking such a long run would take minutes.
+      // Disable shrinking, which would take minutes for such a long run.
       { numRuns: 150, endOnFailure: true, interruptAfterTimeLimit: 600_000, markInterruptAsFailure: true },
     )
   }, 630_000)

@@ -60,7 +60,9 @@ export type { KvStateMachineOptions, LongCommands }
 const LONG_COMMAND_SLICE_MS = 4
 const LONG_COMMAND_KEYS = 1024
 
-/** The session counts and time from before a long command. Readers see these while it runs, because it changes the real ones early. */
+/**
+ * The session counts and cluster time from before a long command. Readers see these until it commits, as the live values change earlier.
+ */
 interface Held {
   readonly timeMs: number
   readonly sessions: number
@@ -78,11 +80,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** The highest cluster version that this member supports, and announces to its peers. */
   readonly maxClusterVersion: number
   readonly #options: KvStateMachineOptions
-  /** Users, roles and permissions. */
   readonly guard = new Guard()
-  /** Watches on the applied state of this member. */
   readonly watches: WatchHub
-  /** Null if the backend is not persistent. */
+  /** The interface through which the replica flushes and transfers the on-disk state. Null if the backend is not persistent. */
   readonly durable: DurableState | null
   readonly #journal = new EventJournal()
   #store: MvccStore
@@ -94,9 +94,9 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #appliedIndex = 0
   #bytesSinceSnapshot = 0
   readonly #longCommands: LongCommands
-  /** Set while a long command runs. */
+  /** The values that readers see while a long (multi-slice) command runs, or null if none is running. */
   #held: Held | null = null
-  /** The latest long command. */
+  /** The promise of the latest long command, which `snapshotAtRest` waits for. */
   #long: Promise<unknown> | null = null
   #timeSeenAtMs = 0
 
@@ -116,7 +116,6 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#snapshotAfterBytes = options.snapshotAfterBytes ?? Number.POSITIVE_INFINITY
   }
 
-  /** Log index of the newest applied command. */
   get appliedIndex(): number {
     return this.#appliedIndex
   }
@@ -137,7 +136,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#store.revision
   }
 
-  /** As applied on this member. After a restart it can lag until the log is replayed. */
+  /** The cluster version as applied on this member. After a restart it can lag until the log is replayed. */
   get clusterVersion(): number {
     return this.#store.counters.cluster.version
   }
@@ -147,12 +146,12 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return this.#store.counters.cluster.epochs.at(-1) ?? null
   }
 
-  /** Whether the downtime before this term has been counted against expiring keys. */
+  /** Whether the cluster's downtime before this term has been subtracted from the TTLs of expiring keys. */
   hasCountedDowntime(term: number): boolean {
     return this.epoch?.term === term && isKeyClockSet(this.#store.counters.cluster)
   }
 
-  /** A clock command is deleting expired keys, which readers still see. */
+  /** Whether a clock command is still deleting keys that expired during downtime. Readers see those keys until it commits. */
   get isCountingDowntime(): boolean {
     return this.#held?.isClock === true
   }
@@ -166,12 +165,12 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return hasKeyLeases(this.#backend)
   }
 
-  /** Tells whether what a client has seen is part of this cluster's history. */
+  /** Checks whether the epoch and revision that a client has seen are part of this cluster's history. */
   checkHistory(seen: HistoryPosition): HistoryVerdict {
     return checkHistory(this.#store.counters.cluster, this.revision, seen)
   }
 
-  /** `cutRevision`: how far the size limit has compacted in this process. */
+  /** The history's retention state. `cutRevision` is the revision up to which the size limit has forced compaction in this process. */
   get history(): { compactedRevision: number; cutRevision: number; maxBytes: number } {
     const { compactedRevision, cutRevision, cluster } = this.#store.counters
     return { compactedRevision, cutRevision, maxBytes: cluster.maxHistoryBytes }
@@ -267,14 +266,14 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
   }
 
-  /** A cheap first test. `#isLong` reads the committed tables, so a command that passes it must start a new backend batch. */
+  /** A cheap pre-check for `#isLong`. If it is true, the command must start a new backend batch, as `#isLong` reads committed tables. */
   #mayBeLong({ entry, command }: DecodedEntry): boolean {
     if (this.#clock === null) return false
     if (command?.type === 'txn' && mayBeHeavy(command.txn)) return true
     return this.#sessions.sweepsAt(entry.timeMs) || this.#store.mayEndWholeLease(command, entry.timeMs)
   }
 
-  /** Whether the command touches very many keys, or very many sessions or leased keys expire with it. */
+  /** Whether the command must run in time slices: it touches very many keys, or very many sessions or leased keys expire with it. */
   #isLong(next: DecodedEntry): boolean {
     if (!this.#mayBeLong(next)) return false
     const [{ command }, { timeMs }] = [next, next.entry]
@@ -319,7 +318,6 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     return next.value
   }
 
-  /** Requires that no long command is running or has failed. */
   #requireIdle(): void {
     invariant(this.#held === null, 'no long command is running or has failed')
   }
@@ -413,7 +411,6 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.guard.load(this.#backend)
   }
 
-  /** Adds the changes to users, sessions and metadata to the batch. */
   #save(batch: WriteBatch, clusterVersion = this.clusterVersion): void {
     this.guard.save(batch)
     this.#saveSessions(batch)
@@ -483,8 +480,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   /**
-   * Runs before leases expire, so that no revision of a new leader counts towards the previous epoch. A leader that is still replaying its
-   * log may propose its epoch late; until then its commands get an epoch whose id is derived from the log.
+   * Starts a new epoch on an epoch command or a new term. It runs before leases expire, so that no revision of a new leader belongs to the
+   * previous epoch. If the leader's epoch command comes late (it was replaying its log), an interim epoch gets an id derived from the log.
    */
   #enterEpoch(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
     if (command?.type === 'epoch') return writes.beginEpoch(command, entry.term, entry.timeMs)

@@ -1,4 +1,4 @@
-/** Work is also sliced by the bytes that it reads: a few hundred large values can cost as much as a million small ones. */
+/** Checks that time slices are also bounded by bytes read: a few hundred large values can cost as much as a million small ones. */
 import { asIndex, asTerm, type Clock } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import type { Backend, TableEntry } from '../backend/backend.js'
@@ -15,7 +15,7 @@ import { WatchStreams } from '../serving/watch-streams.js'
 const MIB = 1024 * 1024
 const KEYS = 100
 const LARGE = new Uint8Array(MIB / 2)
-/** The most that one event-loop iteration may read, out of 50 MiB or more. */
+/** The most bytes that one event-loop iteration may read. Each test stores 50 MiB or more. */
 const MAX_BYTES_PER_ITERATION = 10 * MIB
 const LEASE = 7n
 const NO_END = new Uint8Array(0)
@@ -99,7 +99,7 @@ class Member implements Clock {
     return bytes
   }
 
-  /** Watches like a client, and resolves at the end of the revision that brings the count to `events`. */
+  /** Watches like a client, and resolves once it has received at least `events` events and the rest of their revision. */
   watch(startRevision: number, events: number, noDelete = false): Promise<readonly string[]> {
     const seen: string[] = []
     return new Promise((resolve, reject) => {
@@ -153,7 +153,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     ['has a condition on their range', txn({ compares: [exists(ALL.key, ALL.rangeEnd)], success: [other] })],
     ['has a condition on each', txn({ compares: each((at) => exists(keyOf(at), NO_END)), success: [other] })],
     ['reads the newest', txn({ success: [{ type: 'range', request: newest }, other] })],
-  ])('when a transaction %s', async (_, command) => {
+  ])('bounds the bytes read per iteration for a transaction on large values that %s', async (_, command) => {
     const [member, reference] = [new Member(), new Member()]
     const result = await member.inShortTurns(() => member.apply(command))
     const entry = { index: asIndex(KEYS + 1), term: asTerm(1), timeMs: member.timeMs, command: encodeCommand(command) }
@@ -166,12 +166,12 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     ['their keys', { keysOnly: true }],
     ['the newest', newest],
     ['none of them', { minModRevision: 1000 }],
-  ])('when a range asks for %s', async (_, parts) => {
+  ])('bounds the bytes read per iteration for a range over large values that returns %s', async (_, parts) => {
     const member = new Member(3 * KEYS)
     expect((await member.inShortTurns(() => member.scan(parts)))?.count).toBe(3 * KEYS)
   })
 
-  it('when they follow small ones in a range or a snapshot', async () => {
+  it('bounds the bytes read per iteration when large values follow small ones in a range or a snapshot', async () => {
     const member = new Member()
     await member.inShortTurns(() => member.apply(txn({ success: each((at) => put(text.encode(`k-${at}`), NO_END)) })))
     expect((await member.inShortTurns(() => member.scan({ keysOnly: true })))?.entries).toHaveLength(2 * KEYS)
@@ -181,7 +181,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
   it.each<[string, Command]>([
     ['deleted', DELETE_ALL],
     ['replaced', txn({ success: each((at) => put(keyOf(at), NO_END)) })],
-  ])('when they are counted, watched and compacted after they were %s', async (_, command) => {
+  ])('bounds the bytes read per iteration when counting, watching and compacting large values that were %s', async (_, command) => {
     const member = new Member()
     const { machine } = member
     const before = machine.revision
@@ -193,12 +193,12 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(MIB)
   })
 
-  it('when a snapshot is made of them', async () => {
+  it('bounds the bytes read per iteration for a snapshot of large values', async () => {
     const member = new Member()
     expect(await member.inShortTurns(() => member.snapshotBytes())).toBeGreaterThan(KEYS * LARGE.length)
   })
 
-  it('when a lagging watcher pulls their deletions, one per revision', async () => {
+  it('bounds the bytes read per iteration when a lagging watcher reads deletions of large values', async () => {
     const member = new Member()
     const before = member.machine.revision
     for (let at = 0; at < KEYS; at++) await member.inShortTurns(() => member.apply({ type: 'delete', stamp: null, key: keyOf(at) }))
@@ -211,7 +211,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     }
   })
 
-  it('when a watch filters out deletions, and a revision ends with one', async () => {
+  it('bounds the bytes read per iteration when a watch filters out the deletions that end a revision', async () => {
     const member = new Member()
     const before = member.machine.revision
     const deletion: TxnOperation = { type: 'delete', key: keyOf(1), rangeEnd: ALL.rangeEnd, previous: false }
@@ -222,7 +222,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
   it.each<[string, Command]>([
     ['expires', { type: 'advance' }],
     ['is revoked', { type: 'leaseRevoke', stamp: null, lease: LEASE }],
-  ])('when their lease %s', async (_, command) => {
+  ])('bounds the bytes read per iteration when a lease with large values %s', async (_, command) => {
     const member = new Member(KEYS, LEASE)
     if (command.type === 'advance') member.timeMs += 1001
     await member.inShortTurns(() => member.apply(command))

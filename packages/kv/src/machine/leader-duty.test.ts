@@ -14,7 +14,7 @@ function member(peers: (number | null)[], options: Partial<LeaderDutyOptions> = 
   return { clock, machine, duty, replica, logger }
 }
 
-it('raises the version once every member announces it, and retries after a failure', async () => {
+it('raises the cluster version once every member announces support, and retries a failed proposal', async () => {
   const peers: (number | null)[] = [2, 1]
   const { clock, machine, duty, replica } = member(peers)
   duty.start(replica)
@@ -29,14 +29,14 @@ it('raises the version once every member announces it, and retries after a failu
   expect(clock.pending).toBe(0)
 })
 
-it('ignores absent members only in a new cluster', () => {
+it('raises the cluster version without waiting for disconnected members only in a new cluster', () => {
   expect(member([2, null]).duty.firstCommand({ index: 1 })).not.toBeNull()
   expect(member([2, null]).duty.firstCommand({ index: 9 })).toBeNull()
   expect(member([1, null]).duty.firstCommand({ index: 1 })).toBeNull()
   expect(member([2, 2], {}, 1).duty.firstCommand({ index: 1 })).toBeNull()
 })
 
-it('begins one epoch per leadership, and flags only the first as a restart', () => {
+it('begins one epoch each time it becomes leader, and flags only the first epoch as a restart', () => {
   const { duty, replica } = member([])
   const begin = () => decodeCommand(duty.firstCommand({ index: 5 }) ?? new Uint8Array(0))
   expect([begin(), begin()]).toMatchObject([{ restarted: true }, { restarted: false }])
@@ -47,7 +47,7 @@ it('begins one epoch per leadership, and flags only the first as a restart', () 
 it.each([
   [false, 400_000],
   [true, 0],
-])('keeps 15 minutes and 100,000 revisions, unless a retention is set (%s)', (hasAutoCompaction, compacted) => {
+])('keeps 15 minutes and 100,000 revisions of history, unless auto-compaction is set (set: %s)', (hasAutoCompaction, compacted) => {
   const { clock, machine, duty, replica } = member([], { hasAutoCompaction })
   duty.start(replica)
   machine.run({ type: 'bumpRevision', stamp: null, by: 0, atLeast: 500_000, markCompacted: false })
@@ -64,7 +64,7 @@ it('keeps 80 versions of a 1 MB value by default', () => {
   expect(machine.history).toMatchObject({ compactedRevision: 0, maxBytes: 2 ** 31 })
 })
 
-it("applies the leader's size limit on every member, and logs when it cuts the history short", async () => {
+it("applies the leader's history size limit on every member, and logs when the limit forces compaction", async () => {
   const { clock, machine, duty, replica, logger } = member([], { maxHistoryBytes: 100_000 })
   duty.start(replica)
   const follower = await machine.copy()

@@ -18,25 +18,23 @@ export interface LeaderDutyOptions {
    */
   readonly maxHistoryBytes?: number | undefined
   readonly quotaBytes?: number | undefined
-  /** The operator has set a retention, which replaces the default of 15 minutes and 100,000 revisions. */
+  /** True if the operator has configured a retention, which replaces the default of 15 minutes and 100,000 revisions. */
   readonly hasAutoCompaction?: boolean | undefined
   readonly logger?: Record<'info' | 'warn', (fields: Record<string, number>, message: string) => void> | undefined
 }
 
-/** Implemented by `Replica`. */
 export interface LeaderDutyReplica extends UpkeepReplica {
   readonly term: number
   readonly leaderId: number | null
 }
 
-/** The tick intervals while the cluster version can still rise, and after that. */
+/** The tick interval is shorter while the cluster version can still be raised. */
 const UPGRADE_TICK_MS = 100
 const TICK_MS = 500
 const TIMEOUT_MS = 2000
 const RETENTION_MS = 15 * 60_000
 const MINUTE_MS = 60_000
 
-/** 52 random bits. */
 export const drawEpochId = (random: Random): number => Math.floor(random.next() * 2 ** 26) * 2 ** 26 + Math.floor(random.next() * 2 ** 26)
 
 function historyLimit({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes = Number.POSITIVE_INFINITY }: LeaderDutyOptions): number {
@@ -46,7 +44,7 @@ function historyLimit({ maxHistoryBytes, hasAutoCompaction, machine, quotaBytes 
   return Math.max(MAX_HISTORY_BYTES, Math.min(DEFAULT_HISTORY_BYTES, Math.floor(quotaBytes / 4)))
 }
 
-/** Runs on every member, and proposes only while that member leads. */
+/** Proposes epochs, cluster version upgrades and history compactions. It runs on every member, but proposes only on the leader. */
 export class LeaderDuty {
   readonly #options: LeaderDutyOptions
   #timer: Timer | null = null
@@ -54,7 +52,7 @@ export class LeaderDuty {
   #led = { term: 0, version: 1 }
   #firstCommandVersion = 1
   #hasSeenLeader = false
-  /** The revision once a minute, oldest first. Followers sample too, so that retention continues after a leader change. */
+  /** The store's revision, sampled once a minute, oldest first. Followers sample too, so that retention continues after a leader change. */
   readonly #samples: { readonly atMs: number; readonly revision: number }[] = []
   #loggedVersion: number
   #loggedCut = { atMs: Number.NEGATIVE_INFINITY, revision: 0 }

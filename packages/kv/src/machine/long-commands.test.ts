@@ -154,7 +154,7 @@ function drain(watcher: Watcher): string[] {
 const watch = (machine: KvStateMachine, range = EVERYTHING): Watcher =>
   machine.watches.open({ ...range, startRevision: 0, previous: true, noPut: false, noDelete: false }, () => undefined)
 
-/** Like a replica, passes the commands that `apply` has left back to it. */
+/** Calls `apply` repeatedly, as a replica does, until the whole batch is applied. */
 async function applyAll(machine: KvStateMachine, batch: readonly AppliedCommand[], isTimeUp: () => boolean): Promise<CommandResult[]> {
   const results: CommandResult[] = []
   while (results.length < batch.length) results.push(...(await machine.apply(batch.slice(results.length), isTimeUp)))
@@ -211,7 +211,7 @@ describe('range commands that yield at random points', () => {
     return pauses
   }
 
-  it('give the same results, state and events as without yielding, and are atomic to readers', async () => {
+  it('sliced commands give the same results, state and events as unsliced ones, and are atomic to readers', async () => {
     let pauses = 0
     await fc.assert(
       fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, withCompaction) => {
@@ -250,7 +250,7 @@ describe('a delete of very many keys', () => {
     return { machine, clock, entry }
   }
 
-  it('spans many iterations, and delivers every event to watchers, even those opened meanwhile', async () => {
+  it('a large delete spans many iterations, and delivers every event even to watchers opened meanwhile', async () => {
     const { machine, clock, entry } = filled()
     const caughtUp = watch(machine)
     const applying = machine.apply([entry(remove), entry({ type: 'put', stamp: null, key: bytes('then'), value: bytes('v') })])
@@ -277,7 +277,7 @@ describe('a delete of very many keys', () => {
     }
   })
 
-  it('leaves watchers of other keys caught up', async () => {
+  it('a large delete does not make watchers of other keys fall behind', async () => {
     const backend = new MemoryBackend()
     const { machine, clock, entry } = filled(backend)
     const [before, behind, within] = ['a', 'l', 'k00001'].map((key) => watch(machine, { key: bytes(key), rangeEnd: bytes('') }))
@@ -292,7 +292,7 @@ describe('a delete of very many keys', () => {
     expect(machine.watches.caughtUp).toBe(3)
   })
 
-  it('rejects apply, snapshot and restore while it runs', async () => {
+  it('rejects apply, snapshot and restore while a large delete runs', async () => {
     const { machine, clock, entry } = filled()
     const applying = machine.apply([entry(remove)])
     expect(() => machine.apply([entry(remove)])).toThrow('no long command is running')
@@ -308,7 +308,7 @@ describe('a delete of very many keys', () => {
     expect(await collect(machine.snapshot())).not.toBe('')
   })
 
-  it('delays snapshotAtRest until it has finished', async () => {
+  it('snapshotAtRest waits until a large delete has finished', async () => {
     const { machine, clock, entry } = filled()
     const applying = machine.apply([entry(remove)])
     let [isOver, saved] = [false, '']
@@ -321,7 +321,7 @@ describe('a delete of very many keys', () => {
     expect(saved).toBe(await collect(machine.snapshotAtRest()))
   })
 
-  it('passes its error to a waiting snapshotAtRest', async () => {
+  it('a waiting snapshotAtRest rejects with the error of a failed large delete', async () => {
     const backend = new MemoryBackend()
     const { machine, clock, entry } = filled(backend)
     const reasons: unknown[] = []
@@ -340,7 +340,7 @@ describe('the expiry of very many sessions', () => {
   const SESSIONS = 40
   const ANSWERS = 100
 
-  it('spans many iterations before the triggering command, while readers see the previous state', async () => {
+  it('expiring many sessions spans many event-loop iterations, while readers see the previous state', async () => {
     const clock = new SteppedClock()
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ clock, longCommands: { isTurnOver: () => true }, backend })

@@ -3,20 +3,20 @@ import type { Backend } from '../backend/backend.js'
 import type { WatchLimits } from '../watch/hub.js'
 import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION } from '../model/cluster-version.js'
 
-/** How a command on very many keys is spread over event-loop iterations. This does not affect its effects or its result. */
+/** How a command on very many keys is spread over event-loop iterations. These options never change the command's outcome. */
 export interface LongCommands {
-  /** A command that touches more keys is long. Each 4 KiB of values read counts as one key. Default 1024, which takes a few ms. */
+  /** A command that touches more keys than this runs in time slices. Each 4 KiB of values read counts as a key. Default 1024 (a few ms). */
   readonly keys?: number
   /** The approximate number of keys between points where the command can yield. Default 256. */
   readonly stepKeys?: number
-  /** Decides at each such point whether to yield. Default: by the clock. For simulations, in which work takes no time. */
+  /** Decides at each yield point whether to yield. Default: by the clock. For simulations, in which work takes no time. */
   readonly isTurnOver?: () => boolean
 }
 
 export interface KvStateMachineOptions {
   /** Lets snapshots, restores, long commands and large reads yield to the event loop. */
   readonly clock?: Clock
-  /** The machine must be its only user. It resumes from the state of a persistent backend. Default: in memory. */
+  /** The storage for the tables, which nothing else may use. The machine resumes from a persistent backend's state. Default: in memory. */
   readonly backend?: Backend
   /**
    * The number of old revisions kept before automatic compaction; 0 keeps only current keys. It must be the same on all members, because it
@@ -32,13 +32,13 @@ export interface KvStateMachineOptions {
   readonly watch?: WatchLimits
   /**
    * The memory limit of a read that is not sorted by key; beyond it the read fails with TOO_LARGE. Each entry counts its key, 160 bytes,
-   * and its value if that is returned or sorted by. Without `limit` a read holds all entries. With it, it holds up to twice the limit, plus
-   * up to 4096 entries or 32 MiB. Default 512 MiB.
+   * and its value if that is returned or sorted by. A read without `limit` holds all entries. A read with `limit` holds up to 2 * `limit`
+   * entries, plus up to 4096 entries or 32 MiB. Default 512 MiB.
    */
   readonly maxSortBytes?: number
   /** The heap that sorted ranges and read-only transactions may hold together; more is refused with TOO_LARGE. Default: no limit. */
   readonly maxReadHeapBytes?: number
-  /** Needs `clock`. Without one, every command runs synchronously. */
+  /** How large commands are split into time slices. Without `clock`, every command runs synchronously instead. */
   readonly longCommands?: LongCommands
 }
 

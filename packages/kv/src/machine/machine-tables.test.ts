@@ -104,7 +104,7 @@ describe('a state machine on a persistent backend', () => {
     expect(again.apply(batch)).toEqual(source.apply(batch))
   })
 
-  it('accepts a snapshot reference up to its applied index, and rejects a later one', async () => {
+  it('accepts a snapshot that refers to the tables at or below their applied index, and rejects a later index', async () => {
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ backend })
     machine.applyAtOnce(new Clients(3).batch())

@@ -20,9 +20,9 @@ import { StateHash } from '../model/state-hash.js'
 import { MAX_CLUSTER_VERSION, newerVersion } from '../model/cluster-version.js'
 import { readCluster } from '../mvcc/cluster-state.js'
 
-/** The layout is the same in all formats. The number keeps an older release from opening a state that follows newer rules. */
+/** The format number for a cluster version. The layout never differs: the number only keeps older releases from opening a newer state. */
 const formatOf = (clusterVersion: number): number => 1 + clusterVersion
-/** Sorts after the other keys of `meta`, because a replacement is written in ascending order. */
+/** This key must sort after the other keys of `meta`, because a replacement writes it last and needs ascending order. */
 const MACHINE_KEY = 'machine'
 const PAGE_ENTRIES = 256
 const NUMBER_BYTES = 8
@@ -77,7 +77,7 @@ export function storedClusterVersion(tables: Pick<TableReader, 'get'>): number {
   return readCluster(tables).version
 }
 
-/** As `storedClusterVersion`, but unchecked, and cheap enough for every batch. */
+/** Like `storedClusterVersion`, but without validation, and cheap enough to call for every batch. */
 export const recordedClusterVersion = (tables: Pick<TableReader, 'get'>): number =>
   (tables.get('meta', MACHINE_KEY)?.[0] ?? formatOf(1)) - formatOf(0)
 
@@ -164,7 +164,6 @@ function putAnswer(to: Target, key: string, result: CommandResult): void {
   to.put('answers', key, writer.take())
 }
 
-/** Writes the machine record, without the sessions. */
 export function saveMachine(to: Target, { clusterVersion, appliedIndex, stateHash, sessions }: MachineState): void {
   const [high, low] = stateHash.words
   writer.reset()

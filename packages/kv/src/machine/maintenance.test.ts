@@ -66,7 +66,7 @@ describe('Upkeep', () => {
     expect(proposed).toBe(1)
   })
 
-  it('proposes once more if cluster time lagged behind its estimate', async () => {
+  it("proposes a second advance command if cluster time lagged behind the leader's estimate", async () => {
     grantAndPut(5000)
     behindMs = 3000
     await clock.advanceAsync(7900)
@@ -99,7 +99,7 @@ describe('Upkeep', () => {
     expect(machine.advanceAtMs).toBe(null)
   })
 
-  /** Returns the size of each round. A round takes `latencyMs`, plus `eachMs` per command. */
+  /** Expires the leases, and returns how many commands each batch of proposals had. A batch takes `latencyMs` plus `eachMs` per command. */
   async function expiryRounds(leases: number, latencyMs: (round: number) => number, eachMs: number): Promise<number[]> {
     upkeep.stop()
     const rounds = new Map<number, number>()
@@ -117,17 +117,17 @@ describe('Upkeep', () => {
     return [...rounds.values()]
   }
 
-  it.each([1, 200])('expires very many leases in growing rounds, when a round trip takes %i ms', async (latencyMs) => {
+  it.each([1, 200])('expires very many leases in growing batches of proposals, when a round trip takes %i ms', async (latencyMs) => {
     const rounds = await expiryRounds(127 * LEASES_ENDED_PER_COMMAND, () => latencyMs, 0.1)
     expect(rounds).toEqual([1, 2, 4, 8, 16, 32, 32, 32])
   })
 
-  it('keeps rounds of expensive commands small, even if the first round was slow', async () => {
+  it('keeps batches of expensive expiry commands small, even if the first batch was slow', async () => {
     const rounds = await expiryRounds(21 * LEASES_ENDED_PER_COMMAND, (round) => (round === 1 ? 500 : 1), 6)
     expect(rounds).toEqual([1, 2, 4, 2, 4, 2, 4, 2])
   })
 
-  it('starts with one command again after the backlog is done', async () => {
+  it('goes back to one expiry command at a time after a backlog is cleared', async () => {
     for (let lease = 100n; lease < 1100n; lease++) execute({ type: 'leaseGrant', stamp: null, lease, ttlMs: 1000 })
     grantAndPut(5000)
     await clock.advanceAsync(4000)
@@ -197,7 +197,7 @@ describe('Upkeep', () => {
     other.stop()
   })
 
-  it('raises and clears its own full alarm as a follower, and clears those of removed members as leader', async () => {
+  it('a follower raises and clears its own "full" alarm, and the leader clears the alarms of removed members', async () => {
     upkeep.stop()
     const members = [1, 2]
     const cluster = { id: 2, members: () => members, execute: async (command: Command) => execute(command) }
@@ -234,7 +234,7 @@ describe('Upkeep', () => {
     for (let at = 0; at < 10; at++) execute({ type: 'advance' })
     await clock.advanceAsync(1000)
     expect(machine.alarms).toEqual([])
-    // A removed member cannot clear its own alarm.
+    // The leader clears the alarm of a removed member, which cannot do so itself.
     execute({ type: 'alarm', raise: true, alarm: { kind: 'full', member: 3n } })
     role = 'leader'
     await clock.advanceAsync(2000)
@@ -271,7 +271,7 @@ describe('Upkeep', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('leaves no timer after it or its replica has stopped', async () => {
+  it('leaves no timer after stop(), or after the replica has stopped', async () => {
     upkeep.stop()
     expect(clock.pending).toBe(0)
     grantAndPut(1000)

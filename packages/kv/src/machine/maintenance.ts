@@ -8,54 +8,50 @@ export interface UpkeepMachine {
   readonly advanceAtMs: number | null
   /** Cluster time of the newest command that was applied. */
   readonly timeMs: number
-  /** The local time at which that command was applied. */
+  /** The local clock's time when the newest command was applied. */
   readonly timeSeenAtMs: number
   readonly usedBytes: number
   readonly noSpace: boolean
   readonly alarms: readonly RaisedAlarm[]
 }
 
-/** What a member needs to raise and clear quota alarms. */
 export interface UpkeepCluster {
-  /** This member's id. */
   readonly id: number
-  /** The ids of all members. */
   members(): readonly number[]
   /** Proposes the command through the current leader. */
   execute(command: AlarmCommand): Promise<unknown>
 }
 
-/** Implemented by `Replica`. */
 export interface UpkeepReplica {
   propose(command: Uint8Array, options: { readonly timeoutMs: number }): Promise<unknown>
   readonly role: string
 }
 
-/** The idle polling interval. Every lease lasts longer, so each is noticed before it is due. */
+/** The idle polling interval. It is shorter than the minimum lease TTL, so every lease is noticed before it is due. */
 const TICK_MS = 500
 /** The polling interval while an expiry is scheduled. */
 const BUSY_TICK_MS = 100
-/** Hysteresis: an exceeded quota counts as free again only below this share of it. */
+/** Hysteresis: once the quota is exceeded, usage must fall below this fraction of it before writes are accepted again. */
 const FREE_SHARE = 0.95
 const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
-/** The most commands per round. */
+/** The maximum number of `advance` commands that are proposed at once. */
 const MAX_COMMANDS = 32
-/** A round grows only if it took at most this much longer than the quickest, because client writes queue behind it. */
+/** A batch grows only if it took at most this much longer than the fastest batch, because client writes queue behind it. */
 const ROUND_GROWS_BY_MS = 10
 
-/** Commands that are proposed together. */
+/** A batch of `advance` commands that are proposed together. */
 interface Round {
   readonly commands: number
-  /** The shortest round of this backlog. It estimates the network and disk latency, which does not depend on the round's size. */
+  /** The duration of the fastest batch so far. It estimates the network and disk latency, which does not depend on the batch size. */
   readonly quickestMs: number
 }
 
 const FIRST_ROUND: Round = { commands: 1, quickestMs: Number.POSITIVE_INFINITY }
 
 /**
- * Each command does little work, so that none is slow. One at a time, they would take half a minute to expire the leases of a failed fleet,
- * and delay the expiry of locks as long. So the round size doubles while rounds stay short, and halves otherwise.
+ * Sizes the next batch: doubles it if the last one was fast, and otherwise halves it. Each command expires only a few leases, so without
+ * batching, a mass expiry could take half a minute and delay the expiry of locks just as long.
  */
 function roundAfter({ commands, quickestMs }: Round, tookMs: number): Round {
   const isShort = tookMs <= quickestMs + ROUND_GROWS_BY_MS
@@ -67,8 +63,8 @@ function roundAfter({ commands, quickestMs }: Round, tookMs: number): Round {
 
 /**
  * Background maintenance: expires leases and sessions, removes compacted versions and enforces the quota. Every command does some of this
- * work, and the leader proposes empty `advance` commands when clients do not write. Expiry is decided by the log alone, so an early
- * proposal, or one from a stale leader, finds nothing to do and never expires anything early.
+ * work, and the leader proposes empty `advance` commands when clients do not write. Only the log decides expiry, so a premature proposal,
+ * or one from a stale leader, never expires anything early.
  */
 export class Upkeep {
   readonly #clock: Clock
@@ -88,8 +84,8 @@ export class Upkeep {
   }
 
   /**
-   * `quotaBytes` limits the size of the state on this member. The same state can differ in size between members, so a follower raises its
-   * own alarm if it is given `cluster`.
+   * Starts the maintenance timer. `quotaBytes` limits the size of the state on this member. That size can differ between members, so a
+   * follower that is given `cluster` raises its own alarm when it exceeds the quota.
    */
   static begin(
     clock: Clock,
@@ -140,8 +136,8 @@ export class Upkeep {
   }
 
   /**
-   * Returns the next change to the `full` alarms. A follower manages its own. A leader uses `space` instead, and clears the alarms of
-   * removed members.
+   * Returns a command that raises or clears a `full` alarm, or null. A follower manages its own alarm. A leader sends `space` commands
+   * instead, and clears the alarms of removed members.
    */
   #alarmDue(leads: boolean): AlarmCommand | null {
     if (this.#cluster === null) return null
@@ -172,7 +168,7 @@ export class Upkeep {
     )
   }
 
-  /** If work remains, pauses for as long as the round took, which leaves half of the time to clients. */
+  /** Schedules the next poll. If work remains, it waits as long as the last batch took, which leaves half of the time to clients. */
   #continueAfter(round: Round, tookMs: number): void {
     if (this.#waitMs() === 0) this.#schedulePoll(Math.max(SHORTEST_WAIT_MS, tookMs), roundAfter(round, tookMs))
     else this.#schedulePoll(BUSY_TICK_MS)
@@ -182,7 +178,7 @@ export class Upkeep {
   #waitMs(): number {
     const { advanceAtMs, timeMs, timeSeenAtMs } = this.#machine
     if (advanceAtMs === null) return TICK_MS
-    // Assumes that cluster time has kept pace with the local clock. If it has stood still, the proposal is merely early.
+    // Assume that cluster time has kept pace with the local clock. If it has not, the proposal is merely early.
     const leftMs = advanceAtMs - timeMs - (this.#clock.now() - timeSeenAtMs)
     return leftMs <= 0 ? 0 : Math.min(BUSY_TICK_MS, Math.max(SHORTEST_WAIT_MS, leftMs))
   }

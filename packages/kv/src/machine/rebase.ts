@@ -1,4 +1,4 @@
-/** Prepares an existing state to be the start of a new cluster: `snapshot restore` and `recover`. */
+/** Turns an existing state into the start of a new cluster, for the `snapshot restore` and `recover` commands. */
 import { BalsaError, ByteWriter, type Random } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { MAX_CLUSTER_VERSION, requireSupported } from '../model/cluster-version.js'
@@ -47,9 +47,9 @@ function rebased(bytes: Uint8Array, options: RebaseOptions): readonly Uint8Array
   const revision = counters.revision + bumpRevision
   if (!Number.isInteger(bumpRevision) || bumpRevision < 0 || (bumpRevision > 0 && revision > MAX_BUMPED_REVISION))
     throw new BalsaError('INVALID', `cannot bump revision ${counters.revision} by ${bumpRevision}: the limit is ${MAX_BUMPED_REVISION}`)
-  // Members that were restored with different options must show up as diverged.
+  // Hash the options, so that members that were restored with different options are detected as diverged.
   for (const option of [bumpRevision, Number(markCompacted), version]) stateHash.number(option)
-  // The old history ends before the bump: a client that has seen a later revision has seen lost writes.
+  // Start the new epoch at the revision before the bump, so that clients that saw a later revision detect the lost writes.
   if (hasRule(version, 'epochs'))
     counters.cluster = withEpoch({ ...counters.cluster, version }, { id: stateHash.id, term: 0, revision: counters.revision })
   counters.revision = revision
@@ -60,11 +60,11 @@ function rebased(bytes: Uint8Array, options: RebaseOptions): readonly Uint8Array
   return [encodeHeaderBlock(header), rest]
 }
 
-/** The commands to append to a recovered log. Unless there are none, they raise the cluster version to 2. */
+/** Returns the commands that apply a requested revision bump to a recovered log. They raise the cluster version to at least 2. */
 export function recoveryCommands({ bumpRevision = 0, markCompacted = false }: RevisionBump, random: Random): readonly Uint8Array[] {
   if (bumpRevision === 0 && !markCompacted) return []
   return [
-    // The first leader sets the real history limit.
+    // `maxHistoryBytes` is a placeholder: the first leader sets the real limit.
     encodeCommand({ type: 'epoch', clusterVersion: 2, id: drawEpochId(random), maxHistoryBytes: Number.MAX_SAFE_INTEGER, restarted: true }),
     encodeCommand({ type: 'bumpRevision', stamp: null, by: bumpRevision, atLeast: 0, markCompacted, user: '' }),
   ]

@@ -2,13 +2,13 @@ import type { Clock } from '@balsa/raft'
 import type { Backend, BackendDisk } from '../backend/backend.js'
 
 const POLL_MS = 20
-/** Without a leader the sweep makes no progress, and under constant compaction it never ends. */
+/** Limits on waiting for compacted blocks to be removed: removal stalls without a leader, and never ends under constant compaction. */
 const MAX_STALL_MS = 2000
 const MAX_WAIT_MS = 60_000
 
 /**
- * The backend's disk as operators expect it: a compaction returns before its blocks are removed, so a defragmentation first waits for
- * that. `sweepPosition` returns null when no compacted blocks are left.
+ * Wraps the backend's disk operations so that `defragment` first waits for compacted history blocks to be removed, which happens gradually
+ * after a compaction. `sweepPosition` returns null when no compacted blocks are left.
  */
 export function reclaimingDisk(backend: Backend, clock: Clock | null, sweepPosition: () => string | null): BackendDisk {
   const reclaim = async (): Promise<void> => {

@@ -35,12 +35,12 @@ describe('SessionTable', () => {
     expect(table.results).toBe(1)
     expect(table.check(stamp(1, 4, 1))).toEqual({ refused: 'STALE_REQUEST' })
     expect(table.check(stamp(1, 5, 5))).toEqual({ answer: answer(5) })
-    // A huge jump, which no correct client makes, must not take proportional time.
+    // A huge jump of firstUnanswered, which no correct client makes, must not take time proportional to its size.
     expect(table.check(stamp(1, Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))).toBe('execute')
     expect(table.results).toBe(0)
   })
 
-  it('expires a session for good after its TTL of idle cluster time, and not before', () => {
+  it('expires a session permanently once it has been idle for its TTL in cluster time, and not before', () => {
     const table = opened()
     table.advance(1000 + TTL)
     expect(table.keepAlive(1)).toEqual({ type: 'sessionAlive' })
@@ -74,7 +74,7 @@ describe('SessionTable', () => {
     expect(table.keepAlive(1)).toEqual({ type: 'refused', code: 'SESSION_EXPIRED' })
   })
 
-  it('returns the same session for a nonce while it lives, and a new one afterwards', () => {
+  it('returns the same session for a repeated nonce until it expires or closes, and a new session afterwards', () => {
     const table = opened()
     expect(table.open(9, TTL, 'a')).toEqual({ type: 'sessionOpened', session: 1, ttlMs: TTL })
     expect(table.open(10, TTL, 'b')).toEqual({ type: 'sessionOpened', session: 10, ttlMs: TTL })
@@ -84,7 +84,7 @@ describe('SessionTable', () => {
     expect(table.open(12, TTL, 'a')).toEqual({ type: 'sessionOpened', session: 12, ttlMs: TTL })
   })
 
-  it('keeps equal nonces of different users apart, also after loading', () => {
+  it('gives different users with the same nonce different sessions, also after a reload', () => {
     const table = new SessionTable()
     const users = ['', 'alice', 'bob']
     for (const [at, user] of users.entries()) table.open(at + 1, TTL, 'a', user)
@@ -115,7 +115,7 @@ describe('SessionTable', () => {
     expect(table.keepAlive(3)).toEqual({ type: 'sessionAlive' })
   })
 
-  it('evicts from the user with the most sessions', () => {
+  it('evicts a session of the user who has the most sessions when the table is full', () => {
     const table = new SessionTable({ sessions: 4, sessionResults: 10, results: 10 })
     table.open(1, TTL, 'a', 'root')
     for (let id = 2; id <= 20; id++) table.open(id, TTL, `${id}`, 'ann')
@@ -141,7 +141,7 @@ describe('SessionTable', () => {
     expect(table.results).toBe(0)
   })
 
-  it('at the total result limit, evicts another session that holds many, or else refuses the write', () => {
+  it('at the total result limit, evicts another session that holds many results, or else refuses the write', () => {
     const table = opened({ sessions: 4, sessionResults: 10, results: 8 })
     const write = (session: number, ...sequences: readonly number[]) =>
       sequences.map((sequence) => {
@@ -171,7 +171,7 @@ describe('SessionTable', () => {
     expect(table.size).toBe(0)
   })
 
-  it('never modifies a frozen version', () => {
+  it('later changes do not affect the frozen version that cut() returned', () => {
     const table = opened()
     table.check(stamp(1, 1))
     table.record(stamp(1, 1), answer(1))

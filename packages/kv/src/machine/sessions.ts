@@ -11,7 +11,7 @@ import { StateHash } from '../model/state-hash.js'
  */
 
 export interface SessionState {
-  /** See {@link SessionTable.uniqueId}. At cluster version 1, the log index of the command that opened it. */
+  /** The id from {@link SessionTable.uniqueId}, or at cluster version 1 the log index of the command that opened the session. */
   readonly id: number
   /** The client's random bytes, as a ByteString. */
   readonly nonce: string
@@ -33,11 +33,10 @@ interface OwnedSession extends PlacedSession {
   readonly owner: object
 }
 
-/** The changes since the last `takeChanges`. */
 export interface SessionChanges {
   /** Null for a session that has ended. */
   readonly sessions: ReadonlyMap<number, PlacedSession | null>
-  /** In the order in which they happened. A null result means that it was dropped. */
+  /** The results that were recorded or dropped (null), in the order of those changes. */
   readonly answers: readonly { readonly id: number; readonly sequence: number; readonly result: CommandResult | null }[]
 }
 
@@ -66,7 +65,8 @@ export type WriteCheck = { readonly answer: CommandResult } | { readonly refused
 const isExpired = ({ lastActiveMs, ttlMs }: SessionState, timeMs: number): boolean => timeMs - lastActiveMs > ttlMs
 
 /**
- * Includes the user, because users can choose the same nonce. The session found would otherwise depend on whether a member had restarted.
+ * The lookup key for reopening a session. It includes the user because users can choose the same nonce; a lookup would otherwise
+ * depend on whether the member had restarted.
  */
 const nameOf = ({ nonce, user }: Pick<SessionState, 'nonce' | 'user'>): string => nonce + user
 
@@ -79,7 +79,7 @@ export class SessionTable {
   readonly #sessions = new Map<number, OwnedSession>()
   /** Session ids by {@link nameOf}. Built lazily, because a restore loads the sessions' users after the sessions. */
   #byName: Map<string, number> | null = null
-  /** Built when the table first fills, for the same reason. */
+  /** The number of sessions per user. Built when the table first fills, because a restore loads the users after the sessions. */
   #countByUser: Map<string, number> | null = null
   #newest: OwnedSession | null = null
   #results = 0
@@ -113,7 +113,6 @@ export class SessionTable {
     return this.#responseBytes
   }
 
-  /** Cluster time of the newest command. */
   get timeMs(): number {
     return this.#timeMs
   }
@@ -124,7 +123,6 @@ export class SessionTable {
     return first === undefined ? null : Math.max(this.#sweptMs + SWEEP_INTERVAL_MS, first.lastActiveMs + first.ttlMs + 1)
   }
 
-  /** Whether advancing to `timeMs` triggers a sweep. */
   sweepsAt(timeMs: number): boolean {
     return timeMs - this.#sweptMs >= SWEEP_INTERVAL_MS
   }
@@ -173,7 +171,7 @@ export class SessionTable {
     }
   }
 
-  /** Whether the user may use the session. True for an unknown session, which later fails with the same error as a foreign one. */
+  /** Whether the user may use the session. True for an unknown session, which later fails with the same error as another user's session. */
   isOf(id: number, user: string): boolean {
     const session = this.#sessions.get(id)
     return session === undefined || session.user === user
@@ -194,7 +192,7 @@ export class SessionTable {
 
   /** Returns the user's live session with this nonce, or opens one with this id. A full table evicts another session. */
   open(id: number, ttlMs: number, nonce: string, user = ''): CommandResult {
-    // If two sessions have the same name, the earlier one has expired. It comes first, so the later one wins.
+    // If two sessions have the same user and nonce, the older one has expired. It is iterated first, so the newer one overwrites it.
     this.#byName ??= new Map([...this.#sessions.values()].map((session) => [nameOf(session), session.id]))
     const known = this.#byName.get(nameOf({ nonce, user }))
     const existing = known === undefined ? null : this.#use(known)
@@ -215,7 +213,7 @@ export class SessionTable {
     return { type: 'sessionOpened', session: id, ttlMs: granted }
   }
 
-  /** Evicts the longest idle session of the user who has the most, so that one user cannot evict everyone else's. */
+  /** Evicts the longest idle session of the user with the most sessions, so that one user cannot evict all other users' sessions. */
   #evictOne(): void {
     if (this.#countByUser === null) {
       this.#countByUser = new Map()
@@ -258,8 +256,8 @@ export class SessionTable {
   }
 
   /**
-   * Evicts the longest idle other session that holds at least its share of all results. Only a later write acknowledges results, so clients
-   * that go idle after a burst, or never acknowledge, would otherwise block all writers.
+   * Evicts the longest idle other session that holds at least an average share of the result limit, if any. Only a later write acknowledges
+   * results, so clients that go idle after a burst, or never acknowledge, would otherwise block all writers.
    */
   #evictForResults(requester: OwnedSession): boolean {
     const share = this.#limits.results / this.#limits.sessions
@@ -365,7 +363,7 @@ export class SessionTable {
     this.#drop(session)
   }
 
-  /** The caller records the removal of the session's results. */
+  /** Removes a session from memory. The caller must record the removal of its results in `#changedAnswers`. */
   #drop(session: OwnedSession): void {
     this.#sessions.delete(session.id)
     this.#changedSessions.set(session.id, null)

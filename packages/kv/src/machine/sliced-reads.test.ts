@@ -42,11 +42,11 @@ describe('readInSlices', () => {
     expect(backend.snapshots).toBe(0)
   })
 
-  it('reads the state at the call while writes continue', async () => {
+  it('sees the state at the time of the call, although writes continue', async () => {
     const backend = filled()
     let nowMs = 0
     const clock = new ManualClock(0)
-    // Every reading of this clock ends a time slice.
+    // This clock advances 10 ms on every call, so each step ends a time slice.
     const pacing = new Pacing({
       now: () => (nowMs += 10),
       setTimer: (ms, run) => clock.setTimer(ms, run),

@@ -8,8 +8,8 @@ import { timedSteps } from '../scheduling/step-timer.js'
 import type { Steps } from '../scheduling/steps.js'
 
 /**
- * Runs a read of any size in time slices, on the state at the call. Most reads finish in the first step; only the others pay for a
- * snapshot. Rejects with ABORTED if the caller cancels, because even a tiny request can take minutes.
+ * Runs a read of any size in time slices, on the state at the time of the call. Only a read that outlasts its first step takes a snapshot.
+ * Rejects with ABORTED if the caller cancels, because even a tiny request can take minutes.
  */
 export async function readInSlices<Result>(
   backend: Backend,

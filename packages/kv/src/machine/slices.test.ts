@@ -41,7 +41,7 @@ it('concurrent large reads share one time slice per event-loop iteration', async
     void machine.scan({ type: 'scan', request, maxBytes: Number.POSITIVE_INFINITY }).then((answer) => done.push(answer.result?.count ?? 0))
   let turns = 0
   for (; done.length < 3; turns++) {
-    // One of the callbacks only marks the end of the iteration.
+    // Expect one callback for a read, and one that only marks the end of the event-loop iteration.
     expect(clock.turns.length).toBeLessThanOrEqual(2)
     clock.turns.shift()?.()
     // Let the woken read run before the next iteration.
@@ -71,7 +71,7 @@ it('a read stops when its caller cancels', async () => {
   for (const answer of answers) await expect(answer).rejects.toMatchObject({ code: 'ABORTED', family: 'refused' })
 })
 
-it('hundreds of simultaneous reads start gradually, and all see the state at the call', async () => {
+it('hundreds of simultaneous reads start gradually, and all see the state at the time of their call', async () => {
   const clock = new SlowClock()
   const machine = filled(clock)
   const request = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l'), limit: 1 }

@@ -57,7 +57,7 @@ const CHUNK_BYTES = 64 * 1024
 /** A block ends at this length. It is a little less than a chunk, so that typical records do not spill into a tiny second chunk. */
 const FULL_BLOCK_BYTES = 60 * 1024
 const MIN_BLOCK_CAPACITY = 1024 * 1024
-/** An entry, or a session with its results, is never split between blocks. */
+/** The size of the largest record that must fit in one block: a table entry, or a session with all its results. */
 const LARGEST_RECORD_BYTES = Math.max(MAX_TABLE_KEY_BYTES + MAX_TABLE_VALUE_BYTES, MAX_SESSION_RESULTS * MAX_KEPT_ANSWER_BYTES)
 const MAX_BLOCK_BYTES = CHUNK_BYTES + LARGEST_RECORD_BYTES + MIN_BLOCK_CAPACITY
 
@@ -65,7 +65,7 @@ const MAX_BLOCK_BYTES = CHUNK_BYTES + LARGEST_RECORD_BYTES + MIN_BLOCK_CAPACITY
 export interface StateCut {
   readonly appliedIndex: number
   readonly stateHash: StateHash
-  /** Closed when the stream has ended. */
+  /** `encodeSnapshot` closes this when the stream ends. */
   readonly tables: BackendSnapshot
   readonly sessions: SessionsCut
 }
@@ -134,7 +134,7 @@ class BlockWriter {
     return this.writer.length >= FULL_BLOCK_BYTES
   }
 
-  /** False when a block of this kind is open already. */
+  /** Starts a block of this kind and returns true, unless one is already open. */
   begin(kind: number): boolean {
     if (this.kind === kind) return false
     this.kind = kind
@@ -159,7 +159,7 @@ function writeSession(writer: ByteWriter, session: SessionState): void {
   writer.varint(session.lastActiveMs)
   writer.varint(session.firstUnanswered)
   writer.varint(session.results.size)
-  // Results may have been recorded out of order, and equal states must encode to equal bytes.
+  // Sort the results, which may have been recorded out of order, so that equal states encode to equal bytes.
   for (const [sequence, result] of [...session.results].sort(([a], [b]) => a - b)) {
     writer.varint(sequence)
     writeResult(writer, result)
@@ -183,9 +183,9 @@ function readSession(reader: ByteReader): SessionState {
 
 /**
  * Restores the state from chunks of any size, and atomically replaces the backend's tables at the end. An empty stream is the empty state.
- * `pause` is awaited between blocks. For a reference it returns null if the backend has that index already, and otherwise adopts the state
- * that the backend has received. Throws CORRUPT (fatal) for an incomplete or malformed stream, and NEWER_VERSION above `maxVersion`; the
- * backend is then unchanged.
+ * `pause` is awaited between blocks. If the stream is a reference block, it returns null when the backend already has that index, and
+ * otherwise adopts the state that the backend has received. Throws CORRUPT (fatal) for an incomplete or malformed stream, and
+ * NEWER_VERSION above `maxVersion`; the backend is then unchanged.
  */
 export async function decodeSnapshot(
   chunks: AsyncIterable<Uint8Array>,
@@ -213,7 +213,7 @@ export async function decodeSnapshot(
   }
 }
 
-/** A restore in progress. It starts a replacement at the first block, unless that is a reference. */
+/** A restore in progress. It starts replacing the backend's tables at the first block, unless that is a reference block. */
 class Restoring {
   readonly #backend: Backend
   readonly #pause: () => Promise<void> | null
@@ -309,7 +309,7 @@ class BlockReader {
     return block.subarray(LENGTH_BYTES)
   }
 
-  /** Returns the first `count` bytes as one array. If they span chunks, it joins all of those in one copy. */
+  /** Returns the first `count` bytes as one array. If they span several chunks, it joins those chunks with one copy. */
   #first(count: number): Uint8Array {
     const first = this.#chunks[0] as Uint8Array
     if (first.length >= count) return first.subarray(0, count)

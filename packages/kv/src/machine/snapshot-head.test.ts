@@ -5,7 +5,7 @@ import { KvStateMachine } from './kv-state-machine.js'
 import { readSnapshotHead } from './snapshot-head.js'
 
 describe('readSnapshotHead', () => {
-  it('reads the summary from the first chunk, and rejects other bytes', async () => {
+  it("reads the index, revision and sizes from a snapshot's first chunk, and rejects other bytes", async () => {
     const machine = new KvStateMachine()
     const bytes = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0))
     const command = encodeCommand({ type: 'put', stamp: null, key: bytes('key'), value: bytes('value') })

@@ -6,10 +6,9 @@ import { decodeCluster, encodeCluster, INITIAL_CLUSTER } from '../mvcc/cluster-s
 import { type Counters, decodeCounters, writeCounterBytes } from '../mvcc/counters.js'
 import { StateHash } from '../model/state-hash.js'
 
-/** The summary at the start of a snapshot. */
 export interface SnapshotHead {
   readonly appliedIndex: number
-  /** Cluster time. */
+  /** The cluster time of the last applied command. */
   readonly timeMs: number
   readonly revision: number
   readonly keys: number
@@ -46,7 +45,6 @@ export function encodeHeaderBlock({ appliedIndex, stateHash, timeMs, sweptMs, co
   return writer.take()
 }
 
-/** Reads the block's body, after its kind. */
 export function readHeader(reader: ByteReader): Header {
   const [format, max] = [reader.u8('format'), formatOf(MAX_CLUSTER_VERSION)]
   if (format > max) throw newerVersion('the snapshot', `its format is ${format}, and this release reads up to ${max}`)

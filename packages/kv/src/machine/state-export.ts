@@ -40,7 +40,7 @@ export class StateExport {
     this.auth = readAuth(tables)
   }
 
-  /** Sorts the readable versions whose events are compacted. Call it once before `changes`. `pause` is called for each entry. */
+  /** Sorts, by revision, the versions that are still readable but older than the compacted revision. Call it once, before `changes`. */
   async prepare(pause: () => Promise<void> | null): Promise<void> {
     const { compactedRevision } = this.counters
     const add = (key: ByteString, stored: Uint8Array | undefined): Promise<void> | null => {
@@ -56,7 +56,7 @@ export class StateExport {
     for (const { name, superseded } of this.#events(compactedRevision + 1)) await add(name, superseded)
   }
 
-  /** The older versions that were current at the compacted revision, then every change from that revision on. */
+  /** Yields the older versions that were still current at the compacted revision, then every change from that revision on. */
   *changes(): Generator<ExportedChange> {
     const { compactedRevision } = this.counters
     const reader = new VersionReader(this.#tables)
@@ -70,7 +70,7 @@ export class StateExport {
       yield { revision: event.revision, key: event.name, record: reader.writtenBy(event) }
   }
 
-  /** In the order of their ids as unsigned numbers. An import starts each TTL again, so a key lease has its remaining time as its TTL. */
+  /** Yields the leases by unsigned id. An import restarts each TTL, so the lease of an expiring key gets its remaining time as its TTL. */
   *leases(): Generator<Lease> {
     const timeMs = storedTimeMs(this.#tables) ?? 0
     for (const { key, value } of allOf(this.#tables, 'leases', PAGE_ENTRIES)) {

@@ -36,7 +36,7 @@ const SCAN_STEP_KEYS = 512
 /** A read that holds less memory is never refused because of other reads. */
 const SMALL_READ_BYTES = 8 * 1024 * 1024
 
-/** Reports the heap that a read holds now. False means that it must give up. */
+/** Called with the heap bytes that a read now holds. Returns false if the read must fail, because all reads together hold too much. */
 type Hold = (heapBytes: number) => boolean
 
 /** Queries on the applied state. Each takes `timeMs`, the cluster time of the last command, and hides the keys expired by then. */
@@ -68,7 +68,7 @@ export class StoreReads {
     }
   }
 
-  /** The time as of which a read of these ranges hides expired keys. */
+  /** Returns the cluster time at which a read evaluates key expiry: `timeMs`, or the read's start if one of its keys may expire by then. */
   #timeFor(ranges: () => readonly KeyRange[], timeMs: number, time: ReadTime | undefined): number {
     if (time === undefined || time.startMs <= timeMs) return timeMs
     const { backend, counters } = this.#store
@@ -79,7 +79,7 @@ export class StoreReads {
       const stored = rangeEnd.length > 0 || keyRefusal(key) !== null ? undefined : backend.get('current', keyToString(key))
       return stored !== undefined && expiry.endsBy(decodeHead(stored).lease, time.startMs)
     }
-    // Multiple keys are not looked up one by one, because this code cannot yield.
+    // Look up only a single key. For several, use a conservative estimate, because this code cannot yield.
     const [only] = all
     const isUndecided = all.length === 1 && only?.rangeEnd.length === 0 ? expires(only) : expiry.expiresIn(all.map(boundsOf), time.startMs)
     return isUndecided ? decided(time) : timeMs

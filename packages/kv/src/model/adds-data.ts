@@ -1,7 +1,7 @@
 import type { Command } from './command.js'
 import type { Txn } from './txn.js'
 
-/** The commands that a full store refuses. A transaction is refused only if it puts. The state machine applies this rule. */
+/** The commands that a full store refuses with NO_SPACE. A transaction is refused only if it puts or appends. */
 export const ADDING: ReadonlySet<string> = new Set(['put', 'append', 'compareAndPut', 'increment', 'leaseGrant', 'acquire'])
 
 const hasPut = ({ success, failure }: Txn): boolean =>

@@ -1,4 +1,4 @@
-/** Alarms are replicated state. Those that an operator raises last until they are cleared; members raise and clear `full` themselves. */
+/** Alarms are replicated state. An alarm that an operator raises lasts until it is cleared. */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { readLease, unknownValue, writeLease } from './txn-codec.js'
 
@@ -16,7 +16,7 @@ export interface RaisedAlarm {
   readonly member: bigint
 }
 
-/** Further alarms are ignored. No cluster has this many members. */
+/** Alarms beyond this number are ignored. No cluster has this many members. */
 const MAX_ALARMS = 100
 /** The encoded number is the position + 1, so only append to this list. */
 const KINDS: readonly AlarmKind[] = ['noSpace', 'corrupt', 'full']
@@ -26,7 +26,6 @@ const isSame = (a: RaisedAlarm, b: RaisedAlarm): boolean => a.kind === b.kind &&
 /** Whether any of the alarms blocks writes that add data. */
 export const saysFull = (alarms: readonly RaisedAlarm[]): boolean => alarms.some(({ kind }) => kind === 'noSpace' || kind === 'full')
 
-/** Returns the list with the alarm raised or cleared. */
 export function alarmsWith(alarms: readonly RaisedAlarm[], alarm: RaisedAlarm, raise: boolean): readonly RaisedAlarm[] {
   const others = alarms.filter((other) => !isSame(other, alarm))
   return raise && others.length < MAX_ALARMS ? [...others, alarm] : others

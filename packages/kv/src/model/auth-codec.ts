@@ -39,7 +39,7 @@ export function writeAuthChange(writer: ByteWriter, change: AuthChange): void {
 
 export function readAuthChange(reader: ByteReader): AuthChange {
   const type = CHANGES[reader.u8('change') - 1]
-  // Not MALFORMED, which would skip the command: members of a newer version apply it.
+  // Throw VERSION_MISMATCH, which stops this member. MALFORMED would skip a command that newer members apply.
   if (type === undefined) throw new BalsaError('VERSION_MISMATCH', 'an unknown kind of user or role change')
   switch (type) {
     case 'addUser':
@@ -156,7 +156,7 @@ export function decodeAuth(bytes: Uint8Array): AuthState {
   return { revision, enabled, secret, users, roles }
 }
 
-/** Sorts between 'counters' and 'machine', because a replacement is written in ascending order. */
+/** This key must sort between 'counters' and 'machine', because a replacement writes the `meta` table in ascending order. */
 const AUTH_KEY = 'guard'
 
 export const writeAuth = (to: Pick<WriteBatch, 'put'>, state: AuthState): void => to.put('meta', AUTH_KEY, encodeAuth(state))

@@ -38,7 +38,7 @@ describe('users and roles', () => {
     expect(changed(off, { type: 'disable' })).toBe(off)
   })
 
-  it('accepts a new secret at any time, but not a short one', () => {
+  it('enabling auth again replaces the token secret, and a short secret is refused', () => {
     const state = after(...ENABLED)
     const other = bytes('another secret of theirs')
     expect(changed(state, { type: 'enable', secret: other })).toMatchObject({ enabled: true, secret: other })

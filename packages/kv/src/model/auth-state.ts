@@ -17,7 +17,7 @@ export interface Permission extends KeyRange {
 export interface User {
   /** Empty if the user has no password and can authenticate only by certificate. */
   readonly passwordHash: Uint8Array
-  /** Sorted. */
+  /** The names of the user's roles, sorted. */
   readonly roles: readonly string[]
   /** The auth revision at which the password was last set. Tokens from before it are invalid. */
   readonly passwordRevision: number
@@ -41,9 +41,9 @@ export const NO_AUTH: AuthState = { enabled: false, revision: 0, secret: new Uin
 /** The role that may do everything. A user with this name and role must exist before authentication can be enabled. */
 export const ROOT = 'root'
 
-/** Guessing the secret would allow forging a token for any user. */
+/** The minimum length of the token secret. Anyone who guesses the secret can forge a token for any user. */
 const MIN_SECRET_BYTES = 16
-/** Leaves room for all later changes below the largest safe integer. */
+/** The highest value for `raiseRevision`. It leaves room for later changes below the largest safe integer. */
 const MAX_RAISED_REVISION = 2 ** 52
 
 export type AuthChange =
@@ -55,7 +55,7 @@ export type AuthChange =
   | { readonly type: 'revoke'; readonly role: string; readonly range: KeyRange }
   | { readonly type: 'enable'; readonly secret: Uint8Array }
   | { readonly type: 'disable' }
-  /** Skips the revisions below this one. */
+  /** Raises the auth revision to at least this value. */
   | { readonly type: 'raiseRevision'; readonly revision: number }
 
 /** Returns the new state, the same object if nothing changes, or a refusal. */

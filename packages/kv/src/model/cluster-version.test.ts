@@ -6,7 +6,7 @@ import { type Command, decodeCommand, encodeCommand } from './command.js'
 const increment: Command = { type: 'increment', stamp: null, key: Uint8Array.of(1), by: -3, ttlMs: 5, user: 'ann' }
 const NEWER = /written by a newer version/
 
-it('keeps format 9 for old commands, and accepts each kind in one format only', () => {
+it('encodes old commands in format 9 and version 2 commands in format 10, and rejects each in the other format', () => {
   const bump: Command = { type: 'bumpRevision', stamp: null, by: 1, atLeast: 2, markCompacted: true }
   for (const [command, format] of [
     [put('a'), 9],
@@ -21,7 +21,7 @@ it('keeps format 9 for old commands, and accepts each kind in one format only', 
   }
 })
 
-it('refuses new features until the version rises, and internal commands always', () => {
+it('refuses new commands until the cluster version rises, and always refuses internal commands from clients', () => {
   const machine = new DrivenMachine()
   expect(machine.admit(increment)?.message).toBe('increment needs cluster version 2, but the cluster is at version 1')
   expect(machine.run(increment)).toEqual({ type: 'refused', code: 'FEATURE_UNAVAILABLE' })
@@ -31,7 +31,7 @@ it('refuses new features until the version rises, and internal commands always',
     expect(machine.admit({ ...command, user: '' })?.code).toBe('INVALID')
 })
 
-it('stores the version in the tables and the state stream, and leaves no trace of it at version 1', async () => {
+it('stores the cluster version in the tables and in snapshots, but writes no record for version 1', async () => {
   const backend = new MemoryBackend({ persistent: true })
   const machine = new DrivenMachine({ backend })
   machine.run(put('a'))
@@ -50,7 +50,7 @@ it('stores the version in the tables and the state stream, and leaves no trace o
 it.each([
   ['machine', 6],
   ['cluster', 5],
-])('reports a newer %s record as newer, although the counters are unreadable', (key, format) => {
+])('reports a %s record in a newer format as NEWER_VERSION, even if the counters are unreadable', (key, format) => {
   const backend = new MemoryBackend({ persistent: true })
   backend.write(1, (batch) => {
     batch.put('meta', key, Uint8Array.of(format))
@@ -59,7 +59,7 @@ it.each([
   expect(() => new DrivenMachine({ backend })).toThrow(NEWER)
 })
 
-it('stops at a version or a transaction operation that it does not support', () => {
+it('throws NEWER_VERSION for an unsupported cluster version or transaction operation', () => {
   expect(() => machineAfter(epoch(1, { clusterVersion: 5 }))).toThrow(NEWER)
   expect(() => new DrivenMachine({ maxClusterVersion: 1 }).run(epoch(1))).toThrow(NEWER)
   const unknown = encodeCommand(put('a')).slice()

@@ -157,7 +157,7 @@ describe('refusalOf', () => {
     expect(MAX_COMMAND_BYTES + 64).toBeLessThan(MAX_CLIENT_FRAME_BYTES)
   })
 
-  it('counts the expected value of a compareAndPut', () => {
+  it('counts the expected value of a compareAndPut toward the request size limit', () => {
     const half = new Uint8Array(MAX_REQUEST_BYTES / 2)
     const given: Command = {
       type: 'compareAndPut',

@@ -77,7 +77,7 @@ export interface WriteStamp {
   /** 1, 2, 3 ... within the session; the same for every attempt of one write. */
   readonly sequence: number
   readonly firstUnanswered: number
-  /** The write is refused with OUT_OF_ORDER while the one before it has no result and is not below `firstUnanswered`. */
+  /** If true, the write is refused with OUT_OF_ORDER until the previous sequence number has a result or is below `firstUnanswered`. */
   readonly isOrdered?: boolean
 }
 
@@ -92,7 +92,7 @@ export interface Expected {
 export interface OpenSessionCommand {
   readonly type: 'openSession'
   readonly ttlMs: number
-  /** Random bytes that deduplicate retries: the nonce of a live session returns that session. */
+  /** Random bytes that deduplicate retries: opening again with the nonce of a live session returns that session. */
   readonly clientNonce: Uint8Array
 }
 
@@ -113,7 +113,7 @@ interface Write extends Stamped {
 export interface PutCommand extends Write {
   readonly type: 'put' | 'append'
   readonly value: Uint8Array
-  /** Only for a put: the key gets a key lease with this TTL. */
+  /** Only for a put: the key expires after this TTL, through a lease of its own (see lease-ids.ts). */
   readonly ttlMs?: number
 }
 
@@ -140,7 +140,7 @@ export interface CompactCommand extends Stamped {
 
 export interface LeaseGrantCommand extends Stamped {
   readonly type: 'leaseGrant'
-  /** 64 bits; 0n = the store chooses. */
+  /** The 64-bit lease id, or 0n to let the store choose one. */
   readonly lease: bigint
   readonly ttlMs: number
 }
@@ -163,12 +163,10 @@ export interface SpaceCommand {
 /** Raises or clears an alarm. Idempotent. */
 export interface AlarmCommand {
   readonly type: 'alarm'
-  /** False clears the alarm. */
   readonly raise: boolean
   readonly alarm: RaisedAlarm
 }
 
-/** Changes users, roles or permissions. */
 export interface AuthCommand {
   readonly type: 'auth'
   readonly change: AuthChange
@@ -181,7 +179,7 @@ export interface EpochCommand {
   /** Random, below 2^52. */
   readonly id: number
   readonly maxHistoryBytes: number
-  /** The leader has seen no other leader since its process started. */
+  /** True if the leader has seen no other leader since its process started, which indicates a restart of the whole cluster. */
   readonly restarted: boolean
 }
 
@@ -202,8 +200,8 @@ export interface BumpRevisionCommand extends Stamped {
 }
 
 /**
- * Grants a lease and puts its key into the lock queue whose prefix is `key`. The result is that of a transaction without responses:
- * `revision` created the key, and `succeeded` tells that no other key has the prefix.
+ * Grants a lease and puts its key into the lock queue whose prefix is `key`. The result is a transaction result without responses:
+ * `revision` is the key's create revision, and `succeeded` is true if the queue had no other key, so that the lock is acquired.
  */
 interface AcquireCommand extends Write {
   readonly type: 'acquire'
@@ -212,14 +210,13 @@ interface AcquireCommand extends Write {
   readonly lease: bigint
 }
 
-/** The Unix time that the leader of `term` has read (mvcc/key-clock.ts). Ignored in any other term, and never accepted from a client. */
+/** Logs the wall-clock time of the leader of `term` (mvcc/key-clock.ts). Ignored in any other term, and never accepted from a client. */
 interface ClockCommand {
   readonly type: 'clock'
   readonly term: number
   readonly wallMs: number
 }
 
-/** Writes of one key. */
 export type KeyWriteCommand = PutCommand | DeleteCommand | CompareAndPutCommand
 /** The commands that can carry a stamp. */
 export type WriteCommand =
@@ -401,7 +398,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   const isOrdered = version === RULE_VERSIONS.orderedWrites && kind !== Kind.auth
   const command = decoderOf(isOrdered ? firstVersionOf(kind) : version)(reader, kind)
   if (isOrdered && 'stamp' in command && command.stamp !== null) (command.stamp as { isOrdered?: boolean }).isOrdered = true
-  // Each command has one format. A client's bytes enter the log as they are, so any other format would stop older members.
+  // Accept only the command's own format: a client's bytes enter the log unchanged, and a needlessly new format would stop older members.
   if (version !== requiredVersion(command)) throw unsupported(`this ${command.type} command in format ${format}`)
   reader.end()
   return user === undefined ? command : { ...command, user }
@@ -569,7 +566,7 @@ export function payloadBytes(command: Command): number {
 }
 
 /**
- * Returns null for malformed bytes: every member sees them the same way, so they can be refused.
+ * Decodes a log entry. Returns null for malformed bytes, which every member then refuses in the same way.
  *
  * @throws NEWER_VERSION (fatal) for a command that needs a cluster version above `maxVersion`.
  */

@@ -6,7 +6,7 @@ import { parseCounter } from './counter.js'
 
 const add = (by: number, ttlMs = 0): IncrementCommand => ({ type: 'increment', stamp: null, key: keyFromString('n'), by, ttlMs })
 
-it('counts from 0, and applies a retry once, also after a state transfer', async () => {
+it('increment starts from 0, and applies a retry only once, also after a state transfer', async () => {
   const machine = machineAfter(epoch(1), add(2))
   const opened = machine.run({ type: 'openSession', ttlMs: 1000, clientNonce: new Uint8Array(16) })
   const command = { ...add(-5), stamp: { session: 'session' in opened ? opened.session : 0, sequence: 1, firstUnanswered: 1 } }
@@ -17,20 +17,20 @@ it('counts from 0, and applies a retry once, also after a state transfer', async
   expect(copy.text('n')).toBe('-3')
 })
 
-it.each(['', '1.5', ' 1', '1\n', '1e3', '9007199254740992'])('leaves the value %j unchanged', (text) => {
+it.each(['', '1.5', ' 1', '1\n', '1e3', '9007199254740992'])('increment refuses the stored value %j and keeps it', (text) => {
   const machine = machineAfter(epoch(1), put('n', text))
   expect(parseCounter(keyFromString(text))).toBeNull()
   expect(machine.run(add(1))).toEqual({ type: 'refused', code: 'INVALID' })
   expect(machine.text('n')).toBe(text)
 })
 
-it('refuses an overflow, and a full store', () => {
+it('increment is refused on overflow, and when the store is full', () => {
   const machine = machineAfter(epoch(1), add(Number.MAX_SAFE_INTEGER))
   expect(machine.run(add(1))).toEqual({ type: 'refused', code: 'TOO_LARGE' })
   expect(machine.run({ type: 'space', full: true }, add(-1))).toEqual({ type: 'refused', code: 'NO_SPACE' })
 })
 
-it('counts the TTL from the increment that created the key', () => {
+it("a counter's TTL runs from the increment that created the key", () => {
   const machine = machineAfter(epoch(1), add(1, 1000))
   machine.nowMs = 1000
   expect(machine.run(add(1, 1000))).toMatchObject({ value: 2 })

@@ -16,7 +16,7 @@ describe('intervals', () => {
     expect(merged([{ from: 'b', to: 'a' }])).toEqual([])
   })
 
-  it('covers a range exactly if it contains all of its keys', () => {
+  it('covers() is true exactly when the merged ranges contain every key of the requested range', () => {
     fc.assert(
       fc.property(fc.array(bounds, { maxLength: 6 }), bounds, (all, asked) => {
         // Include keys between two letters, and after the last one.

@@ -13,7 +13,7 @@ export interface KeyRange {
 }
 
 export interface RangeRequest extends KeyRange {
-  /** The most entries to return; 0 for no limit. */
+  /** The maximum number of entries to return; 0 for no limit. */
   readonly limit: number
   /** The revision to read at; 0 for the current one. */
   readonly revision: number

@@ -18,7 +18,7 @@ export interface KeyEntry extends KeyRecord {
   readonly key: ByteString
 }
 
-/** A version of a key. The value belongs to the store: copy it before it reaches a user. */
+/** An alias of {@link KeyRecord}. The value belongs to the store: copy it before it reaches a user. */
 export type KeyValueRecord = KeyRecord
 
 /** One change of one key. All watchers share the object, so it must not be modified. */

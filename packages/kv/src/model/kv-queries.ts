@@ -1,4 +1,3 @@
-/** The state machine's queries and their responses. */
 import type { ByteString } from '../backend/byte-string.js'
 import type { RaisedAlarm } from './alarms.js'
 import type { Txn, TxnOutcome } from './txn.js'
@@ -6,16 +5,18 @@ import type { RangeRequest, RangeResult } from './key-range.js'
 import type { KeyEntry, KeyRecord } from './key-record.js'
 import type { RefusalCode } from './result.js'
 
-/** The state knows only the time of the last log entry. This tells a query that the present may be later. */
+/** Tells a query the current cluster time, which may be later than the time of the last log entry, so that it can hide expired keys. */
 export interface ReadTime {
   /** The cluster time at which the read started, or an upper bound. */
   readonly startMs: number
-  /** Called first if a key of the read may expire between the two times. If it does not throw, the read hides keys as of `startMs`. */
+  /**
+   * Called if a requested key may expire between the last entry and `startMs`. Unless it throws, the read evaluates expiry at `startMs`.
+   */
   onUndecided(): void
 }
 
 interface TimedQuery {
-  /** Default: the time of the last log entry is the present. */
+  /** If absent, key expiry is evaluated at the time of the last log entry. */
   readonly time?: ReadTime | undefined
 }
 
@@ -28,7 +29,7 @@ export interface StatsQuery {
   readonly type: 'stats'
 }
 
-/** Connects a long read to its caller. */
+/** Lets the caller of a long read cancel it and observe its progress. */
 export interface QueryCaller {
   /** Set when the caller stops waiting. A sliced read then rejects with ABORTED. */
   readonly cancelled: object | null
@@ -39,9 +40,9 @@ export interface QueryCaller {
 export interface RangeQuery extends TimedQuery {
   readonly type: 'range'
   readonly request: RangeRequest
-  /** A result in key order ends, with `more`, at the entry that reaches this size. In any other order a larger result is refused. */
+  /** A result in key order is cut off, with `more` set, at the entry that reaches this size. In other orders a larger result is refused. */
   readonly maxBytes: number
-  /** Keeps a count from reading every key of its range while expired keys wait for their deletion. */
+  /** Includes expired keys that are not deleted yet. A count then does not have to read every key of its range. */
   readonly includesExpired?: boolean
   readonly caller?: QueryCaller | undefined
 }
@@ -51,9 +52,9 @@ export interface ScanQuery extends TimedQuery {
   readonly type: 'scan'
   readonly request: RangeRequest
   readonly maxBytes: number
-  /** Receives the entries in batches, in key order, instead of the response. For callers that process very many entries and keep none. */
+  /** If set, receives the entries in batches, in key order, and the result omits them. For callers that stream very many entries. */
   readonly visit?: (entries: readonly KeyEntry[]) => void
-  /** For a result that must depend on the revision alone, such as a hash that members compare. */
+  /** Includes expired keys that are not deleted yet, so that the result depends only on the revision, as a cross-member hash must. */
   readonly includesExpired?: boolean
   readonly caller?: QueryCaller | undefined
 }
@@ -97,11 +98,10 @@ export interface TxnAnswer {
 }
 
 export interface TxnReading {
-  /** Revision of the store when it was read. */
   readonly revision: number
-  /** Why there is no outcome. */
+  /** Why the transaction was refused, or null if it ran. */
   readonly refusal: RefusalCode | null
-  /** Values belong to the store. */
+  /** Null after a refusal. Its values belong to the store: copy them before they reach a user. */
   readonly outcome: TxnOutcome | null
 }
 
@@ -118,9 +118,8 @@ export interface LeaseAnswer {
     readonly ttlMs: number
     /** An estimate: the time left at the last applied command, minus the time that has passed on this member since. */
     readonly remainingMs: number
-    /** Empty unless asked for. At most {@link MAX_LEASE_PAGE}, and about {@link MAX_PAGE_BYTES}. */
+    /** A page of the lease's keys; empty without `withKeys`. At most {@link MAX_LEASE_PAGE} keys and about {@link MAX_PAGE_BYTES} bytes. */
     readonly keys: readonly ByteString[]
-    /** Whether more keys follow. */
     readonly more: boolean
   } | null
 }
@@ -130,13 +129,11 @@ export interface LeasesAnswer {
   readonly revision: number
   /** At most {@link MAX_LEASE_PAGE}. */
   readonly leases: readonly bigint[]
-  /** Whether more leases follow. */
   readonly more: boolean
 }
 
 export interface GetAnswer {
   readonly type: 'get'
-  /** Revision of the store when the key was read. */
   readonly revision: number
   /** Null when the key is absent. The value belongs to the store: copy it before it leaves the process or reaches a user. */
   readonly record: KeyRecord | null
@@ -150,13 +147,12 @@ export interface KvStats {
   readonly keys: number
   /** Bytes of all keys and values, without any overhead. */
   readonly dataBytes: number
-  /** Revisions below it have been compacted; 0 = none has. */
+  /** Revisions below this one have been compacted. 0 if there has been no compaction. */
   readonly compactedRevision: number
   /** The approximate size of the superseded versions and events. */
   readonly historyBytes: number
   /** Whether the leader's quota is exceeded. Every member then refuses writes that add data with NO_SPACE. */
   readonly noSpace: boolean
-  /** The active alarms. */
   readonly alarms: readonly RaisedAlarm[]
   readonly sessions: number
   /** The number of results that all sessions keep for retries. */
@@ -167,5 +163,4 @@ export interface KvStats {
 
 export type KvQuery = GetQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery
 export type KvAnswer = GetAnswer | KvStats | RangeAnswer | ScanAnswer | TxnAnswer | LeaseAnswer | LeasesAnswer
-/** The response type of a query. */
 export type AnswerOf<Query extends KvQuery> = Extract<KvAnswer, { readonly type: Query['type'] }>

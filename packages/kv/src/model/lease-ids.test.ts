@@ -7,11 +7,11 @@ it('recognizes the ids that release 0.2.0 gives to expiring keys', () => {
   expect(ids.map(isKeyLease)).toEqual([false, true, true, false, false, false])
 })
 
-it('gives distinct ids to the puts of consecutive large transactions', () => {
+it('gives distinct lease ids to the expiring puts of consecutive large transactions', () => {
   const ids = Array.from({ length: 20_000 }, (_, at) => keyLeaseId(2 ** 52 + (at % 10), Math.floor(at / 10)))
   expect(new Set(ids.filter(isKeyLease)).size).toBe(ids.length)
 })
 
-it("names a queue key as etcd's clients do", () => {
+it("names the key of a lock waiter as etcd's clients do", () => {
   expect(keyToString(queueKey(keyFromString('lock/'), 0xabcn))).toBe('lock/abc')
 })

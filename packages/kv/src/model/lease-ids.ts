@@ -1,15 +1,15 @@
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 
 /**
- * A key lease is the lease of a key that was written with `ttlMs`. The top 24 bits of its id spell "ttl", so that it is also recognized
- * when a client granted it, and after a trip through etcd.
+ * A key lease is the lease of a key that was written with `ttlMs`. The top 24 bits of its id spell "ttl", so that the id alone identifies
+ * it, even if a client granted the lease or the data was exported to etcd and imported again.
  */
 export const FIRST_KEY_LEASE: bigint = 0x74746cn << 40n
 const LAST_KEY_LEASE = FIRST_KEY_LEASE + 0xff_ffff_ffffn
 
 export const isKeyLease = (id: bigint): boolean => id >= FIRST_KEY_LEASE && id <= LAST_KEY_LEASE
 
-/** 2^40 divided by the golden ratio, whose multiples stay far apart. */
+/** The distance between the ids of one command's leases. It is 2^40 divided by the golden ratio, whose multiples stay far apart. */
 const STRIDE = 0x9e_3779_b97fn
 
 /** The id for the `nth` key lease of a command. Consecutive seeds give consecutive ids, which are cheap to insert into the tables. */

@@ -22,7 +22,7 @@ const value = (bytes: number): Command => ({ type: 'put', stamp: null, key: Uint
 it.each([
   ['TOO_LARGE', LARGE_REQUEST_BYTES, value],
   ['TOO_MANY_OPERATIONS', LARGE_TXN_OPERATIONS, (length: number) => txn(puts(length))],
-])('refuses with %s above %i from version 2, and as before at version 1', async (code, max, make) => {
+])('refuses with %s above a limit of %i at cluster version 2, and keeps the lower limit at version 1', async (code, max, make) => {
   const machine = machineAfter({ type: 'advance' })
   expect([machine.admit(make(max))?.code, machine.run(make(max))]).toEqual([code, { type: 'refused', code }])
   expect(machine.run(epoch(1), make(max + 1))).toEqual({ type: 'refused', code })
@@ -30,14 +30,14 @@ it.each([
   expect((await machine.copy()).revision).toBe(2)
 })
 
-it('returns more than 1.5 MiB of previous values from version 2', () => {
+it('a range delete may return more than 1.5 MiB of previous values from cluster version 2', () => {
   const machine = machineAfter(value(1_000_000), { type: 'put', stamp: null, key: Uint8Array.of(2), value: new Uint8Array(1_000_000) })
   const deletion = txn([{ type: 'delete', ...ALL, previous: true }])
   expect(machine.run(deletion)).toEqual({ type: 'refused', code: 'TOO_LARGE' })
   expect(machine.run(epoch(1), deletion)).toHaveProperty('responses.0.previous.length', 2)
 })
 
-it('deletes or overwrites at most 1 GiB in one command from version 2', () => {
+it('one command may delete or overwrite at most 1 GiB from cluster version 2', () => {
   const backend = new MemoryBackend()
   const record = encodeRecord({ createRevision: 1, modRevision: 1, version: 1, lease: 0n, chain: 0, place: 0 }, new Uint8Array(1_000_000))
   const tables = Object.assign(backend, { get: () => record })
@@ -50,7 +50,7 @@ it('deletes or overwrites at most 1 GiB in one command from version 2', () => {
   expect([isRefused(1, all), isRefused(2, all), isRefused(2, puts(1000)), isRefused(2, puts(1100))]).toEqual([false, true, false, true])
 })
 
-it('bounds the responses that sessions keep, identically after a state transfer', async () => {
+it('limits the transaction responses that sessions keep for retries, identically after a state transfer', async () => {
   const machine = machineAfter(epoch(1), txn(puts(1000)))
   const opened = machine.run({ type: 'openSession', ttlMs: 1000, clientNonce: new Uint8Array(16) })
   const session = 'session' in opened ? opened.session : 0
@@ -74,7 +74,7 @@ it('refuses a read that would hold too much heap, and releases what it held', as
   expect([await read(50), await read(30), await read(30)]).toEqual(['TOO_LARGE', null, null])
 })
 
-it("compacts the same way with and without cached block notes, even past the cache's limit", async () => {
+it('compacts the same way with and without cached block summaries, even when their cache overflows', async () => {
   const machine = machineAfter(epoch(1))
   for (let at = 0; at < 17_000; at++) machine.run(value(2100))
   const copy = await machine.copy()

@@ -28,20 +28,20 @@ export const LARGE_TXN_OPERATIONS = 16_384
 export const LARGE_TXN_ANSWER_BYTES: number = 20 * 1024 * 1024
 /** Roughly the heap that an entry or an operation's response takes besides its key. */
 export const ENTRY_HEAP_BYTES = 320
-/** From cluster version 2: the memory of a sorted range in a write, and of the transaction responses that all sessions keep. */
+/** From cluster version 2, the memory limits of a sorted range in a write, and of the transaction responses that all sessions keep. */
 export const MAX_WRITE_SORT_BYTES: number = 48 * 1024 * 1024
 export const MAX_KEPT_RESPONSE_BYTES: number = 48 * 1024 * 1024
-/** From cluster version 2, the keys and values that one revision may delete. They stay in memory, off the heap, until it is durable. */
+/** From cluster version 2, the maximum size of the keys and values that one revision deletes. They stay in memory until it is durable. */
 export const MAX_DELETED_BYTES: number = 1024 * 1024 * 1024
 
 /** A page of entries for the network ends with the entry that reaches this size. */
 export const MAX_PAGE_BYTES: number = 1024 * 1024
 
-/** The most open sessions. Opening another evicts the longest idle session of the user who has the most. */
+/** The maximum number of open sessions. Opening another evicts the longest idle session of the user with the most sessions. */
 export const MAX_SESSIONS = 10_000
-/** The most unacknowledged results that one session keeps. */
+/** The maximum number of unacknowledged results that one session keeps. */
 export const MAX_SESSION_RESULTS = 4096
-/** The most unacknowledged results in all sessions, which bounds their memory. Beyond it, a session that holds many is evicted. */
+/** The maximum number of unacknowledged results in all sessions, to bound memory. Beyond it, a session that holds many is evicted. */
 export const MAX_RESULTS = 400_000
 /** The bounds to which a session's requested TTL is clamped, in idle cluster time. */
 export const MIN_SESSION_TTL_MS = 1000
@@ -74,7 +74,7 @@ export const MAX_DELETED_KEYS = 1_000_000
  */
 export const MAX_SEEN_BYTES: number = 1024 * 1024 * 1024
 export const SEEN_KEY_BYTES = 1024
-/** The cost of a key that is only counted. */
+/** The cost, against MAX_SEEN_BYTES, of a key that is only counted. */
 export const COUNTED_KEY_BYTES = 32
 /** The longest result that a session keeps for retries. A longer one is kept without its responses. */
 export const MAX_KEPT_ANSWER_BYTES = 16 * 1024
@@ -82,29 +82,29 @@ export const MAX_KEPT_ANSWER_BYTES = 16 * 1024
 /** The shortest and longest TTL of a lease, in cluster time. */
 export const MIN_LEASE_TTL_MS = 1000
 export const MAX_LEASE_TTL_MS = 9_000_000_000_000
-/** The most overdue leases that expire before one command runs. */
+/** The maximum number of overdue leases that expire before one command runs. */
 export const LEASES_ENDED_PER_COMMAND = 16
 /**
- * A command that has deleted this many keys of overdue leases starts on no further lease. At cluster version 1 it is also the most keys
- * of one lease that a command deletes.
+ * A command stops expiring overdue leases once it has deleted this many of their keys. At cluster version 1, a command also deletes at most
+ * this many keys of any one lease.
  */
 export const LEASE_KEYS_ENDED_PER_COMMAND = 256
-/** The same limit in bytes of deleted keys and values. */
+/** Like LEASE_KEYS_ENDED_PER_COMMAND, but in bytes of deleted keys and values. */
 export const LEASE_BYTES_ENDED_PER_COMMAND: number = 4 * 1024 * 1024
 /**
  * With authentication, attaching a key to a lease or revoking it needs write permission on all its keys. At cluster version 1, only root
  * may do so for a lease with more keys than this.
  */
 export const MAX_GUARDED_LEASE_KEYS = 4096
-/** The most leases, or keys of a lease, in one response. */
+/** The maximum number of leases, or keys of a lease, in one response. */
 export const MAX_LEASE_PAGE = 4096
-/** The most compacted history blocks that one command removes, and that one `advance` does. A block has up to 32 events. */
+/** How many compacted history blocks an ordinary command, and an `advance` command, remove at most. A block has up to 32 events. */
 export const SWEPT_BLOCKS_PER_COMMAND = 16
 export const SWEPT_BLOCKS_PER_ADVANCE = 128
-/** A sweep also stops at this size, because a block of one event can hold a large value that must be read. */
+/** A command also stops removing compacted blocks after this many bytes, because a block can hold a large value that must be read. */
 export const SWEPT_BYTES_AT_ONCE: number = 2 * 1024 * 1024
 
-/** After a restart of the whole cluster, a live lease lasts at least this long, or its TTL if that is shorter: clients must reconnect. */
+/** After a restart of the whole cluster, a live lease lasts at least this long (or its TTL, if shorter), so that clients can reconnect. */
 export const LEASE_GRACE_MS = 30_000
 
 /** The highest revision that a bump may reach. It leaves 2^52 writes before revisions stop being safe integers. */
@@ -115,5 +115,5 @@ export const DEFAULT_HISTORY_BYTES: number = 2 * 1024 ** 3
 /** At cluster version 1, the history is compacted when it exceeds either of these limits. */
 export const MAX_HISTORY_REVISIONS = 100_000
 export const MAX_HISTORY_BYTES = 64 * 1024 * 1024
-/** Above this size the regular sweeps have fallen behind, and no command may let the history grow. */
+/** A history above this size means that the gradual removal of compacted blocks has fallen behind. No command may then let it grow. */
 export const OVERRUN_HISTORY_BYTES: number = 1.25 * MAX_HISTORY_BYTES

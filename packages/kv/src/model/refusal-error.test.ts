@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { refusalError } from './refusal-error.js'
 
-it('gives a refusal a message and a hint, and falls back to naming its code', () => {
+it('refusalError gives a known code a message and a hint, and otherwise names the code in the message', () => {
   expect(refusalError('LEASE_NOT_FOUND')).toMatchObject({ code: 'LEASE_NOT_FOUND', hint: expect.stringContaining('Grant') })
   expect(refusalError('NO_SPACE').hint).toContain('compact')
   expect(refusalError('PERMISSION_DENIED').hint).toContain('balsactl role grant and balsactl user grant-role')

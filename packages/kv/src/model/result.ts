@@ -212,7 +212,7 @@ function readTxnResult(reader: ByteReader): CommandResult {
   return { type: 'txn', revision, ...readOutcome(reader) }
 }
 
-/** Returns the result as a session keeps it. Large responses are dropped, rather than held in memory for a retry that rarely comes. */
+/** Returns the result in the form that a session keeps for retries. Large responses are dropped to save memory, since retries are rare. */
 export function keptResult(result: CommandResult): CommandResult {
   if (result.type !== 'txn' || result.responses === null) return result
   return encodedBytes(result).length > MAX_KEPT_ANSWER_BYTES ? { ...result, responses: null } : result
@@ -248,7 +248,6 @@ function hashMetadata(hash: StateHash, metadata: KeyMetadata | null): void {
   hash.number(metadata.version)
 }
 
-/** Mixes every field of the result into the state hash. */
 export function hashResult(hash: StateHash, result: CommandResult): void {
   hash.number(Kind[result.type])
   switch (result.type) {

@@ -5,7 +5,7 @@
 import { type Crc32, crc32 as portableCrc32 } from '@balsa/raft'
 import { commandChecksum, hasRule } from '@balsa/raft/internal'
 
-/** Part of the algorithm. Shorter commands are hashed faster here than by a native call. */
+/** Commands of at least this size are hashed through their CRC-32; for shorter ones a native call is slower. Changing it changes hashes. */
 const CHECKSUM_FROM_BYTES = 512
 const PRIME_A = 0x9e37_79b1
 const PRIME_B = 0x85eb_ca77
@@ -35,7 +35,6 @@ export class StateHash {
     this.#b = b | 0
   }
 
-  /** The two halves, unsigned. */
   get words(): readonly [number, number] {
     return [this.#a >>> 0, this.#b >>> 0]
   }
@@ -67,7 +66,7 @@ export class StateHash {
     this.#mix(commandChecksum(crc32, command) | 0)
   }
 
-  /** A safe integer of any sign. */
+  /** Mixes in a safe integer of either sign. */
   number(value: number): void {
     this.#mix(value | 0)
     this.#mix(Math.floor(value / TWO_32) | 0)

@@ -99,7 +99,7 @@ function readCompare(reader: ByteReader): Compare {
   return { key, rangeEnd, result, target, operand: readSigned(reader, 'operand') }
 }
 
-/** Not MALFORMED: a newer member may know the value and apply the command, so this one must not refuse it and continue. */
+/** Throws VERSION_MISMATCH, which stops this member. MALFORMED would skip a command that a newer member may understand and apply. */
 export function unknownValue(field: string, value: number): never {
   throw new BalsaError('VERSION_MISMATCH', `${field} ${value} is not supported by this release`, {
     hint: 'Upgrade all members of the cluster.',
@@ -243,7 +243,7 @@ export function writeRecord(writer: ByteWriter, record: Omit<KeyRecord, 'value'>
   if (record.lease !== 0n) writeLease(writer, record.lease)
 }
 
-/** Not a spread, which in V8 gives each record a hidden class of its own. */
+/** Adds a value to a record. It lists the fields, because with a spread V8 gives each record a hidden class of its own. */
 export function withValue({ createRevision, modRevision, version, lease }: Omit<KeyRecord, 'value'>, value: Uint8Array): KeyRecord {
   return { createRevision, modRevision, version, lease, value }
 }

@@ -19,8 +19,8 @@ export const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const
 export type CompareResult = (typeof COMPARE_RESULTS)[number]
 
 /**
- * Must hold for every key in the range. An absent key, or an empty range, has version, revisions and lease 0, and a value that equals
- * nothing.
+ * A condition that must hold for every key in its range. An absent key, or an empty range, has version, revisions and lease 0, and a value
+ * that equals nothing.
  */
 export type Compare = KeyRange & { readonly result: CompareResult } & (
     | { readonly target: 'version' | 'createRevision' | 'modRevision'; readonly operand: number }
@@ -35,7 +35,7 @@ export interface PutOperation {
   readonly value: Uint8Array | null
   /** 0n detaches the key from its lease, and null keeps the current lease. */
   readonly lease: bigint | null
-  /** The key gets a key lease with this TTL. `lease` must be 0n. */
+  /** If set, the key expires after this TTL, through a lease of its own. `lease` must then be 0n. */
   readonly ttlMs?: number
   /** Return the previous version. */
   readonly previous: boolean
@@ -82,7 +82,7 @@ export interface Refusal {
   readonly message: string
 }
 
-/** Whether anything in it could change the store, on either branch. */
+/** Whether either branch of the transaction could change the store. */
 export const canWrite = (txn: Txn): boolean =>
   [...txn.success, ...txn.failure].some((operation) => (operation.type === 'txn' ? canWrite(operation.txn) : operation.type !== 'range'))
 
@@ -113,13 +113,13 @@ export function keyRefusal(key: Uint8Array): Refusal | null {
   return null
 }
 
-/** A range's bounds may be one byte longer than a key, because paging resumes at the last key plus a zero byte. */
+/** Validates a range. A bound may be one byte longer than a key, because paging resumes at the last key plus a zero byte. */
 export function rangeRefusal({ key, rangeEnd }: KeyRange): Refusal | null {
   if (rangeEnd.length > MAX_KEY_BYTES + 1) return { code: 'TOO_LARGE', message: 'the end of the range is too long' }
   return rangeEnd.length > 0 && key.length === MAX_KEY_BYTES + 1 ? null : keyRefusal(key)
 }
 
-/** Refuses a transaction with a list longer than `allowed`. As in etcd, a nested one gets what its parent's longest list leaves over. */
+/** Refuses a transaction with a list longer than `allowed`. As in etcd, a nested one is allowed that minus its parent's longest list. */
 export function listRefusal({ compares, success, failure }: Txn, allowed: number): Refusal | null {
   const largest = Math.max(compares.length, success.length, failure.length)
   if (largest > allowed)
@@ -144,7 +144,7 @@ function shapeRefusal(txn: Txn, depth: number): Refusal | null {
   return null
 }
 
-/** The shapes that may be large at cluster version 2, whose members take quadratic time to check any other. */
+/** Whether cluster version 2 allows this transaction to be large: it is flat, with few or only reads. Other shapes cost quadratic time. */
 function isBulk({ success, failure }: Txn): boolean {
   const operations = [...success, ...failure]
   const reads = operations.filter(({ type }) => type === 'range').length
@@ -201,7 +201,7 @@ interface Touched {
   readonly deletes: Intervals
 }
 
-/** No path may put a key twice, or put a key that it deletes. The branches of one transaction exclude each other. */
+/** Refuses a transaction if any path through its branches puts a key twice, or puts a key that it also deletes. */
 function duplicateRefusal(txn: Txn): Refusal | null {
   for (const branch of [txn.success, txn.failure]) if (touchedBy(branch) === null) return duplicate
   return null
@@ -240,7 +240,7 @@ function union(parts: readonly Touched[]): Touched {
   return { puts, deletes: merged(parts.flatMap(({ deletes }) => deletes)) }
 }
 
-/** Null if one part puts a key that another one puts or deletes. A part may do both itself, in different branches. */
+/** Returns the union, or null if one part puts a key that another puts or deletes. One part may do both, in different branches. */
 function disjointUnion(parts: readonly Touched[]): Touched | null {
   const all = union(parts)
   if (all.puts.size < parts.reduce((sum, { puts }) => sum + puts.size, 0)) return null

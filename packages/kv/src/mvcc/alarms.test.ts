@@ -43,7 +43,7 @@ const txn = (type: 'put' | 'delete'): Command => ({
 const grant: Command = { type: 'leaseGrant', stamp: null, lease: 5n, ttlMs: 1000 }
 
 describe('alarms', () => {
-  it('keeps each alarm once, and at most 100', () => {
+  it('keeps no duplicate alarms, and at most 100 alarms', () => {
     expect(alarmsWith(alarmsWith([], full, true), full, true)).toEqual([full])
     expect(alarmsWith([full, corrupt], full, false)).toEqual([corrupt])
     let many: readonly RaisedAlarm[] = []
@@ -58,7 +58,7 @@ describe('alarms', () => {
     expect(() => readAlarm(new ByteReader(new Uint8Array([9, 0, 0, 0, 0, 0, 0, 0, 0]), 'alarm'))).toThrow(/not supported/)
   })
 
-  it('NOSPACE refuses writes that add data, and allows deletes', () => {
+  it('the NOSPACE alarm refuses writes that add data, and allows deletes', () => {
     const store = new Machine()
     store.run(put)
     expect(store.run({ type: 'alarm', raise: true, alarm: full })).toBe('advanced')
@@ -73,7 +73,7 @@ describe('alarms', () => {
     expect([store.run(put), store.alarms]).toEqual(['written', []])
   })
 
-  it('CORRUPT refuses all writes, but leases are still renewed and expire', () => {
+  it('the CORRUPT alarm refuses all writes, but leases are still renewed and expire', () => {
     const store = new Machine()
     for (const command of [put, grant]) store.run(command)
     store.run({ type: 'alarm', raise: true, alarm: corrupt })

@@ -7,9 +7,9 @@ import { EventFlag, HistoryBlock } from './history-block.js'
 import { decodeHead } from './record.js'
 import { pastKey } from './table-keys.js'
 
-/** The limit on the index keys cached for all blocks. Those of further blocks are read from the block. */
+/** The maximum bytes of index keys cached for all blocks. Beyond it, compaction reads the index keys from the block itself. */
 const MAX_NAME_BYTES = 4 * 1024 * 1024
-/** Older blocks are read when they are compacted, so that memory does not grow with the history. */
+/** The maximum number of cached summaries, so that memory does not grow with the history. Compaction reads older blocks from disk. */
 const MAX_SUMMARIES = 16_384
 
 /** The keys in `past` and `chains` that index a block's events, and are deleted with it. */
@@ -24,7 +24,7 @@ export interface BlockSummary {
   /** The length of the block. */
   bytes: number
   lastRevision: number
-  /** Null if they are not cached. */
+  /** The block's index keys, or null if they are not cached. */
   names: BlockNames | null
 }
 
@@ -116,7 +116,7 @@ export class BlockSummaries {
     const { key } = block
     const { past, chains } = block.names ?? namesIn(blockForNames(batch, key), Number.POSITIVE_INFINITY)
     for (const name of past) batch.delete('past', name)
-    // The other versions of an append chain are older, so they are already deleted.
+    // Deleting a chain's index entry is safe: the chain's other versions are older, so they are already deleted.
     for (const name of chains) batch.delete('chains', name)
     batch.delete('history', key)
     if (key === this.#newestUnsummarized) this.#newestUnsummarized = ''
@@ -142,7 +142,7 @@ export class BlockSummaries {
   }
 }
 
-/** Reads a block, without its superseded values if possible: only the index key of an event that ends an append chain needs its record. */
+/** Reads a block to collect its index keys. It skips superseded values, unless an event that ends an append chain needs one. */
 function blockForNames(tables: TableReader & Partial<OutlineReader>, key: ByteString): HistoryBlock {
   const outline = tables.historyOutline?.(key)
   let needsRecords = false

@@ -9,7 +9,7 @@ import { HISTORY_KEY_BYTES, LEASE_BYTES, leaseAt, versionOf } from './table-keys
 
 const NUMBER_BYTES = 8
 const PLACE_BYTES = 4
-/** A one-byte key, its terminator and a revision. */
+/** The length of the shortest key in `past`: a one-byte key, its terminator and a revision. */
 const SHORTEST_PAST_KEY = 11
 
 /** Throws MALFORMED unless an entry from a snapshot is well formed. `newest` is the store's revision. */

@@ -12,7 +12,7 @@ function open(machine: DrivenMachine, nonce: number): number {
   return result.type === 'sessionOpened' ? result.session : 0
 }
 
-it('gives no session or lease of a re-created cluster to a client of the old one', () => {
+it('a re-created cluster reuses no session or lease ids, and reports a different history to old clients', () => {
   const [old, fresh] = [machineAfter(epoch(11_111)), machineAfter(epoch(22_222))]
   const session = open(old, 1)
   expect(session).toBeGreaterThanOrEqual(2 ** 52)
@@ -23,7 +23,7 @@ it('gives no session or lease of a re-created cluster to a client of the old one
   expect(fresh.checkHistory(positionOf(old))).toBe('different')
 })
 
-it('keeps sessions across the version rise, and never revives an ended one', () => {
+it('keeps sessions when the cluster version rises, and never revives a closed session', () => {
   const machine = machineAfter(put('a'))
   expect(open(machine, 1)).toBe(2)
   machine.run(epoch(1))
@@ -35,7 +35,7 @@ it('keeps sessions across the version rise, and never revives an ended one', () 
 })
 
 it.each([[[epoch(2)]], [[]]])(
-  "detects a rollback that has passed the client's revision, with and without an epoch command",
+  "detects a rollback even after new writes have passed the client's revision, with or without an epoch command",
   async (first) => {
     const machine = machineAfter(epoch(1), put('a'))
     const [early, backup] = [positionOf(machine), await machine.copy()]
@@ -52,7 +52,7 @@ it.each([[[epoch(2)]], [[]]])(
   },
 )
 
-it('retains 512 epochs', () => {
+it('remembers the last 512 epochs, and reports an older position as unknown', () => {
   const machine = machineAfter(...Array.from({ length: 513 }, (_, at) => epoch(at + 1)))
   const verdicts = [1, 2, 513, 514].map((number) => machine.checkHistory({ epoch: { number, id: number }, revision: 1 }))
   expect(verdicts).toEqual(['unknown', 'same', 'same', 'ahead'])

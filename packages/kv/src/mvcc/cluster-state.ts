@@ -16,7 +16,7 @@ import { type KeyClock, readKeyClock, writeKeyClock } from './key-clock.js'
  * back. Epoch ids are random, so they do not.
  */
 export interface Epoch {
-  /** Counts from 1. */
+  /** The epoch's sequence number, starting at 1. */
   readonly number: number
   readonly id: number
   readonly term: number
@@ -31,13 +31,13 @@ export interface ClusterState {
   readonly restartedAtMs: number | null
   /** The most recent epochs, oldest first. */
   readonly epochs: readonly Epoch[]
-  /** Absent until a leader has logged the wall time. */
+  /** Tracks downtime for expiring keys. Absent until a leader has logged the wall-clock time. */
   readonly keyClock?: KeyClock
 }
 
 export const downtimeOf = ({ keyClock }: ClusterState): number => keyClock?.downtimeMs ?? 0
 
-/** Whether key time includes the downtime before the current epoch. Until it does, it may still jump. */
+/** Whether the downtime before the current epoch has been added to the clock of expiring keys. Until then, that clock may jump forward. */
 export const isKeyClockSet = ({ keyClock, epochs }: ClusterState): boolean =>
   keyClock !== undefined && keyClock.epoch === epochs.at(-1)?.number
 
@@ -48,8 +48,8 @@ export interface HistoryPosition {
 }
 
 /**
- * `ahead`: this member has not applied that far. If that still holds after a linearizable read, the history is a different one.
- * `unknown`: the position is older than the retained epochs.
+ * The result of `checkHistory`. `ahead`: the client has seen more than this member has applied; if that persists after a linearizable read,
+ * the histories differ. `unknown`: the client's position is older than the retained epochs.
  */
 export type HistoryVerdict = 'same' | 'different' | 'ahead' | 'unknown'
 
@@ -61,7 +61,7 @@ export const INITIAL_CLUSTER: ClusterState = {
 }
 
 const MAX_EPOCHS = 512
-/** Sorts before the other keys of `meta`: a replacement is written in ascending order. */
+/** This key must sort before the other keys of `meta`, because a replacement writes it first and needs ascending order. */
 const CLUSTER_KEY = 'cluster'
 
 export function withEpoch(cluster: ClusterState, epoch: Omit<Epoch, 'number'>): ClusterState {

@@ -50,21 +50,21 @@ class Machine {
 }
 
 describe('compaction to the newest revision', () => {
-  it('frees the versions that this revision itself deleted or replaced', () => {
+  it('compacting to the newest revision frees the versions that this revision deleted or replaced', () => {
     const store = new Machine()
     const large = 'x'.repeat(100_000)
     for (let at = 0; at < 50; at++) store.put(`k${at}`, large)
     store.deleteAll()
     expect(store.historyBytes).toBeGreaterThan(5_000_000)
     store.compact()
-    // The open block is not compacted.
+    // Some bytes remain, because the newest history block is never compacted.
     expect(store.historyBytes).toBeLessThan(150_000)
     store.put('after', 'it')
     store.compact()
     expect(store.historyBytes).toBeLessThan(1000)
   })
 
-  it('keeps the state at that revision and later, including append chains, also after a restore', async () => {
+  it('compaction keeps the state at the compacted revision and later, including appended values, also after a restore', async () => {
     const store = new Machine()
     for (let at = 0; at < 40; at++) {
       store.put(`p${at}`, 'y'.repeat(1000))
@@ -103,7 +103,7 @@ describe('the history stays near its size limit', () => {
   }
   const ROUNDS = 105
 
-  it('under large overwriting transactions, with and without time slicing', async () => {
+  it('the history stays near its limit under large overwriting transactions, with and without time slicing', async () => {
     const store = new Machine()
     const stepping = new KvStateMachine({ clock: new ManualClock(), longCommands: { keys: 0, stepKeys: 10, isTurnOver: () => false } })
     for (let round = 1; round <= ROUNDS; round++) {
@@ -115,7 +115,7 @@ describe('the history stays near its size limit', () => {
     expect(stepping.query({ type: 'stats' })).toEqual(store.machine.query({ type: 'stats' }))
   })
 
-  it('when leases with many keys expire', () => {
+  it('the history stays near its limit when leases with many keys expire', () => {
     const store = new Machine()
     for (let lease = 1n; lease <= ROUNDS; lease++) {
       store.timeMs += 2000
@@ -127,7 +127,6 @@ describe('the history stays near its size limit', () => {
 })
 
 describe('a sweep', () => {
-  /** Dumps all tables. */
   const contentOf = (backend: MemoryBackend): string[] =>
     TABLES.flatMap((table) =>
       backend
@@ -135,7 +134,7 @@ describe('a sweep', () => {
         .map(({ key, value }) => `${table} ${JSON.stringify(key)} ${Buffer.from(value).toString('hex')}`),
     )
 
-  it('gives identical tables with and without cached block summaries', () => {
+  it('compaction gives identical tables with and without cached block summaries', () => {
     const random = new SeededRandom(20_261_220)
     const below = (limit: number): number => Math.floor(random.next() * limit)
     const sides = [new MemoryBackend(), new MemoryBackend()].map((backend) => ({ backend, store: new MvccStore(backend, 600) }))

@@ -31,7 +31,7 @@ export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd
   }
 }
 
-/** Whether the regular sweeps have fallen behind. */
+/** Whether the history is far above its size limit, because the per-command removal of compacted blocks has fallen behind. */
 export const isOverrun = ({ cluster }: Counters, historyBytes: number): boolean => historyBytes > 1.25 * cluster.maxHistoryBytes
 
 /**

@@ -9,9 +9,8 @@ import { type ClusterState, INITIAL_CLUSTER, readCluster } from './cluster-state
 export const FIRST_REVISION = 1
 
 export interface Counters {
-  /** Revision of the newest write. */
   revision: number
-  /** Revisions below it cannot be read any more; 0 = nothing was compacted. */
+  /** Revisions below this one can no longer be read. 0 if there has been no compaction. */
   compactedRevision: number
   keys: number
   /** Bytes of all keys and values, without any overhead. */
@@ -23,7 +22,7 @@ export interface Counters {
   /** Whether the leader's quota is exceeded, so that writes that add data are refused. */
   noSpace: boolean
   alarms: readonly RaisedAlarm[]
-  /** Stored in its own record, because it rarely changes. */
+  /** The cluster version and epochs. They are stored in a separate record, because they rarely change. */
   cluster: ClusterState
   /** The revision to which the size limit last compacted the history; 0 = none. Only for logging, and not stored. */
   cutRevision: number
@@ -86,7 +85,6 @@ export function decodeCounters(bytes: Uint8Array, cluster: ClusterState): Counte
   return counters
 }
 
-/** Reads alarms until the end of the record. */
 function readAlarms(reader: ByteReader): readonly RaisedAlarm[] {
   const alarms: RaisedAlarm[] = []
   while (reader.remaining > 0) alarms.push(readAlarm(reader))

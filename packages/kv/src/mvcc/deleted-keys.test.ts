@@ -60,7 +60,7 @@ function setup() {
 describe('a range at an earlier revision', () => {
   const DELETED = 4000
 
-  it('does not walk over the keys that were deleted before it', () => {
+  it('a range at an old revision does not scan the keys that were deleted before that revision', () => {
     const { machine, fill, read } = setup()
     fill('', 0, DELETED + 1)
     machine.run(remove('k', name(DELETED)))
@@ -71,13 +71,13 @@ describe('a range at an earlier revision', () => {
       expect(keys).toEqual([name(DELETED)])
       expect(lookups + listed).toBeLessThan(150)
     }
-    // With a long history after the revision, it must list the deleted keys, but need not look each one up.
+    // With a long history after the revision, the read must list the deleted keys, but need not look each one up.
     fill('other', 0, 3 * DELETED)
     expect(read(revision, { limit: 1 }).lookups).toBeLessThan(DELETED / 10)
   })
 
   const seeds = process.env['BALSA_SEED'] === undefined ? [1, 2, 3] : [Number(process.env['BALSA_SEED'])]
-  it.each(seeds)('has the keys that the range had then (BALSA_SEED=%i)', (seed) => {
+  it.each(seeds)('a range at an old revision returns exactly the keys that existed then (BALSA_SEED=%i)', (seed) => {
     const random = new SeededRandom(seed)
     const { machine, fill, read } = setup()
     const states = new Map<number, string[]>()

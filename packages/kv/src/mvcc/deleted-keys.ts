@@ -7,7 +7,7 @@ import { pastFrom, u64At, versionOf } from './table-keys.js'
 const PAGE_ENTRIES = 128
 /** The number of history events searched per listed page of `past`. */
 const SEARCHED_EVENTS = 256
-/** More keys than this take too long to sort in one step. */
+/** The history search is abandoned above this many keys, which would take too long to sort in one step. */
 const MAX_SEARCHED_KEYS = 8192
 const REVISION_BYTES = 8
 
@@ -19,16 +19,16 @@ interface Search {
 }
 
 /**
- * Finds, in the order of a range, the keys that were deleted after a revision. The table `past` has them among all earlier deletions in the
- * range, and the history among all later events in the store. Either may be huge, so both are read in turn until one is exhausted.
+ * Finds, in range order, the keys that were deleted after a revision. There are two sources: `past` lists all deletions in the range, and
+ * the history lists all later events in the store. Either may be huge, so both are read alternately until one is exhausted.
  */
 export class DeletedKeys {
   readonly #reader: VersionReader
   readonly #revision: number
-  /** In reverse order, so the next key is last. */
+  /** The keys found so far, in reverse order, so that the next key is last. */
   #found: ByteString[] = []
   #isComplete = false
-  /** Null once it has found too many keys. */
+  /** The state of the history search, or null once it has been abandoned for finding too many keys. */
   #search: Search | null
 
   constructor(reader: VersionReader, revision: number) {
@@ -38,8 +38,8 @@ export class DeletedKeys {
   }
 
   /**
-   * Returns a key such that no earlier key of the range was deleted after the revision, or undefined if no key of the range was. To bound
-   * its work, it may return a key that was not deleted itself. Each call must pass a remainder of the previous range.
+   * Returns the first key of the range that may have been deleted after the revision, or undefined if there is none. To bound its work, it
+   * may return a false positive, but it never skips a deleted key. Each call must pass a remainder of the previous range.
    */
   first(range: TableRange): ByteString | undefined {
     const found = this.#found

@@ -41,7 +41,7 @@ function planOver(tables: TableReader, count: number, success: readonly TxnOpera
 }
 
 describe('a transaction', () => {
-  it('deletes at most a million keys, in all of its operations together', () => {
+  it('a transaction deletes at most a million keys, over all of its operations', () => {
     const all = MAX_DELETED_KEYS
     expect(plan(all, deletion(0, all))).toMatchObject({ succeeded: true })
     expect(plan(2 * all, deletion(0, all))).toMatchObject({ succeeded: true })
@@ -50,7 +50,7 @@ describe('a transaction', () => {
     expect(plan(2 * all, deletion(0, all / 2), deletion(all, 1.5 * all + 1))).toBe('TOO_LARGE')
   })
 
-  it('limits how often it counts all keys, and more strictly at an old revision', () => {
+  it('limits how many times one transaction may count all keys, and more strictly at an old revision', () => {
     const keys = 10_000_000
     const counters = { ...newCounters(), keys, revision: 9 }
     const planned = (counts: number, revision: number): Path | RefusalCode => {
@@ -86,7 +86,7 @@ describe('a transaction', () => {
     expect(planOver(tables, 2 * large, [range(large)])).toBe('TOO_LARGE')
   })
 
-  it('may read the whole store once plus MAX_SEEN_BYTES, whatever it returns', () => {
+  it('a writing transaction may read the whole store once plus MAX_SEEN_BYTES, however little it returns', () => {
     const [keys, valueBytes] = [8, 1024 * 1024 - SEEN_KEY_BYTES]
     const head = { createRevision: 1, modRevision: 1, version: 1, lease: 0n, chain: 0, place: 0 }
     const record = encodeRecord(head, new Uint8Array(valueBytes))

@@ -53,7 +53,7 @@ export interface TxnContext {
   readonly timeMs: number
   /** The approximate number of keys between yields. */
   readonly stepKeys: number
-  /** The command belongs to no session. */
+  /** True if the command belongs to no session. */
   readonly isUnstamped?: boolean
 }
 
@@ -61,15 +61,14 @@ export interface TxnContext {
 export interface Path {
   readonly succeeded: boolean
   readonly steps: readonly Step[]
-  /** Which keys its ranges skip. */
+  /** Decides which expired keys the range operations skip; null below the cluster version that hides them. */
   readonly expiry: Expiry | null
 }
 
 type Step = { readonly type: 'txn'; readonly path: Path } | Exclude<TxnOperation, { readonly type: 'txn' }>
 
-/** The default for `stepKeys`. */
 export const STEP_KEYS = 256
-/** Counting keys is much cheaper than reading them. */
+/** The number of keys counted between yields. It is high because counting keys is much cheaper than reading them. */
 const COUNT_STEP_KEYS = 4096
 
 /** Chooses the branches and checks them, without writing. Returns the path to run, or a refusal. */
@@ -102,7 +101,7 @@ const mayDeleteRange = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_
 /** The remaining read budget. The transaction is refused if it falls below 0. */
 interface ReadBudget {
   bytes: number
-  /** An allowance for charging ranges their worst case, which saves counting their keys. */
+  /** While this allowance lasts, a range is charged as if it covered the whole store, which avoids counting its keys. */
   spareBytes: number
   readonly expiry: Expiry | null
 }
@@ -238,7 +237,7 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
     !scan.step(hasFixedPages ? Math.min(context.stepKeys, PAGE_KEYS) : context.stepKeys) &&
     scan.seenBytes <= budget.readBudget.bytes
   ) {
-    // Only the size matters here.
+    // Discard the entries, because only their total size matters here.
     scan.takeFound()
     yield
   }
@@ -249,7 +248,7 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   return null
 }
 
-/** Charges for the keys of the whole range, because it is always counted to its end. At an old revision that means reading each key. */
+/** Charges the read budget for every key in the range, since a range is always counted in full. Old revisions cost a read per key. */
 function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeRequest, readBudget: ReadBudget): Steps<void> {
   if (request.rangeEnd.length === 0) return
   const keyBytes = request.revision === 0 ? COUNTED_KEY_BYTES : SEEN_KEY_BYTES
@@ -316,7 +315,6 @@ function* chargeRange(reader: VersionReader, step: DeleteOperation, budget: Budg
   }
 }
 
-/** Whether the path has a put or an append. */
 export const adds = (path: Path): boolean =>
   path.steps.some((step) => (step.type === 'txn' ? adds(step.path) : step.type === 'put' || step.type === 'append'))
 

@@ -14,7 +14,7 @@ const request = (parts: Partial<RangeRequest> = {}): RangeRequest => ({ ...PLAIN
 const txnOf = (success: TxnOperation[], compares: Compare[] = []) => ({ compares, success, failure: [] })
 const started = (clusterVersion = 4) => machineAfter(epoch(1, { clusterVersion }), { type: 'clock', term: 1, wallMs: 2 ** 40 })
 
-/** 300 keys have expired, and those under `b/` are deleted last. Two keys among them have not expired. */
+/** Builds a store with 300 expired keys that await deletion, those under `b/` last. Two live keys lie among the `b/` keys. */
 function withBacklog(clusterVersion = 4): DrivenMachine {
   const machine = started(clusterVersion)
   for (let at = 0; at < 100; at++) machine.run(expiring(`a/${at}`, 1000))
@@ -42,7 +42,7 @@ describe('an expired key that is not deleted yet', () => {
     ['a single key', { key: bytes('b/299'), rangeEnd: NONE }, { keys: [], more: false, count: 0 }],
   ]
 
-  it.each(shapes)('is hidden from %s, also at its revision and after its deletion', async (_, parts, expected) => {
+  it.each(shapes)('hides an expired key from %s, before and after its deletion', async (_, parts, expected) => {
     const machine = withBacklog()
     const { revision } = machine
     expect(machine.keys).toBe(302 - 16)
@@ -51,7 +51,7 @@ describe('an expired key that is not deleted yet', () => {
     expect(await scanned(machine, { ...parts, revision })).toEqual(expected)
   })
 
-  it("is hidden from get and from its lease's keys, also after a state transfer", async () => {
+  it("hides an expired key from get and from its lease's key list, also after a state transfer", async () => {
     const machine = withBacklog(3)
     const { entries = [] } = (await machine.scan({ type: 'scan', request: request(), maxBytes: 1, includesExpired: true })).result ?? {}
     const { lease } = machine.query({ type: 'lease', lease: entries[0]?.lease ?? 0n, withKeys: true, keysFrom: '' })
@@ -64,12 +64,12 @@ describe('an expired key that is not deleted yet', () => {
   const conditions = [isNew, isAbsent({ key: bytes('b/1'), rangeEnd: bytes('b/2') }), isAbsent({ key: bytes('b/299'), rangeEnd: NONE })]
   const count: TxnOperation = { type: 'range', request: request({ countOnly: true }) }
 
-  it('is hidden from a read-only transaction', async () => {
+  it('hides an expired key from a read-only transaction', async () => {
     const { outcome } = await withBacklog().query({ type: 'txn', txn: txnOf([count], conditions) }).answer
     expect(outcome).toMatchObject({ succeeded: true, responses: [{ count: 2 }] })
   })
 
-  it('is hidden from a writing transaction, from cluster version 4', () => {
+  it('hides an expired key from a writing transaction, from cluster version 4', () => {
     const remove: TxnOperation = { type: 'delete', ...B, previous: true }
     const machine = withBacklog()
     expect(machine.run({ type: 'txn', stamp: null, txn: txnOf([count, remove], conditions) })).toMatchObject({
@@ -81,7 +81,7 @@ describe('an expired key that is not deleted yet', () => {
     })
   })
 
-  it("is still visible to the members' hash and to a client's history check", async () => {
+  it("still shows an expired, undeleted key to the cross-member hash and to a client's history check", async () => {
     const machine = withBacklog()
     expect([(await scanned(machine, {}, true)).count, (await scanned(machine, { countOnly: true })).count]).toEqual([202, 2])
     const check = { key: bytes('b/299'), rangeEnd: NONE, revision: 301 }
@@ -90,7 +90,7 @@ describe('an expired key that is not deleted yet', () => {
 })
 
 describe('an earlier revision', () => {
-  it('shows a renewed or deleted key until its latest deadline has passed', async () => {
+  it("a read at an old revision shows a renewed or deleted key until the key's latest deadline has passed", async () => {
     const machine = started()
     machine.run(expiring('b/renewed', 1000), expiring('b/deleted', 2000))
     const { revision } = machine
@@ -103,7 +103,7 @@ describe('an earlier revision', () => {
     expect(seen).toEqual([['b/deleted', 'b/renewed'], ['b/renewed'], []])
   })
 
-  it('is counted again after a key has expired', async () => {
+  it('a count at an old revision is recomputed after one of its keys has expired', async () => {
     const machine = started()
     machine.run(expiring('b/1', 1000), put('b/2'))
     const parts = { revision: machine.revision, countOnly: true }
@@ -126,7 +126,7 @@ describe('a read that starts after the last log entry', () => {
     ['another range', scan({ key: bytes('c'), rangeEnd: bytes('d') }), false],
     ['a transaction', { type: 'txn', txn: txnOf([range('c'), { type: 'txn', txn: txnOf([range('b/1')]) }]) }, true],
     ['another transaction', { type: 'txn', txn: txnOf([range('c'), range('d')]) }, false],
-  ])('is undecided only if one of its keys may have expired: %s', (_, query, isCovered) => {
+  ])('calls onUndecided only if a key of the read may have expired since the last log entry: %s', (_, query, isCovered) => {
     const machine = started()
     machine.run(expiring('b/1', 1000), expiring('c', 5000))
     const isUndecidedAt = (startMs: number): boolean => {

@@ -1,6 +1,6 @@
 /**
- * The one rule for expiring keys: a key is gone once the time of the log has passed its deadline. Deleting it is background work, and every
- * read, count and condition skips it until then. The time of the log is committed and never goes back, so the key cannot return.
+ * A key has expired once the log's time has passed its deadline. It is deleted later, in the background, and until then every read, count
+ * and condition skips it. The log's time is committed and never goes back, so an expired key cannot reappear.
  *
  * A read at an earlier revision skips the key too. Otherwise the later pages of a list would show what the first page hid.
  */
@@ -16,7 +16,6 @@ import type { KeyEntry } from '../model/key-record.js'
 /** How many leases, and keys of each, `expiresIn` checks before it assumes that one is in the range. */
 const MAX_CHECKED = 16
 
-/** The half-open range `from` <= key < `to`. A null `to` means no upper bound. */
 interface Bounds {
   readonly from: ByteString
   readonly to: ByteString | null
@@ -35,7 +34,7 @@ export class Expiry {
     this.#timeMs = timeMs
   }
 
-  /** Null below the cluster version that has expiring keys. */
+  /** Returns the expiry rules at `timeMs`, or null if this cluster version has no expiring keys. */
   static at(tables: TableReader, cluster: ClusterState, timeMs: number): Expiry | null {
     return hasRule(cluster.version, 'keyExpiry') ? new Expiry(tables, cluster, timeMs) : null
   }
@@ -44,7 +43,7 @@ export class Expiry {
     return hasKeyLeases(this.#tables)
   }
 
-  /** False if no expired key waits for its deletion. */
+  /** Whether any expired key may still be waiting for its deletion. */
   get hasBacklog(): boolean {
     this.#hasBacklog ??= this.hasExpiringKeys && this.#leasesDue(Number.NEGATIVE_INFINITY, this.#timeMs, 1).length > 0
     return this.#hasBacklog
@@ -55,7 +54,7 @@ export class Expiry {
     return isKeyLease(lease) && livingLease(this.#tables, lease, this.#timeMs, this.#cluster) === undefined
   }
 
-  /** As `hides`, for a version from the history. A key that was rewritten in time has lost its old lease without expiring. */
+  /** Like `hides`, for an old version. It stays visible while the key is live, since a rewrite removes the old lease without an expiry. */
   hidesVersion({ key, lease, createRevision }: KeyEntry): boolean {
     if (!this.hides(lease)) return false
     const stored = this.#tables.get('current', key)
@@ -63,13 +62,13 @@ export class Expiry {
     return current?.createRevision !== createRevision || this.hides(current.lease)
   }
 
-  /** Whether the lease is a key lease that has not expired yet, but has at the later time. */
+  /** Whether this is the lease of an expiring key, and it expires between now and `laterMs`. */
   endsBy(id: bigint, laterMs: number): boolean {
     const lease = isKeyLease(id) ? leaseOf(this.#tables, id) : undefined
     return lease !== undefined && dueMs(lease, this.#cluster) >= this.#timeMs && dueMs(lease, this.#cluster) < laterMs
   }
 
-  /** False if no key in the ranges expires between now and the later time. */
+  /** Whether a key in the ranges may expire between now and `laterMs`. False positives are possible. */
   expiresIn(ranges: readonly Bounds[], laterMs: number): boolean {
     if (ranges.length === 0 || !this.hasExpiringKeys) return false
     const leases = this.#leasesDue(this.#timeMs, laterMs, MAX_CHECKED)

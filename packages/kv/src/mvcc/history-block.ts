@@ -33,7 +33,6 @@ export class HistoryBlock {
     this.#firstRevision = revisionOf(key)
   }
 
-  /** In bytes. */
   get length(): number {
     return this.#bytes.length
   }
@@ -74,7 +73,7 @@ export class HistoryBlock {
     return true
   }
 
-  /** The record that this event wrote, if the key's next change is in the same block. */
+  /** The record that this event wrote, taken from the key's next event. Undefined if that event is not in this block. */
   get writtenHere(): Uint8Array | undefined {
     const name = this.name
     const ahead = new HistoryBlock(this.key, this.#bytes)
@@ -88,7 +87,6 @@ export class HistoryBlock {
     return (this.flags & EventFlag.superseding) === 0 ? undefined : this.#bytes.subarray(this.#recordAt, this.#at)
   }
 
-  /** The length of the superseded record, or 0. */
   get supersededBytes(): number {
     return (this.flags & EventFlag.superseding) === 0 ? 0 : this.#at - this.#recordAt
   }

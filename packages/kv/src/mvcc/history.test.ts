@@ -47,7 +47,7 @@ describe('the history', () => {
   const backend = new MemoryBackend()
   const events = write(backend)
 
-  it('can be walked from any event', () => {
+  it('walkHistory returns the events in order from any starting event', () => {
     for (const [at, { revision, place }] of events.entries()) {
       if (at % 97 !== 0) continue
       const found: Event[] = []
@@ -59,14 +59,14 @@ describe('the history', () => {
     }
   })
 
-  it('finds every written event, and no other', () => {
+  it('EventFinder finds every written event, and nothing at other positions', () => {
     const finder = new EventFinder(backend)
     for (const { revision, place, name } of events) expect(finder.find(revision, place)?.isOf(name)).toBe(true)
     for (const { revision, place, name } of events.toReversed()) expect(finder.find(revision, place)?.name).toBe(name)
     expect([finder.find(1, 0), finder.find(5, 5000), finder.find(300, 0)]).toEqual([undefined, undefined, undefined])
   })
 
-  it('keeps blocks within a page, except those of a single event', () => {
+  it('keeps history blocks within 4,064 bytes, unless a block holds a single event', () => {
     const blocks = backend.page('history', { from: '', to: null }, Number.MAX_SAFE_INTEGER)
     const longer = blocks.filter(({ value }) => value.length > 4064).map(({ key, value }) => new HistoryBlock(key, value))
     expect(longer.length).toBeGreaterThan(0)
@@ -74,7 +74,7 @@ describe('the history', () => {
     expect(blocks.filter(({ value }) => value.length > 3900 && value.length <= 4064).length).toBeGreaterThan(10)
   })
 
-  it('accepts its own blocks, and rejects corrupt ones with MALFORMED', () => {
+  it('checkBlock accepts valid history blocks, and rejects corrupt ones with MALFORMED', () => {
     const blocks = backend.page('history', { from: '', to: null }, Number.MAX_SAFE_INTEGER)
     let refused = 0
     for (const { key, value } of blocks) {

@@ -16,14 +16,14 @@ import { BlockSummaries } from './block-summaries.js'
 import { checkRecord, putVarint } from './record.js'
 import { HISTORY_KEY_BYTES, historyKey, placeOf, revisionOf } from './table-keys.js'
 
-/** Only a block of one event is longer. Block boundaries are replicated state, so this cannot change within a cluster version. */
+/** The size limit of a block with several events. Block boundaries are replicated state, so it cannot change within a cluster version. */
 const MAX_BLOCK_BYTES = 4064
-/** The most events per block. A short history uses fewer, because it is compacted in whole blocks. */
+/** The maximum number of events per block. A history with a small revision limit uses fewer, because it is compacted in whole blocks. */
 const FULL_BLOCK_EVENTS = 32
 const BLOCKS_OF_SHORT_HISTORY = 8
 /** Backend memory is requested for many blocks at once, because the backend has to track each allocation. */
 const ALLOCATION_BYTES = 64 * 1024
-/** The buffer for one event passed to a sharing batch: a key, a few numbers, and at most a record without its value. */
+/** A reusable buffer that encodes one event for a SharingBatch: a key, a few numbers, and at most a record without its value. */
 const eventBytes = new Uint8Array(MAX_KEY_BYTES + 256)
 
 /** Returns the last block that starts at or before this event, if any. */
@@ -38,7 +38,7 @@ const REMEMBERED_BYTES = 512 * 1024
 
 interface Remembered {
   readonly block: HistoryBlock
-  /** A failed search has shown that the block ends before this event. */
+  /** The key of an event that a failed search has shown to lie after this block, or null. */
   endsBefore: ByteString | null
 }
 
@@ -48,7 +48,7 @@ interface Remembered {
  */
 export class EventFinder {
   readonly #tables: TableReader
-  /** Oldest first. */
+  /** The cached blocks, oldest first. */
   readonly #remembered = new Map<ByteString, Remembered>()
   #bytes = 0
 
@@ -62,7 +62,7 @@ export class EventFinder {
     this.#bytes = 0
   }
 
-  /** The result is valid only until the next call. */
+  /** Returns a cursor at the event, or undefined if there is no such event. The cursor is valid only until the next call. */
   find(revision: number, place: number): HistoryBlock | undefined {
     const key = historyKey(revision, place)
     const known = this.#nearest(key)
@@ -139,7 +139,6 @@ export class HistoryEnd {
   #bytes: Uint8Array
   #length: number
   readonly #fullEvents: number
-  /** Summaries of the blocks that this object has written. */
   readonly summaries: BlockSummaries
   #events = 0
   #isNew = false
@@ -163,8 +162,8 @@ export class HistoryEnd {
   }
 
   /**
-   * Returns by how much the history has grown. `currentBytes` says that the superseded record is still in `current`, and gives its length.
-   * A sharing batch then takes it from there, and `superseded` may be only its head.
+   * Appends an event, and returns the bytes added to the history. If `currentBytes` is given, the superseded record is still in `current`
+   * with that length. A SharingBatch then takes the record from there, so `superseded` may be only its head.
    */
   add(
     batch: WriteBatch,

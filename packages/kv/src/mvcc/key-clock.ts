@@ -1,6 +1,6 @@
 /**
- * Expiring keys run on key time: cluster time plus the downtime during which cluster time stood still. Each leader logs a reading of the
- * wall clock, and the amount by which that is ahead of key time counts as downtime.
+ * The clock for expiring keys. "Key time" is cluster time plus the downtime during which cluster time stood still. Each leader logs a
+ * reading of the wall clock. If the wall clock has advanced more than key time since the last reading, the difference counts as downtime.
  *
  * Key time never goes back, and only the first reading of an epoch moves it. A later reading means that the wall clock was set while the
  * leader's monotonic clock was running, so no time is missing.
@@ -14,16 +14,16 @@ export interface KeyClock {
   readonly downtimeMs: number
   /** Wall time minus key time. */
   readonly offsetMs: number
-  /** The offset before the wall clock was last set. A return to it, as after one start in 1970, is not downtime. */
+  /** The offset before the wall clock was last changed. A jump back to it, as after a boot with the clock at 1970, is not downtime. */
   readonly previousOffsetMs: number
 }
 
-/** Wall clocks that differ by no more than this agree. */
+/** Differences between wall clocks up to this size count as skew, not as a change of the clock. */
 export const MAX_CLOCK_SKEW_MS = 5000
-/** Keeps deadlines safe integers, whatever the clocks report. */
+/** Caps the downtime, so that deadlines stay safe integers whatever the clocks report. */
 const MAX_DOWNTIME_MS = 2 ** 50
 
-/** `timeMs` is the cluster time of the reading. */
+/** Returns the clock after a wall-clock reading `wallMs`, which was taken at cluster time `timeMs`. */
 export function withReading(clock: KeyClock | undefined, epoch: number, wallMs: number, timeMs: number): KeyClock {
   const offsetMs = wallMs - timeMs - (clock?.downtimeMs ?? 0)
   if (clock === undefined) return { epoch, downtimeMs: 0, offsetMs, previousOffsetMs: offsetMs }

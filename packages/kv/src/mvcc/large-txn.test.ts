@@ -24,7 +24,7 @@ it.each([
   expect(txnRefusal(txn(large.success, [get('a')]), 3)?.message).toContain('16384 are allowed')
 })
 
-it('bounds the writes that the ranges of a transaction may cover', () => {
+it('refuses a transaction whose range reads overlap too many of its own writes', () => {
   const tables = new MemoryBackend()
   tables.page = () => []
   const plan = (reads: number) =>
@@ -38,7 +38,7 @@ it('bounds the writes that the ranges of a transaction may cover', () => {
   expect([plan(1024) === 'TOO_LARGE', plan(1025)]).toEqual([false, 'TOO_LARGE'])
 }, 60_000)
 
-it('finds a duplicate exactly if two operations on one path write the same key', () => {
+it('reports DUPLICATE_KEY exactly if two operations on one path through the branches write the same key', () => {
   const key = fc.constantFrom(...'abcdefgh'.split(''))
   const single = fc.oneof(
     key.map(put),

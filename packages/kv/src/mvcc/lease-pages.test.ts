@@ -22,7 +22,6 @@ class Machine {
     return machine.applyAtOnce([{ index: asIndex(machine.appliedIndex + 1), term: asTerm(1), timeMs, command: encodeCommand(command) }])[0]
   }
 
-  /** Attaches `count` new keys to the lease. */
   attach(lease: bigint, count: number, { keyBytes = 0, valueBytes = 1 }: Sizes): void {
     const operations = valueBytes > 1 ? 1 : OPERATIONS
     for (let at = 0; at < count; at += operations) {
@@ -78,7 +77,7 @@ describe('lease queries', () => {
     expect(seen).toEqual(Array.from({ length: 2 * MAX_LEASE_PAGE + 10 }, (_, at) => String(at).padStart(9, '0')))
   })
 
-  it('also limits a page by bytes', () => {
+  it("limits a page of a lease's keys by bytes as well as by count", () => {
     const machine = machineWith(300, 8000)
     const page = machine.lease()
     expect(page?.more).toBe(true)
@@ -102,7 +101,7 @@ describe('a lease with very many keys', () => {
   const LIMIT = LEASE_KEYS_ENDED_PER_COMMAND
   const advance = { type: 'advance' } as const
 
-  it('expires on time, and loses a fixed number of keys with each following command', () => {
+  it('a large lease expires on time, and each following command deletes a fixed number of its keys', () => {
     const machine = machineWith(3 * LIMIT + 10)
     machine.timeMs += 1001
     for (const left of [2 * LIMIT + 10, LIMIT + 10, 10, 0]) {
@@ -115,7 +114,7 @@ describe('a lease with very many keys', () => {
     expect(machine.machine.query({ type: 'leases', from: 0n }).leases).toEqual([])
   })
 
-  it('is revoked in steps too, and its id is free once all keys are gone', () => {
+  it('a large lease is revoked over several commands, and its id is free once all its keys are gone', () => {
     const machine = machineWith(LIMIT + 1)
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ type: 'leaseRevoked', deleted: LIMIT })
     expect(machine.lease()).toBeNull()
@@ -131,7 +130,7 @@ describe('a lease with very many keys', () => {
   it.each([
     ['a lock', 1, 2],
     ['another one with many', 2 * LIMIT + 1, 6],
-  ])('does not delay %s that expires after it', (_, keys, commands) => {
+  ])('expiring a large lease does not delay the expiry of %s', (_, keys, commands) => {
     const machine = machineWith(20 * LIMIT)
     machine.grant(LEASE + 1n, 1001, keys)
     machine.timeMs += 1001
@@ -143,7 +142,7 @@ describe('a lease with very many keys', () => {
     expect(machine.leases).toEqual([LEASE])
   })
 
-  it('is deleted in one revision if it has exactly the per-command limit', () => {
+  it('a lease with exactly the per-command limit of keys is deleted in one revision', () => {
     const machine = machineWith(LIMIT)
     const before = machine.machine.revision
     expect(machine.execute({ type: 'leaseRevoke', stamp: null, lease: LEASE })).toMatchObject({ deleted: LIMIT, revision: before + 1 })
@@ -156,7 +155,7 @@ describe('leases that expire together', () => {
   it.each([
     ['many keys', LEASE_KEYS_ENDED_PER_COMMAND - 1, 1],
     ['many bytes', 3, LEASE_BYTES_ENDED_PER_COMMAND / 4],
-  ])('each lose their keys in one revision, even with %s in total', (_, keys, valueBytes) => {
+  ])('leases that expire together each lose their keys in one revision, even with %s in total', (_, keys, valueBytes) => {
     const machine = new Machine()
     const LEASES = 5
     for (let id = 1; id <= LEASES; id++) machine.grant(BigInt(id), 1000, keys, { valueBytes })

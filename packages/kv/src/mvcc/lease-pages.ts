@@ -1,4 +1,4 @@
-/** Lease queries are paged, because a full list could exceed a frame or block the event loop. */
+/** Returns one page of lease ids. Lease queries are paged because a full list could exceed a frame or block the event loop. */
 import type { TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { MAX_LEASE_PAGE, MAX_PAGE_BYTES } from '../model/limits.js'
@@ -9,7 +9,7 @@ export function pageOfLeases(tables: TableReader, from: bigint): { readonly leas
   return { leases: found.slice(0, MAX_LEASE_PAGE), more: found.length > MAX_LEASE_PAGE }
 }
 
-/** The page ends with the key that reaches the count or size limit. */
+/** Returns one page of a lease's keys. The page ends with the key that reaches the count or size limit. */
 export function pageOfLeaseKeys(
   tables: TableReader,
   id: bigint,
@@ -19,6 +19,6 @@ export function pageOfLeaseKeys(
   return { keys, more: keys.length > 0 && keysOfLease(tables, id, behindKey(keys), 1).length > 0 }
 }
 
-/** These return the position at which the next page starts. */
+/** `behindLease` and `behindKey` return the position at which the next page starts. */
 export const behindLease = (leases: readonly bigint[]): bigint => BigInt.asIntN(64, (leases.at(-1) ?? 0n) + 1n)
 export const behindKey = (keys: readonly ByteString[]): ByteString => `${keys.at(-1) ?? ''}\0`

@@ -32,7 +32,7 @@ it.each([
   expect(watcher.pull(1e6)).toHaveProperty('events.length', 1100)
 })
 
-it.each([renew(40n), put('other', '', 40n)])('reports an overdue lease as gone only with its keys: $type', (command) => {
+it.each([renew(40n), put('other', '', 40n)])('$type on an overdue lease first deletes the lease with its keys', (command) => {
   const machine = machineAfter(epoch(1), ...Array.from({ length: 40 }, (_, at) => grant(BigInt(at + 1))), put('lock', '', 40n))
   machine.nowMs = 1001
   machine.run(advance)
@@ -56,7 +56,7 @@ it('gives leases a grace period after a cluster restart, but not after a leader 
   expect(machine.keys).toBe(0)
 })
 
-it('counts the remaining time down without a command', async () => {
+it("a lease's remaining time counts down even while no command is applied", async () => {
   const clock = new ManualClock(777)
   const machine = await machineAfter(grant(1n, 5000)).copy({ clock })
   clock.advance(3000)
@@ -83,7 +83,7 @@ it('needs write permission on the keys to renew a lease, and read permission to 
     { ...renew(2n), user: 'app' },
   ]
   expect([machine.admit(own), machine.admit(foreign)?.code]).toEqual([null, 'PERMISSION_DENIED'])
-  // Version 1 must apply it as release 0.1.0 does.
+  // At cluster version 1 the unauthorized renewal must still succeed, as it does in release 0.1.0.
   expect(machine.run(foreign)).toMatchObject({ ttlMs: 1000 })
   expect(machine.run(epoch(1), foreign)).toEqual({ type: 'refused', code: 'PERMISSION_DENIED' })
   expect(machine.run(own)).toMatchObject({ ttlMs: 1000 })

@@ -36,7 +36,7 @@ import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
 import { type ClusterState, downtimeOf, isKeyClockSet } from './cluster-state.js'
 import { decodeHead } from './record.js'
 
-/** The most leases that a clock command converts to key time, and the most that it ends. All other writes wait for it. */
+/** A clock command converts at most this many leases to key time, and expires at most this many, because all other writes wait for it. */
 const LEASES_PER_CLOCK_COMMAND = 65_536
 
 const grantedTtlMs = (ttlMs: number): number => Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
@@ -54,7 +54,7 @@ const keysIn = ({ compares, success, failure }: Txn): Uint8Array[] => [
   }),
 ]
 
-/** The key leases of the keys that the command names. A write must not revive or increment an expired key. */
+/** Returns the leases of the expiring keys that the command names, so that a write cannot revive or increment an expired key. */
 function keyLeasesNamedBy(tables: TableReader, command: Command): bigint[] {
   const keys = command.type === 'txn' ? keysIn(command.txn) : 'key' in command ? [command.key] : []
   return keys.map((key) => (keyRefusal(key) === null ? leaseOfKey(tables, keyToString(key)) : 0n)).filter(isKeyLease)
@@ -66,7 +66,7 @@ const leasesIn = ({ success, failure }: Txn): bigint[] =>
     return operation.type === 'put' && operation.lease !== null && operation.lease !== 0n ? [operation.lease] : []
   })
 
-/** The overdue leases that the command's result could report as gone. Their keys must be deleted before it does. */
+/** Returns the overdue leases that the command refers to. Their keys must be deleted before its result reports such a lease as gone. */
 function overdueNamedBy(tables: TableReader, command: Command | null, timeMs: number, cluster: ClusterState): bigint[] {
   if (command === null) return []
   const named = command.type === 'txn' ? leasesIn(command.txn) : 'lease' in command ? [command.lease] : []
@@ -77,7 +77,7 @@ function overdueNamedBy(tables: TableReader, command: Command | null, timeMs: nu
   })
 }
 
-/** Estimates whether the leases that end with the command are more work than `maxKeys` keys. Affects scheduling only. */
+/** Estimates whether the leases that expire or are revoked with the command cost more than `maxKeys` keys. Affects only scheduling. */
 export function endsHeavyLeases(
   tables: TableReader,
   command: Command | null,
@@ -106,7 +106,7 @@ export class LeaseWrites {
   readonly #counters: Readonly<Counters>
   readonly #clock: LeaseClock
   readonly #versions: VersionWriter
-  /** Key leases that the current command has taken a key from. */
+  /** The key leases from which the current command has detached a key. `finishCommand` deletes those that are empty. */
   readonly #replaced: bigint[] = []
   /** How many key lease ids the current command has tried. */
   #drawn = 0
@@ -118,7 +118,7 @@ export class LeaseWrites {
     this.#versions = versions
   }
 
-  /** `wanted` 0n lets the store choose the id. Returns null if the id is taken. */
+  /** Grants a lease with the id `wanted`, or chooses an id if that is 0n. Returns null if the id is taken. */
   grant(wanted: bigint, ttlMs: number, index: number, timeMs: number): Lease | null {
     let id = wanted
     if (id === 0n) for (id = this.#firstId(index); leaseOf(this.#batch, id) !== undefined; ) id += 1n
@@ -130,13 +130,13 @@ export class LeaseWrites {
     return this.#set(id, granted, timeMs + granted)
   }
 
-  /** With an epoch, a positive 63-bit number: a client of an earlier history must not renew or revoke another client's lease. */
+  /** The first id to try for a new lease. It includes the epoch's id, so that a client of an earlier cluster cannot hit another's lease. */
   #firstId(index: number): bigint {
     const epoch = this.#counters.cluster.epochs.at(-1)
     return BigInt(index) + (epoch === undefined ? 0n : (1n << 62n) + (BigInt(epoch.id) << 8n))
   }
 
-  /** The lease for a put of `key` with a TTL. The key's own lease is renewed if its TTL is the same and no other key depends on it. */
+  /** Returns the lease for a put of `key` with a TTL. It renews the key's own lease if the TTL is the same and no other key uses it. */
   forKey(key: ByteString, wantedTtlMs: number, timeMs: number): bigint {
     const ttlMs = grantedTtlMs(wantedTtlMs)
     const present = this.#versions.leaseOf(key)
@@ -155,7 +155,7 @@ export class LeaseWrites {
     }
   }
 
-  /** Removes the key leases that the command has emptied. Not earlier, because a later put of a transaction may still name one. */
+  /** Deletes the key leases that the command has emptied. This runs last, because a later put in a transaction may still name one. */
   finishCommand(): void {
     this.#drawn = 0
     for (let id = this.#replaced.pop(); id !== undefined; id = this.#replaced.pop()) {
@@ -212,7 +212,7 @@ export class LeaseWrites {
     return { type: 'leaseRevoked', revision: this.#counters.revision, deleted: keys }
   }
 
-  /** Ends the earliest overdue leases before `command` runs, and from cluster version 2 also those that it names. */
+  /** Expires the earliest overdue leases before `command` runs. From cluster version 2, also the overdue leases that the command names. */
   *expire(command: Command | null, timeMs: number, stepKeys: number): Steps<void> {
     const all = { keys: 0, bytes: 0 }
     const { cluster } = this.#counters
@@ -226,7 +226,7 @@ export class LeaseWrites {
     }
   }
 
-  /** The grace period is applied here, lease by lease, so that a restart does not have to rewrite all deadlines in one command. */
+  /** Expires one overdue lease, or extends it if it has a grace period. Extending lazily saves a restart from rewriting all deadlines. */
   *#expire(id: bigint, timeMs: number, stepKeys: number): Steps<Deleted> {
     const lease = leaseOf(this.#batch, id)
     if (lease !== undefined) {
@@ -237,7 +237,7 @@ export class LeaseWrites {
     return { keys: 0, bytes: 0 }
   }
 
-  /** `deadlineMs` is in cluster time. */
+  /** Stores a lease. `deadlineMs` is in cluster time, and is converted to key time for the lease of an expiring key. */
   #set(id: bigint, ttlMs: number, deadlineMs: number, before?: Lease): Lease {
     this.#clock.set(deadlineMs)
     const { cluster } = this.#counters
@@ -249,7 +249,7 @@ export class LeaseWrites {
     const deleted = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
       ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
       : endLease(this.#batch, this.#versions, lease, timeMs)
-    // A lease with keys left stays, as overdue.
+    // If the deletion limit was reached, the lease may remain with a new, overdue deadline, so invalidate the cached earliest deadline.
     if (isEnough(deleted)) this.#clock.changed()
     else this.#clock.removed()
     const { keys } = deleted

@@ -62,7 +62,7 @@ export function decodeLease(id: bigint, bytes: Uint8Array): Lease {
 
 const deadlineKey = ({ id, deadlineMs }: Lease): string => u64Key(deadlineMs) + leaseKey(id)
 
-/** The lease, whether overdue or not. */
+/** Returns the stored lease even if it is overdue, or undefined if there is none. */
 export function leaseOf(tables: TableReader, id: bigint): Lease | undefined {
   const bytes = tables.get('leases', leaseKey(id))
   if (bytes === undefined) return undefined
@@ -91,7 +91,7 @@ export function expiryMs(lease: Lease, cluster: ClusterState): number {
 
 export const hasKeyLeases = (tables: TableReader): boolean => leasesFrom(tables, FIRST_KEY_LEASE, 1).some(isKeyLease)
 
-/** The leases whose deadlines are in cluster time, earliest first. The caller may change those of a page before it takes the next. */
+/** Yields pages of the leases whose deadlines are in cluster time, earliest first. The caller may change leases between pages. */
 export function* leasesInClusterTime(tables: TableReader, pageSize: number): Generator<bigint[], void> {
   for (let from = ''; ; ) {
     const keys = tables.keys('leaseDeadlines', { from, to: u64Key(KEY_TIME) }, pageSize)
@@ -143,7 +143,6 @@ export class LeaseClock {
     return this.#boundMs === undefined || (this.#boundMs !== null && timeMs > this.#boundMs)
   }
 
-  /** Whether a lease is overdue. */
   hasEnded(tables: TableReader, timeMs: number, downtimeMs = 0): boolean {
     return this.mayHaveEnded(timeMs) && timeMs > (this.earliestMs(tables, downtimeMs) ?? timeMs)
   }
@@ -154,7 +153,7 @@ export class LeaseClock {
     if (this.#boundMs !== undefined) this.#boundMs = Math.min(this.#boundMs ?? deadlineMs, deadlineMs)
   }
 
-  /** A lease has ended, which leaves the bound valid. */
+  /** Records that a lease was removed. The cached deadline remains a valid lower bound. */
   removed(): void {
     this.#isExact = false
   }
@@ -165,7 +164,7 @@ export class LeaseClock {
   }
 }
 
-/** Up to `limit` leases whose deadline has passed, earliest first. Those in key time come last: a lock must not wait for a million keys. */
+/** Returns up to `limit` overdue leases, earliest first. Expiring keys come last, so that a lock does not wait for a million of them. */
 export const overdueLeases = (tables: TableReader, timeMs: number, limit: number, downtimeMs = 0): bigint[] =>
   leasesDue(tables, Number.NEGATIVE_INFINITY, timeMs, limit, downtimeMs)
 
@@ -193,21 +192,21 @@ export function setLease(
   return lease
 }
 
-/** The keys that were deleted with leases. */
+/** Counts the keys that were deleted when leases ended. */
 export interface Deleted {
   keys: number
   /** The size of their keys and values. */
   bytes: number
 }
 
-/** Whether the per-command limit is reached: `endLease` then stops deleting, and the command starts on no further lease. */
+/** Whether the per-command deletion limit is reached. `endLease` then stops deleting keys, and the command expires no further lease. */
 export const isEnough = ({ keys, bytes }: Deleted): boolean =>
   keys >= LEASE_KEYS_ENDED_PER_COMMAND || bytes >= LEASE_BYTES_ENDED_PER_COMMAND
 
 /**
  * Ends a lease at cluster version 1: deletes its keys in order until {@link isEnough}. The caller finishes the revision. The limit counts
- * only this lease's keys, so that those of a small lease are deleted together. A larger lease stays, as overdue, until later commands have
- * deleted the rest, which keeps every command short.
+ * only this lease's keys, so that a small lease loses all its keys at once. A larger lease remains stored, as overdue, until later commands
+ * have deleted its other keys, which keeps every command short.
  */
 export function endLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number): Deleted {
   const keys = keysOfLease(batch, lease.id, '', LEASE_KEYS_ENDED_PER_COMMAND + 1)
@@ -254,14 +253,14 @@ export function* endWholeLease(batch: WriteBatch, versions: VersionWriter, lease
       from = `${key}\0`
       if (versions.reader.endsStep()) yield
     }
-    // Lets readers skip a long run of deleted keys at once.
+    // Report an emptied key range to the backend, so that readers can skip it at once.
     if (start !== '' && batch.keys('current', { from: start, to: from }, 1).length === 0) versions.emptied(start, from)
     yield
     keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
   }
   const prefix = leaseKey(lease.id)
   if (deleted.keys >= stepKeys) batch.emptied?.('leaseKeys', { from: prefix, to: prefix + from })
-  // Without a TTL, no grace period can revive the remainder.
+  // Set the TTL to 0, so that no grace period can revive a lease that still has keys.
   close(batch, { ...lease, ttlMs: 0 }, keys.length > 0, timeMs)
   return deleted
 }

@@ -33,12 +33,12 @@ async function snapshotOf(machine: KvStateMachine): Promise<string> {
   return parts.join()
 }
 
-/** Runs of this length reach about revision 120. */
+/** The test runs below reach about revision 120. */
 const { request, command } = arbitrariesOf(120)
 const step = fc.record({ command, request, elapsedMs: fc.oneof({ weight: 9, arbitrary: fc.nat(60) }, fc.nat(2500)), event: fc.nat(80) })
 
 describe('the data model against the naive store', () => {
-  it('agrees on 100,000 random commands and queries, through restores, compactions, expiries and transactions', async () => {
+  it('matches the reference model on 100,000 random commands and queries, across restores, compactions and expiries', async () => {
     let done = 0
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 200, maxLength: 400, size: 'max' }), async (steps) => {
@@ -75,14 +75,14 @@ describe('the data model against the naive store', () => {
 })
 
 describe('compaction', () => {
-  it('leaves only the current keys and the history block of the compacted revision', () => {
+  it("compacting to the newest revision leaves only the current keys and that revision's history block", () => {
     const machine = new KvStateMachine()
     let index = 0
     const apply = (given: Command): void => void machine.applyAtOnce([entry(++index, given)])
     for (let at = 0; at < 300; at++) apply(put(`k${at % 10}`, 'v'.repeat(100)))
     for (let at = 0; at < 100; at++) apply({ type: 'append', stamp: null, key: bytes('log'), value: bytes('x'.repeat(50)) })
     for (let at = 0; at < 5; at++) apply({ type: 'delete', stamp: null, key: bytes(`k${at}`) })
-    // A hundred versions of a growing value would be 250 KB if each held all of it.
+    // The history would exceed 250 KB if each of the 100 appended versions stored the whole value.
     expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(60_000)
     apply({ type: 'compact', stamp: null, revision: machine.revision })
     expect(machine.query({ type: 'stats' }).historyBytes).toBeGreaterThan(10_000)
@@ -91,7 +91,7 @@ describe('compaction', () => {
     expect(machine.query({ type: 'stats' }).historyBytes).toBeLessThan(1000)
   })
 
-  it('happens automatically with maxHistoryRevisions 0', () => {
+  it('compacts automatically when maxHistoryRevisions is 0', () => {
     const machine = new KvStateMachine({ maxHistoryRevisions: 0 })
     for (let at = 1; at <= 1000; at++) machine.applyAtOnce([entry(at, put(`k${at % 10}`, 'v'.repeat(100)))])
     expect(machine.query({ type: 'stats' })).toMatchObject({ keys: 10, compactedRevision: 1001 })
@@ -135,7 +135,7 @@ describe('compaction', () => {
 })
 
 describe('leases', () => {
-  it('expire in the first command past their deadline, and lose their keys in one revision', () => {
+  it('a lease expires in the first command past its deadline, and its keys are deleted in one revision', () => {
     const machine = new KvStateMachine()
     const attach = (name: string): TxnOperation => ({ type: 'put', key: bytes(name), value: bytes('v'), lease: 5n, previous: false })
     machine.applyAtOnce([
@@ -169,7 +169,7 @@ describe('transactions', () => {
     ])[0]
   const write = (name: string): TxnOperation => ({ type: 'put', key: bytes(name), value: bytes('v'), lease: 0n, previous: false })
 
-  it('are refused for a duplicate key, an empty key or too many operations', () => {
+  it('refuses a transaction with a duplicate key, an empty key or too many operations', () => {
     const machine = new KvStateMachine()
     const refusal = (operations: readonly TxnOperation[]) => run(machine, machine.appliedIndex + 1, operations)
     expect(refusal([write('a'), write('a')])).toEqual({ type: 'refused', code: 'DUPLICATE_KEY' })
@@ -182,7 +182,7 @@ describe('transactions', () => {
     expect(refusal([write('')])).toEqual({ type: 'refused', code: 'INVALID' })
   })
 
-  it('are refused if their nested operations exceed the total limit, although each list is short', () => {
+  it('refuses a transaction whose nested operations exceed the total limit, although each list is short', () => {
     const machine = new KvStateMachine()
     const nested = (from: number): TxnOperation => {
       const success = Array.from({ length: 63 }, (_, at) => write(`${from} ${at}`))
@@ -192,11 +192,11 @@ describe('transactions', () => {
     expect(run(machine, 1, many)).toEqual({ type: 'refused', code: 'TOO_MANY_OPERATIONS' })
     expect(run(machine, 2, many.slice(1))).toMatchObject({ type: 'txn', revision: 2 })
     expect(listRefusal({ compares: [], success: many, failure: [] }, 80)).toBeNull()
-    // A nested list gets what the enclosing list leaves of the limit.
+    // A nested list may have only the limit minus the length of the enclosing list.
     expect(listRefusal({ compares: [], success: many, failure: [] }, 79)).toMatchObject({ code: 'TOO_MANY_OPERATIONS' })
   })
 
-  it('are refused before they write if the response might be too large', () => {
+  it('refuses a transaction before it writes if its response might be too large', () => {
     const machine = new KvStateMachine()
     const large = new Uint8Array(1_000_000)
     for (let at = 1; at <= 2; at++) machine.applyAtOnce([entry(at, { type: 'put', stamp: null, key: bytes(`k${at}`), value: large })])
@@ -205,7 +205,7 @@ describe('transactions', () => {
     expect(machine.revision).toBe(3)
   })
 
-  it('run once per session, and a retry gets a large result without its responses', () => {
+  it("runs a retried transaction only once, and omits large responses from the retry's result", () => {
     const machine = new KvStateMachine()
     machine.applyAtOnce([entry(1, { type: 'openSession', ttlMs: 5000, clientNonce: new Uint8Array(16) })])
     machine.applyAtOnce([entry(2, { type: 'put', stamp: null, key: bytes('k'), value: new Uint8Array(100_000) })])

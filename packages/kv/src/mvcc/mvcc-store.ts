@@ -45,7 +45,7 @@ import { behindPrefix } from './table-keys.js'
 /** The commands that a CORRUPT alarm blocks. Leases can still be renewed, and still expire. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
 
-/** Time that no entry has recorded is lost at a leader change, which extends every lease. This bounds the loss in an idle cluster. */
+/** While leases exist, an idle leader logs the time this often. Unlogged time is lost at a leader change, which extends every lease. */
 const LEASE_CHECKPOINT_MS = 60_000
 
 const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
@@ -62,7 +62,7 @@ const written = ({ record, valueBytes, previous }: Written): CommandResult => ({
 
 /**
  * Keys, values, revisions and leases on top of a backend's tables. A command that changes keys takes one revision; a no-op, a failed
- * compare and a refusal take none. Only cluster time affects the state.
+ * compare and a refusal take none. The store uses only cluster time, never a local clock.
  */
 export class MvccStore {
   readonly backend: Backend
@@ -84,7 +84,6 @@ export class MvccStore {
     this.#history = new HistoryEnd(backend, maxHistoryRevisions ?? MAX_HISTORY_REVISIONS)
   }
 
-  /** Revision of the newest write. */
   get revision(): number {
     return this.#counters.revision
   }
@@ -101,7 +100,7 @@ export class MvccStore {
   /** The cluster time at which an idle leader should propose an `advance`: 0 for now, null for never. */
   advanceAfter(timeMs: number): number | null {
     const { sweepFrom, historyBytes, cluster, compactedRevision, revision } = this.#counters
-    // A new leader may have lowered the size limit, and only a command applies it.
+    // Propose at once to finish a compaction, or to enforce a size limit that a new leader has lowered: only commands do that work.
     if (sweepFrom !== null || (historyBytes > cluster.maxHistoryBytes && compactedRevision < revision)) return 0
     const deadline = this.#leases.earliestMs(this.backend, downtimeOf(this.#counters.cluster))
     if (deadline === null) return null
@@ -116,7 +115,7 @@ export class MvccStore {
     )
   }
 
-  /** Whether `id` is an expired key lease. Without an id, whether there may be one. */
+  /** Whether `id` is the lease of an expired key. Without `id`, whether any key may have expired. */
   isOverdue(timeMs: number, id?: bigint): boolean {
     const { cluster } = this.#counters
     if (!hasRule(cluster.version, 'keyExpiry') || !this.#leases.mayHaveEnded(timeMs)) return false
@@ -125,7 +124,7 @@ export class MvccStore {
   }
 
   get(key: Uint8Array): StoredRecord | undefined {
-    // No such key can exist, so do not convert a huge one to a string.
+    // An oversized key cannot exist, so skip converting it to a string.
     return key.length > MAX_KEY_BYTES ? undefined : this.reader.current(keyToString(key))
   }
 
@@ -164,7 +163,7 @@ export class MvccStore {
         finish(batch)
         batch.commit()
         Object.assign(this.#counters, counters)
-        // Readers may have cached a deadline from the state before the commit.
+        // Invalidate the earliest lease deadline, which readers may have cached from the state before the commit.
         this.#leases.changed()
       },
     }
@@ -208,7 +207,7 @@ export class StoreWrites {
     this.#leaseWrites = new LeaseWrites(batch, counters, leases, this.#versions)
   }
 
-  /** Includes what this batch has written. */
+  /** The tables, including this batch's writes. */
   get tables(): TableReader {
     return this.#batch
   }
@@ -234,7 +233,7 @@ export class StoreWrites {
     return this.#counters.revision
   }
 
-  /** Returns null if the lease has too many keys to check. */
+  /** Returns the keys of a lease, or null if it has too many for a permission check. */
   keysOfLease(lease: bigint): readonly ByteString[] | null {
     const keys = keysOfLease(this.#batch, lease, '', MAX_GUARDED_LEASE_KEYS + 1)
     return keys.length > MAX_GUARDED_LEASE_KEYS ? null : keys
@@ -261,7 +260,7 @@ export class StoreWrites {
     return this.#leases.hasEnded(this.#batch, timeMs, downtimeOf(this.#counters.cluster))
   }
 
-  /** True for the first reading of an epoch, which alone can move key time. */
+  /** Records a wall-clock reading. Returns true for the first reading of an epoch, which is the only one that can add downtime. */
   #setKeyClock(term: number, wallMs: number, timeMs: number): boolean {
     const { cluster } = this.#counters
     const epoch = cluster.epochs.at(-1)
@@ -391,7 +390,7 @@ export class StoreWrites {
   }
 
   *#txn({ txn, stamp }: TxnCommand, timeMs: number, stepKeys: number): Steps<CommandResult> {
-    // Its ranges may read at old revisions.
+    // Flush the history first, because the transaction's ranges may read at old revisions.
     this.#versions.flushHistory()
     const plan = yield* planTxn(this.#versions.reader, { counters: this.#counters, timeMs, stepKeys, isUnstamped: stamp === null }, txn)
     if (typeof plan === 'string') return refused(plan)
@@ -414,21 +413,21 @@ export class StoreWrites {
   }
 
   /**
-   * Enforces the history limits by compacting a share at a time, so that few commands have to. `bytesBefore` is the size before this
-   * command.
+   * Enforces the history limits. It compacts a fraction of the history at a time, so that few commands have to compact. `bytesBefore` is
+   * the history's size before this command.
    */
   #limitHistory(bytesBefore: number): void {
     const { revision, compactedRevision, historyBytes, sweepFrom, cluster } = this.#counters
     const limit =
       this.#maxHistoryRevisions ?? (hasRule(cluster.version, 'historyRetention') ? Number.POSITIVE_INFINITY : MAX_HISTORY_REVISIONS)
-    // This command alone exceeds the limit, so its old versions must go anyway. Compacting in shares could pass its revision before
-    // watchers have read its events.
+    // If this command alone exceeds the size limit, compact exactly to its revision. Compacting by fractions could later pass that revision
+    // before watchers have read its events.
     if (historyBytes - bytesBefore > cluster.maxHistoryBytes) {
       this.#cutTo(revision)
     } else if (revision - compactedRevision > limit + limit / 8) {
       this.#compactTo(revision - limit)
     } else if (historyBytes > cluster.maxHistoryBytes && sweepFrom === null && compactedRevision < revision) {
-      // An eighth of the revisions may hold few of the bytes, so halves remain the fallback.
+      // Compact an eighth of the revisions. If that has not kept up (or at cluster version 1), compact half of them.
       const shares = !hasRule(cluster.version, 'historyRetention') || isOverrun(this.#counters, historyBytes) ? 2 : 8
       this.#cutTo(compactedRevision + Math.ceil((revision - compactedRevision) / shares))
     }

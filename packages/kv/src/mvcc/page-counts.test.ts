@@ -48,7 +48,7 @@ class Store {
 afterEach(() => void vi.restoreAllMocks())
 
 describe('a range that is read page by page', () => {
-  it.each(['returned', 'visited'])('is counted once for all pages despite concurrent writes, when its keys are %s', async (way) => {
+  it.each(['returned', 'visited'])('counts a paged range only once despite concurrent writes, when its keys are %s', async (way) => {
     const store = new Store()
     for (let at = 0; at < KEYS; at++) store.put(`k${String(at).padStart(4, '0')}`)
     // At an old revision keys are counted by reading them.

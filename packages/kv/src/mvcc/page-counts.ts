@@ -1,7 +1,7 @@
 import type { RangeScan } from './range.js'
 import { boundsOf, type RangeRequest } from '../model/key-range.js'
 
-/** Ranges with longer bounds are rare, and too large to cache. */
+/** Counts are not cached for ranges whose bounds are longer than this. Such ranges are rare, and would take too much memory. */
 const LONGEST_KEY = 512
 const MAX_COUNTS = 1024
 
@@ -13,10 +13,9 @@ const isPlain = ({ sortTarget, descending, minModRevision, maxModRevision, minCr
  * recounting would cost more than the reads themselves. The count for the next page is derived from the previous one.
  */
 export class PageCounts {
-  /** Least recently stored first. */
+  /** The counts by revision and range, oldest entry first. */
   readonly #counts = new Map<string, number>()
 
-  /** Returns the cached count, or null. */
   find(revision: number, request: RangeRequest): number | null {
     if (request.rangeEnd.length === 0) return null
     const { from, to } = boundsOf(request)

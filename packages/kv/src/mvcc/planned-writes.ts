@@ -6,7 +6,7 @@ import { DEFAULT_TXN_OPERATIONS, LARGE_TXN_OPERATIONS } from '../model/limits.js
 import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 
-/** A replicated limit on `overlaps`. No transaction that is allowed below cluster version 3 can exceed it. */
+/** A transaction is refused if `overlaps` exceeds this. No transaction that is allowed below cluster version 3 can reach it. */
 export const MAX_READ_WRITE_OVERLAPS: number = DEFAULT_TXN_OPERATIONS * LARGE_TXN_OPERATIONS
 
 interface Write extends Bounds {
@@ -14,7 +14,7 @@ interface Write extends Bounds {
   readonly valueBytes: number | null
 }
 
-/** Where the ranges that overlap the given one start and end in a sorted list of disjoint ranges. */
+/** Returns the start and end indexes of the entries in `sorted` (disjoint ranges) that overlap the given range. */
 function overlapping(sorted: readonly Bounds[], { from, to }: Bounds): [start: number, end: number] {
   const firstThat = (holds: (range: Bounds) => boolean): number => {
     let [low, high] = [0, sorted.length]
@@ -33,13 +33,13 @@ function overlapping(sorted: readonly Bounds[], { from, to }: Bounds): [start: n
  * before anything is written. That response consists of keys that the transaction has put, and the first keys that it leaves untouched.
  */
 export class PlannedWrites {
-  /** How many writes lay in the ranges that were read so far. Planning takes time in proportion to it. */
+  /** The number of planned writes that fell inside the ranges read so far. Planning time is proportional to it. */
   overlaps = 0
   /** The ranges that are put or deleted, sorted and disjoint. */
   readonly #touched: Bounds[] = []
-  /** Sorted by key. */
+  /** The planned puts, sorted by key. */
   readonly #put: Write[] = []
-  /** Sorted in only when a range is read, which most transactions never do. */
+  /** New writes. They are merged into the sorted lists only when a range is read, which most transactions never do. */
   readonly #unsorted: Write[] = []
 
   put(key: ByteString, valueBytes: number): void {

@@ -88,7 +88,7 @@ describe('RangeScan', () => {
     expect(isTooLarge({ ...PLAIN_RANGE, ...EVERYTHING }, 100, 100)).toBe(false)
   })
 
-  it('does few reads per step, even if many keys were created or deleted after the revision', () => {
+  it('a step at an old revision does few reads, even if many keys were created or deleted since', () => {
     const store = new MvccStore(new MemoryBackend())
     let reads = 0
     const counting = Object.fromEntries(
@@ -161,7 +161,7 @@ it('a step reads only a few long keys', () => {
 })
 
 describe('a range at an old revision', () => {
-  it('reads each history block once for keys that were repeatedly changed together', () => {
+  it('a range at an old revision reads each history block about once for keys that changed together', () => {
     const backend = new MemoryBackend()
     const store = new MvccStore(backend)
     const [keys, versions] = [100, 15]

@@ -7,7 +7,7 @@ import { SortedEntries } from './sorted-entries.js'
 import { CurrentWalk, PAGE_KEYS, PastWalk, SingleKey, UnexpiredWalk, type Walk } from './walks.js'
 import { boundsOf, ENTRY_BYTES, isFiltered, type RangeRequest, type RangeResult } from '../model/key-range.js'
 
-/** Returns null if the request is for the current keys, which are faster to read. `present` is the store's revision. */
+/** Returns the revision to scan at, or null to scan the current keys, which is faster. `present` is the store's revision. */
 export const revisionToScan = (requested: number, present: number): number | null =>
   requested === 0 || requested === present ? null : requested
 
@@ -15,11 +15,10 @@ const EMPTY = new Uint8Array(0)
 const COUNT_STEP = 4096
 
 export interface ScanOptions {
-  /** The number of keys in the range, if it is already known. */
   readonly knownCount?: number | null
   /** Which keys to leave out. Default: none. */
   readonly expiry?: Expiry | null
-  /** For a sorted scan whose refusal is replicated: `maxHeldBytes` is checked after each page. Its reader must have no timer. */
+  /** Ends pages at the same keys on all members, so that they agree on exceeding `maxHeldBytes`. The reader must have no timer. */
   readonly hasFixedPages?: boolean
 }
 
@@ -30,7 +29,7 @@ export class RangeScan {
   readonly #reader: VersionReader
   readonly #request: RangeRequest
   readonly #walk: Walk
-  /** Null for a range in key order. */
+  /** Collects and sorts the entries, or null for a range in key order. */
   readonly #sorted: SortedEntries | null
   readonly #filtered: boolean
   readonly #maxBytes: number
@@ -91,7 +90,7 @@ export class RangeScan {
     return new CurrentWalk(reader, from, to, reverse, pageKeys)
   }
 
-  /** If true, the scan has no result. */
+  /** Whether a sorted scan exceeded its size limits. It then has no result. */
   get isTooLarge(): boolean {
     return this.#tooLarge
   }
@@ -108,7 +107,7 @@ export class RangeScan {
 
   /** An estimate of the heap that the entries held now take. Their values are off the heap. */
   get heapBytes(): number {
-    // `heldBytes` counts half of ENTRY_HEAP_BYTES for an entry, and its value.
+    // Double `heldBytes`, because it counts only half of ENTRY_HEAP_BYTES per entry. This overestimates the values.
     const sorted = 2 * (this.#sorted?.heldBytes ?? 0)
     return Math.max(sorted, this.#entries.length * ENTRY_HEAP_BYTES + this.#keyBytes)
   }
@@ -140,7 +139,6 @@ export class RangeScan {
     return this.#entries.splice(0)
   }
 
-  /** Runs the scan to its end. */
   run(): RangeResult {
     while (!this.step(PAGE_KEYS)) continue
     return this.result()
@@ -163,7 +161,7 @@ export class RangeScan {
     const counted = this.#walk.count(Math.max(limit, COUNT_STEP))
     this.#count += counted ?? 0
     if (counted === null) this.#finished = true
-    // Counting uses up the step, even if it covered fewer keys.
+    // Report the step as used up, even if the count covered fewer keys.
     return limit
   }
 
@@ -221,7 +219,7 @@ export class RangeScan {
       sorted.add(keysOnly && sortTarget !== 'value' ? withoutValue(entry) : entry)
       this.#collectedBytes += answerBytes(entry, keysOnly)
     }
-    // Without a limit, every entry will be in the response.
+    // Without a limit, every entry will be in the response, so an oversized response can be refused early.
     if ((limit === 0 && this.#collectedBytes > this.#maxBytes) || sorted.heldBytes > this.#maxHeldBytes) this.#giveUp()
     this.#walked = entries === null
     return PAGE_KEYS
@@ -255,8 +253,8 @@ export class RangeScan {
 }
 
 /**
- * A client without epochs checks that a member shares its history by reading one of its writes, keys only, at that write's revision. It
- * treats an empty result as a different cluster.
+ * Whether the request looks like a history check, which must see expired keys. A client without epochs reads one of its own writes, keys
+ * only, at that write's revision, and treats an empty result as a different cluster.
  */
 function isHistoryCheck(reader: VersionReader, { key, rangeEnd, revision, keysOnly, countOnly }: RangeRequest): boolean {
   if (rangeEnd.length > 0 || revision === 0 || !keysOnly || countOnly) return false
@@ -267,7 +265,7 @@ const withoutValue = (entry: KeyEntry): KeyEntry => ({ ...entry, value: EMPTY })
 
 const answerBytes = ({ key, value }: KeyEntry, keysOnly: boolean): number => key.length + (keysOnly ? 0 : value.length) + ENTRY_BYTES
 
-/** Ties are ordered by key, so that all members return the same result. */
+/** Returns the request's comparator. Ties are ordered by key, so that all members return the same result. */
 function orderOf({ sortTarget, descending }: RangeRequest): (a: KeyEntry, b: KeyEntry) => number {
   const sign = descending ? -1 : 1
   const byKey = (a: KeyEntry, b: KeyEntry): number => (a.key < b.key ? -1 : 1)

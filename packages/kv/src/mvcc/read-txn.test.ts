@@ -38,7 +38,7 @@ class Applied {
 const { command, question } = arbitrariesOf(40)
 
 describe('a read-only transaction', () => {
-  it('gives the same result as it would through the log', async () => {
+  it('a read-only transaction gives the same result as a query and as a logged command', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(command, question), { minLength: 20, maxLength: 40 }), async (steps) => {
         const read = new Applied()
@@ -56,7 +56,7 @@ describe('a read-only transaction', () => {
     )
   })
 
-  it('reads only the current keys when it names the current revision', async () => {
+  it('a read-only transaction at the current revision does not read the history', async () => {
     const backend = new MemoryBackend()
     const store = new Applied(backend)
     store.run({ type: 'put', stamp: null, key: bytes('a'), value: bytes('1') })
@@ -70,7 +70,7 @@ describe('a read-only transaction', () => {
     expect(past).not.toHaveBeenCalled()
   })
 
-  it('reads one state despite concurrent writes, and may exceed the response limit of a write', async () => {
+  it('a read-only transaction sees one state despite concurrent writes, and may return more than a write may', async () => {
     const store = new Applied()
     const large = new Uint8Array(200_000)
     for (let at = 0; at < 20; at++) store.run({ type: 'put', stamp: null, key: bytes(`big/${at}`), value: large })
@@ -92,7 +92,7 @@ describe('a read-only transaction', () => {
     expect(outcome?.responses.map((response) => response.type === 'range' && response.count)).toEqual([3020, 3020])
   })
 
-  it('is refused when its ranges together return too much, even the same keys', async () => {
+  it('refuses a read-only transaction whose ranges together return too much, even if they overlap', async () => {
     const store = new Applied()
     const value = new Uint8Array(1024 * 1024)
     for (let at = 0; at < 20; at++) store.run({ type: 'put', stamp: null, key: bytes(`big/${at}`), value })
@@ -104,7 +104,7 @@ describe('a read-only transaction', () => {
     expect([await refusalOf(25), await refusalOf(26)]).toEqual([null, 'TOO_LARGE'])
   })
 
-  it('reports its size as it grows, and stops when the callback throws', async () => {
+  it('a read-only transaction reports its growing size to `found`, and stops when `found` throws', async () => {
     const store = new Applied()
     for (let at = 0; at < 3000; at++) store.run({ type: 'put', stamp: null, key: bytes(`k${1000 + at}`), value: bytes('value') })
     const range: TxnOperation = { type: 'range', request: { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l') } }
@@ -122,7 +122,7 @@ describe('a read-only transaction', () => {
     expect(calls).toBe(2)
   })
 
-  it('has the usual operation limit, and is read-only only if no nested branch writes', async () => {
+  it('a read-only transaction has the usual operation limit, and a nested write makes it a writing one', async () => {
     const store = new Applied()
     const many = Array.from(
       { length: MAX_TXN_OPERATIONS + 1 },

@@ -51,12 +51,11 @@ function pathRefusal(counters: Readonly<Pick<Counters, 'revision' | 'compactedRe
 
 interface Reading {
   readonly reader: VersionReader
-  /** The store's revision. */
   readonly revision: number
   readonly keys: number
   readonly maxHeldBytes: number
   readonly found: (bytes: number) => void
-  /** Told the heap that the response takes so far; false refuses the read. */
+  /** Called with the heap bytes that the response takes so far. If it returns false, the read is refused. */
   readonly hold: (heapBytes: number) => boolean
   /** The heap that the finished ranges hold. */
   heapBytes: number

@@ -17,7 +17,7 @@ const KEY_BYTE_WEIGHT = 16
 /** Reads versions of keys from the live tables, a batch or a snapshot. The caller must check that the revision is readable. */
 export class VersionReader {
   readonly tables: TableReader
-  /** Ends pages and steps early. The owner of the work starts it before each step. */
+  /** The timer that ends pages and steps early. The caller starts it before each step. */
   timer: StepTimer
   readonly #events: EventFinder
   #stepBytes = 0
@@ -40,19 +40,19 @@ export class VersionReader {
     return decodeRecord(bytes)
   }
 
-  /** Returns up to `limit` current keys of the range, fewer for large values or a slow disk. Empty only if the range is. */
+  /** Returns up to `limit` current entries of the range, fewer for large values or a slow disk. An empty page means an empty range. */
   page(range: TableRange, limit: number): readonly TableEntry[] {
     const page = this.tables.page('current', this.timer === UNTIMED ? range : { ...range, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
     for (const { key, value } of page) this.recordRead(value.length, key)
     return page
   }
 
-  /** Counts a record that the caller has read directly towards this step. */
+  /** Adds a record that the caller has read itself to the bytes read in this step. */
   recordRead(bytes: number, key: ByteString): void {
     this.#stepBytes += bytes + KEY_BYTE_WEIGHT * key.length
   }
 
-  /** True once per STEP_BYTES read, and when the timer is up. This differs between members, so it may decide only where work yields. */
+  /** Whether to yield now: after STEP_BYTES were read, or when time is up. This differs between members, so it must not affect results. */
   endsStep(): boolean {
     if (this.#stepBytes < STEP_BYTES) return this.timer.isUp()
     this.#stepBytes = 0
@@ -117,7 +117,7 @@ export class VersionReader {
     return record
   }
 
-  /** Resolves the value of a version that is stored as a prefix of a later one. */
+  /** Returns the record with its value. A version that an append superseded takes its value from the start of a later version. */
   whole(key: ByteString, record: StoredRecord): KeyRecord {
     if (!record.isPrefix) return record
     const link = this.tables.get('chains', pastKey(key, record.chain))

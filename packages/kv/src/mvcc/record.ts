@@ -13,22 +13,21 @@ import { BalsaError, ByteReader, varintLength } from '@balsa/raft'
 import type { WriteBatch } from '../backend/backend.js'
 import type { KeyRecord } from '../model/key-record.js'
 
-/** A version's metadata. */
 export interface RecordHead extends Omit<KeyRecord, 'value'> {
   /** The first revision of its append chain, or 0. */
   readonly chain: number
-  /** The position of its event within the revision. */
+  /** The index of this write among the changes of its revision. */
   readonly place: number
 }
 
 export interface StoredHead extends RecordHead {
   /** The length of the value, even for a prefix. */
   readonly valueBytes: number
-  /** Whether a later version holds its bytes. */
+  /** Whether the value is omitted because it is a prefix of a later, appended version. */
   readonly isPrefix: boolean
 }
 
-/** `value` is empty for a prefix. */
+/** A decoded record. `value` is empty if `isPrefix` is true. */
 export interface StoredRecord extends StoredHead, KeyRecord {}
 
 const Flag = { lease: 1, chain: 2, prefix: 4, place: 8 } as const
@@ -36,7 +35,7 @@ const KNOWN_FLAGS = 15
 const LEASE_BYTES = 8
 const EMPTY = new Uint8Array(0)
 
-/** Returns the offset after the varint. */
+/** Writes a varint at `at`, and returns the offset after it. */
 export function putVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value
   let next = at
@@ -61,7 +60,7 @@ function headBytes({ createRevision, modRevision, version, lease, chain, place }
   return bytes
 }
 
-/** Returns the offset of the value. */
+/** Writes a record's metadata, and returns the offset at which the value starts. */
 function putHead(bytes: Uint8Array, head: RecordHead, flags: number): number {
   const { createRevision, modRevision, version, lease, chain, place } = head
   bytes[0] = flags | (lease === 0n ? 0 : Flag.lease) | (chain === 0 ? 0 : Flag.chain) | (place === 0 ? 0 : Flag.place)
@@ -95,8 +94,8 @@ function allocate(bytes: number): Uint8Array {
 }
 
 /**
- * Encodes a record with a copy of `value` followed by `more`. Pass `onlyFor` if the record is put into that batch at once and not kept, so
- * that it can use the batch's scratch buffer.
+ * Encodes a record whose value is `value` followed by `more`. To use a batch's scratch buffer, pass the batch as `onlyFor`; the record must
+ * then be put into it at once, and not kept.
  */
 export function encodeRecord(head: RecordHead, value: Uint8Array, more: Uint8Array = EMPTY, onlyFor: WriteBatch | null = null): Uint8Array {
   const length = headBytes(head) + value.length + more.length

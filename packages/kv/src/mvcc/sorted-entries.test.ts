@@ -53,7 +53,7 @@ describe('SortedEntries', () => {
     )
   })
 
-  it('holds about twice the limit, for the best and the worst input order', () => {
+  it('holds at most about twice `limit` entries, for the best and the worst input order', () => {
     for (const direction of [1, -1]) {
       const all = new SortedEntries(compare, 1000)
       let limit = 0
@@ -69,7 +69,7 @@ describe('SortedEntries', () => {
     }
   })
 
-  it("holds about twice the result's bytes, even for a few large entries", () => {
+  it("holds at most about twice the result's bytes, even if the entries are few and large", () => {
     const value = new Uint8Array(1024 * 1024)
     const all = new SortedEntries(compare, 100)
     let limit = 0
@@ -82,7 +82,7 @@ describe('SortedEntries', () => {
   })
 })
 
-it('compares few large entries at a time', () => {
+it('sorting large entries does only a few comparisons per step', () => {
   const value = new Uint8Array(500_000)
   const keys = Array.from({ length: 300 }, (_, at) => String(1000 + ((at * 7) % 300)))
   const compared: number[] = [0]

@@ -1,21 +1,20 @@
 import type { KeyEntry } from '../model/key-record.js'
 
-/** The entries in one run, which is sorted in a single call of some tens of microseconds. */
+/** The maximum number of entries in one run. A run is sorted in a single call, which takes some tens of microseconds. */
 const RUN_ENTRIES = 256
-/** The same limit in bytes, because comparing two large values with a common prefix takes milliseconds. */
+/** The maximum size of one run in bytes, because comparing two large values with a common prefix takes milliseconds. */
 const RUN_BYTES = 256 * 1024
-/** For the same reason, merging an entry counts as one move per this many bytes. */
+/** Merging an entry counts as one unit of work per this many bytes, because large values are slow to compare. */
 const BYTES_PER_MOVE = 1024
-/** With a limit, entries are merged and trimmed once there are twice the limit plus this many. */
+/** If the range has a limit, surplus entries are dropped once the buffer holds twice the limit plus this many. */
 const SLACK_ENTRIES = 4096
-/** The same slack in bytes, because a few thousand large values would take gigabytes. */
+/** Like SLACK_ENTRIES, but in bytes, because a few thousand large values would take gigabytes. */
 const SLACK_BYTES = 32 * 1024 * 1024
 /** The approximate memory overhead of an entry, besides its key and value. */
 export const HELD_ENTRY_BYTES = 160
 
 interface Run {
   entries: KeyEntry[]
-  /** The memory that the entries hold. */
   bytes: number
 }
 
@@ -55,7 +54,6 @@ export class SortedEntries {
     this.#fullBytes = limit === Number.POSITIVE_INFINITY ? limit : SLACK_BYTES
   }
 
-  /** The approximate memory held. */
   get heldBytes(): number {
     return this.#heldBytes
   }

@@ -39,7 +39,7 @@ export function u32At(key: ByteString, at: number): number {
 
 export function u64At(key: ByteString, at: number): number {
   const high = u32At(key, at)
-  // V8 would treat the product as a double, which needs a heap allocation in every object that holds it.
+  // Skip the multiplication if possible: V8 treats its result as a double, which needs a heap allocation in every object that holds it.
   return high === 0 ? u32At(key, at + 4) : high * TWO_32 + u32At(key, at + 4)
 }
 
@@ -47,7 +47,7 @@ const escaped = (key: ByteString): ByteString => (key.includes('\0') ? key.repla
 
 export const pastKey = (key: ByteString, revision: number): ByteString => escaped(key) + TERMINATOR + u64Key(revision)
 
-/** Sorts before all versions of the key. */
+/** Returns a `past` table key that sorts before all versions of `key`. */
 export const pastFrom = (key: ByteString): ByteString => escaped(key) + TERMINATOR
 
 export interface Version {
@@ -63,7 +63,7 @@ export function versionOf(pastTableKey: ByteString): Version {
   }
 }
 
-/** Sorts after all versions of the key. */
+/** Returns a `past` table key that sorts after all versions of `key`. */
 export const pastEnd = (key: ByteString): ByteString => `${escaped(key)}\0\u0001`
 
 export const u32Key = (value: number): ByteString =>

@@ -24,11 +24,11 @@ function tablesWith(bytesOf: (at: number) => number): MemoryBackend {
 }
 
 describe('the weight of a transaction', () => {
-  it('is not estimated for a few single keys', () => {
+  it('mayBeHeavy is false only for a transaction on a few single keys', () => {
     expect([txnOf(PUTS.slice(0, 7)), txnOf(PUTS.slice(0, 8)), range({})].map(mayBeHeavy)).toEqual([false, true, true])
   })
 
-  it('includes the values that it replaces, also when nested or in the failure branch', () => {
+  it('isHeavy counts the values that a transaction replaces, also in a nested or failure branch', () => {
     const txns: Txn[] = [txnOf(PUTS), txnOf([{ type: 'txn', txn: txnOf(PUTS) }]), { compares: [], success: [], failure: PUTS }]
     for (const txn of txns)
       expect(
@@ -42,7 +42,7 @@ describe('the weight of a transaction', () => {
       ).toEqual([false, true])
   })
 
-  it('is greater for long keys', () => {
+  it('keysInRanges counts a long key as several keys', () => {
     const weightWith = (keyBytes: number): number => {
       const backend = new MemoryBackend()
       backend.write(1, (batch) => {
@@ -56,7 +56,7 @@ describe('the weight of a transaction', () => {
     expect([200, 4000].map(weightWith)).toEqual([MAX_KEYS / 8 + 1, MAX_KEYS + 1])
   })
 
-  it.each([2, 3, 4, 5])('notices when one value in %i is large, at any offset', (period) => {
+  it.each([2, 3, 4, 5])('isHeavy notices when one value in %i is large, at any offset', (period) => {
     for (let large = 0; large < period; large++)
       expect(
         isHeavy(
@@ -67,7 +67,7 @@ describe('the weight of a transaction', () => {
       ).toBe(true)
   })
 
-  it('is estimated from a sample of the values', () => {
+  it('isHeavy reads only a sample of the values', () => {
     const tables = tablesWith(() => 1)
     let reads = 0
     const get = tables.get.bind(tables)
@@ -79,13 +79,13 @@ describe('the weight of a transaction', () => {
     expect(reads).toBeLessThan(KEYS / 7)
   })
 
-  it('excludes the values that a range only counts, or that lie past its limit', () => {
+  it('isHeavy ignores the values that a range only counts, or that lie past its limit', () => {
     const tables = tablesWith(() => 100_000)
     const ranges = [{}, { countOnly: true }, { limit: 10 }, { limit: 10, sortTarget: 'value' as const }, { limit: 10, minModRevision: 9 }]
     expect(ranges.map((parts) => isHeavy(tables, range(parts), MAX_KEYS))).toEqual([true, false, false, true, true])
   })
 
-  it('is not heavy for a transaction that will be refused', () => {
+  it('isHeavy is false for a transaction that will be refused', () => {
     const tables = tablesWith(() => 100_000)
     const twice = txnOf([...PUTS.slice(1), put(1)])
     const ranged = txnOf([{ type: 'delete', ...ALL, previous: false }, put(1)])

@@ -14,19 +14,19 @@ export const VALUE_BYTES_PER_UNIT = 4096
 const KEY_BYTES_PER_UNIT = 256
 /** One value in this many is sampled, because reading all of them would be much of the transaction's cost. */
 const KEYS_PER_SAMPLE = 8
-/** Its multiples have evenly spread fractional parts, so no periodic pattern of value sizes escapes the sample. */
+/** Chooses the samples. The fractional parts of its multiples are evenly spread, so no periodic pattern of value sizes is missed. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
 
-/** A first test that reads no state. */
+/** A cheap pre-check for `isHeavy` that reads no state. */
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
 /**
- * Whether the transaction's ranges have more than `maxKeys` keys, its values cost as much, or reading a sample of them takes a whole step.
- * False if it will be refused.
+ * Whether the transaction should run in time slices: its ranges have more than `maxKeys` keys, its values cost as much as that, or reading
+ * a sample of them takes a whole step. False if the transaction will be refused.
  */
 export function isHeavy(tables: TableReader, txn: Txn, maxKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
-  // The duplicate check is slow, so it comes last. Ranges must be validated first, because the tables are queried with them.
+  // Validate last if there are no ranges, since the duplicate check is slow. Ranges must be validated before they are used in a query.
   if (!isRanged(txn)) return readsMore(tables, txn, maxKeys, timer) && txnRefusal(txn, clusterVersion) === null
   if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, maxKeys)
@@ -41,7 +41,7 @@ function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTi
     if ((seen * GOLDEN_RATIO) % 1 >= 1 / KEYS_PER_SAMPLE) continue
     bytes += KEYS_PER_SAMPLE * valueLengthIn(tables, 'current', nameOf(key))
     if (bytes > maxKeys * VALUE_BYTES_PER_UNIT) return true
-    // Only reading a value shows whether the disk has it in its cache.
+    // Read the value to measure whether the disk is slow, which its length does not show.
     if (timer !== UNTIMED) tables.get('current', nameOf(key))
     if (timer.isUp()) return true
   }
@@ -78,14 +78,14 @@ const readAtMost = (request: RangeRequest, limit: number): number =>
   request.limit > 0 && request.sortTarget === 'key' && !isFiltered(request) ? Math.min(limit, request.limit) : limit
 
 /**
- * Estimates the keys that the ranges of both branches read or change. Stops at `limit` + 1, which bounds the work. It overestimates by the
- * branch that is not taken, and is never much too low.
+ * Estimates how many keys the ranges of both branches read or change. It stops at `limit` + 1, which bounds the work. The estimate is too
+ * high by the branch that is not taken, and is never much too low.
  */
 export const keysInRanges = (tables: TableReader, txn: Txn, limit: number): number => limit - leftOf(tables, txn, limit)
 
 const weightOf = (key: ByteString): number => Math.ceil(key.length / KEY_BYTES_PER_UNIT)
 
-/** Returns `limit` minus the keys in the ranges, or -1 if they are more. */
+/** Returns `limit` minus the number of keys in the ranges, or -1 if they have more than `limit` keys. */
 function leftOf(tables: TableReader, { compares, success, failure }: Txn, limit: number): number {
   let left = limit
   const take = (range: KeyRange): void => {
@@ -99,7 +99,7 @@ function leftOf(tables: TableReader, { compares, success, failure }: Txn, limit:
     if (operation.type === 'txn') left = leftOf(tables, operation.txn, left)
     else if (operation.type === 'delete') take(operation)
     else if (operation.type === 'range') {
-      // The number of keys at an old revision is unknown until they are read.
+      // Assume the worst for a range at an old revision, whose number of keys is unknown until they are read.
       if (operation.request.revision !== 0 && operation.request.rangeEnd.length > 0) left = -1
       take(operation.request)
     }

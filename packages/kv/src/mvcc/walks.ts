@@ -29,7 +29,7 @@ const entryOf = (key: ByteString, record: KeyRecord): KeyEntry => ({
   value: record.value,
 })
 
-/** The most common range. A point read is much cheaper than a range seek. */
+/** Walks a range of one key, the most common case, with a point read. That is much cheaper than a range seek. */
 export class SingleKey implements Walk {
   readonly #reader: VersionReader
   readonly #key: ByteString
@@ -72,7 +72,7 @@ export class CurrentWalk implements Walk {
 
   next(): readonly KeyEntry[] | null {
     const page = this.#reader.page(this.#range(), this.#pageKeys)
-    // A small limit needs a second page only if it has expired keys to skip.
+    // Use full pages from now on: a read with a small limit needs a second page only if it has expired keys to skip.
     this.#pageKeys = PAGE_KEYS
     const last = page.at(-1)
     if (last === undefined) return null
@@ -110,7 +110,7 @@ export class PastWalk implements Walk {
   #from: ByteString
   #to: ByteString | null
 
-  /** With `hasFixedPages` it visits every key in `past`, so that its pages end at the same keys in every release. */
+  /** With `hasFixedPages`, the walk visits every key in the `past` table, so that its pages end at the same keys in every release. */
   constructor(reader: VersionReader, { from, to, reverse = false }: TableRange, revision: number, hasFixedPages: boolean) {
     this.#deleted = hasFixedPages ? null : new DeletedKeys(reader, revision)
     this.#reader = reader
@@ -121,8 +121,8 @@ export class PastWalk implements Walk {
   }
 
   /**
-   * May return an empty page, because very many consecutive keys may not have existed at the revision. It also stops by bytes, because an
-   * old value can be large although the current one is small or deleted.
+   * Returns the next page, which may be empty because many consecutive keys may not have existed at the revision. A page is also limited in
+   * bytes, because an old value can be large although the current one is small or deleted.
    */
   next(): readonly KeyEntry[] | null {
     const ahead = this.#ahead
@@ -180,7 +180,7 @@ export class PastWalk implements Walk {
   }
 }
 
-/** Leaves the expired keys out of another walk. */
+/** Wraps another walk, and filters out the expired keys. */
 export class UnexpiredWalk implements Walk {
   /** Whether the walk may have met an expiring key. If not, the same walk would find the same keys at any later time. */
   dependsOnTime = false
@@ -188,7 +188,7 @@ export class UnexpiredWalk implements Walk {
   readonly #expiry: Expiry
   readonly #isPast: boolean
   readonly #timer: StepTimer
-  /** The rest of a page whose step ran out of time. */
+  /** The entries of the last page that were not checked for expiry before the step ran out of time. */
   #unchecked: readonly KeyEntry[] | null = null
 
   constructor(walk: Walk, expiry: Expiry, isPast: boolean, timer: StepTimer) {

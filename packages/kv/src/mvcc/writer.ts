@@ -13,7 +13,7 @@ import { type ChangedKeys, EventJournal } from './event-journal.js'
 const EMPTY = new Uint8Array(0)
 /** `past` indexes one in this many versions of a key, which bounds the search for an old version. */
 const NAMED_VERSIONS = 16
-/** Zeros follow the shared bytes, so that a longer head decodes without an error and is recognized by its length. */
+/** A buffer for `readHead`. It is padded with zeros, so that metadata longer than the copied bytes still decodes, and can be detected. */
 const sharedHead = new Uint8Array(64)
 
 export interface Written {
@@ -27,7 +27,7 @@ export interface Written {
 /** A version that is deleted or superseded. */
 export interface Removed {
   readonly previous: StoredHead
-  /** The record, if it was asked for; otherwise at least its head, until the next change. */
+  /** The encoded record if `withStored` was set. Otherwise it may hold only the metadata, and is valid only until the next change. */
   readonly stored: Uint8Array
   /** The length of the whole record. */
   readonly length: number
@@ -45,7 +45,6 @@ export class VersionWriter {
   readonly #journal: EventJournal | ChangedKeys | null
   #place = 0
 
-  /** Records its changes in `journal`, if that is open. */
   constructor(batch: WriteBatch, counters: Counters, history: HistoryEnd, journal: EventJournal | ChangedKeys | null = null) {
     this.#batch = batch
     this.#counters = counters
@@ -66,7 +65,7 @@ export class VersionWriter {
     this.#history.flush(this.#batch)
   }
 
-  /** `imported` overrides the metadata that would follow from the previous version. */
+  /** Writes a new version of the key. `imported` overrides the create revision and version that would follow from the previous one. */
   put(
     key: ByteString,
     value: Uint8Array,
@@ -79,7 +78,7 @@ export class VersionWriter {
     const stored = old?.stored
     const next = this.#head(previous, lease, 0)
     const head = imported === undefined ? next : { ...next, createRevision: imported.createRevision, version: imported.version }
-    // This must come first: peeked bytes do not survive the delete in `leaseKeys`.
+    // Move the old version to the history first: the delete in `leaseKeys` below invalidates the bytes from `peek`.
     this.#supersede(key, head, old)
     const bytes = this.#encode(head, value, EMPTY)
     this.#write(key, bytes, value.length, lease, previous)
@@ -125,7 +124,7 @@ export class VersionWriter {
     return this.#lookUp(key, false)?.previous.lease ?? 0n
   }
 
-  /** Reads the version that is about to be superseded; its value only if the caller, a watch or the backend needs it. */
+  /** Reads the version that is about to be superseded. The value is read only if the caller, a watcher or the backend needs it. */
   #lookUp(key: ByteString, withStored: boolean): Removed | undefined {
     const batch = this.#batch
     // The journal keeps the bytes, so they must not be a temporary view.
@@ -140,7 +139,6 @@ export class VersionWriter {
     return stored === undefined ? undefined : { previous: decodeHead(stored), stored, length: stored.length }
   }
 
-  /** Tells the backend that all keys of the range were deleted. */
   emptied(from: ByteString, to: ByteString): void {
     this.#batch.emptied?.('current', { from, to })
   }

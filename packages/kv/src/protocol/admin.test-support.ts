@@ -15,7 +15,6 @@ const change: fc.Arbitrary<MembershipChange> = fc.oneof(
   fc.record({ type: fc.constant('update' as const), member }),
 )
 
-/** Any admin request. */
 export const adminRequest: fc.Arbitrary<AdminRequest> = fc.oneof(
   fc.constant({ type: 'members' as const }),
   fc.record({ type: fc.constant('change' as const), changes: fc.array(change, { maxLength: 4 }), force: fc.boolean() }),
@@ -49,7 +48,7 @@ const progress = fc.record({
   heardMsAgo: natural,
   sending: fc.constantFrom('self' as const, 'probe' as const, 'replicate' as const, 'snapshot' as const),
 })
-/** A leader calls a member that it has just heard unhealthy only if that member's disk is stalled. */
+/** Generates member rows. On the wire, "unhealthy but just heard from" means a stalled disk, so other rows avoid that combination. */
 const row = fc.oneof(
   progress.filter(({ healthy, heardMsAgo, sending }) => healthy || heardMsAgo > 0 || sending === 'probe'),
   progress.filter(({ sending }) => sending !== 'probe').map((each) => ({ ...each, healthy: false, heardMsAgo: 0, stalled: true as const })),
@@ -62,7 +61,6 @@ const view = fc.record({
   members: fc.array(row, { maxLength: 4 }),
 })
 
-/** Any admin response. */
 export const adminAnswer: fc.Arbitrary<AdminAnswer> = fc.oneof(
   fc.record({ type: fc.constant('members' as const), view }),
   fc.record({ type: fc.constant('changed' as const), index: natural, ids: fc.array(natural, { maxLength: 4 }) }),

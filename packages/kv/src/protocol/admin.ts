@@ -34,7 +34,7 @@ export type AdminRequest =
   | { readonly type: 'transfer'; readonly target: number | null }
   /** Served by the receiving member itself, leader or not. */
   | { readonly type: 'stateHashes' }
-  /** `disarm` clears the alarms that operators raised. */
+  /** Lists the alarms. With `disarm`, it also clears those that operators raised. */
   | { readonly type: 'alarms'; readonly disarm: boolean }
 
 /** The requests that any current leader can serve, so they may be retried on another member. */
@@ -67,13 +67,13 @@ export interface MemberDetail {
   readonly replaces: number | null
   /** Completed catch-up rounds; 0 unless the member is joining. */
   readonly rounds: number
-  /** Entries that it is not known to have on disk. */
+  /** The number of log entries that the member is not known to have on disk. */
   readonly lag: number
   /** The leader has heard from it within two election timeouts, and its disk is not stalled. */
   readonly healthy: boolean
   /** Present while the member runs, but its disk makes no progress. */
   readonly stalled?: true
-  /** Time since the leader last heard it. */
+  /** The milliseconds since the leader last heard from the member. */
   readonly heardMsAgo: number
   /** The replication mode: `probe` finds the index where the logs match, and `snapshot` sends the whole state. */
   readonly sending: 'self' | 'probe' | 'replicate' | 'snapshot'
@@ -263,7 +263,7 @@ function writeAlarms(writer: ByteWriter, alarms: readonly AlarmDetail[]): void {
   }
 }
 
-/** Member ids are reported as unsigned numbers. */
+/** Reads a list of alarms, with their member ids as unsigned numbers. */
 function readAlarms(reader: ByteReader): AlarmDetail[] {
   const alarms: AlarmDetail[] = []
   for (let left = reader.count('alarms', SMALLEST_ALARM_BYTES); left > 0; left--) {

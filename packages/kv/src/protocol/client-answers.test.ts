@@ -31,7 +31,7 @@ describe('client queries', () => {
     expect(inSlices({ type: 'leases', from: 0n })).toEqual({ type: 'leases', from: 0n })
   })
 
-  it('waits for scans and transactions', async () => {
+  it('clientAnswer awaits the result of a scan or a read-only transaction', async () => {
     const range = { type: 'range', revision: 3, refusal: 'COMPACTED', result: null } as const
     expect(await clientAnswer({ type: 'scan', answer: Promise.resolve(range) })).toBe(range)
     expect(await clientAnswer({ type: 'txn', answer: Promise.resolve(reading(2)) })).toEqual({ type: 'txn', ...reading(2) })
@@ -47,7 +47,7 @@ describe('client queries', () => {
     expect(await answered(limit + 1)).toEqual({ type: 'txn', revision: 7, refusal: 'TOO_LARGE', outcome: null })
   })
 
-  it('rejects a response type that clients do not query', async () => {
+  it('clientAnswer rejects a response type that client queries never produce', async () => {
     await expect(clientAnswer({ type: 'get', revision: 1, record: null })).rejects.toMatchObject({ code: 'INVALID' })
   })
 })

@@ -5,7 +5,7 @@ import { containsCheckpoint, type EpochId, HistoryResponder, readClusterInfo, wr
 const EPOCH = { number: 3, id: Number.MAX_SAFE_INTEGER }
 const source = () => ({ clusterVersion: 2, maxClusterVersion: 2, epoch: null as EpochId | null, checkHistory: () => 'same' as const })
 
-test('a new epoch is announced once, and never to a version 1 client', () => {
+test('a new epoch is announced once, and never to a client of protocol version 1', () => {
   const machine = source()
   const [old, current] = [new HistoryResponder(machine), new HistoryResponder(machine)]
   expect(old.welcome(1)).toEqual({})
@@ -20,7 +20,7 @@ test.each([
   ['different', 'same', false],
   ['ahead', 'same', true],
   ['ahead', 'ahead', false],
-] as const)('a checkpoint that is %s, and would be %s after catching up: contained is %s', async (before, after, contained) => {
+] as const)('for the verdict %s, and %s after catching up, containsCheckpoint returns %s', async (before, after, contained) => {
   let caughtUp = false
   const machine = { ...source(), checkHistory: () => (caughtUp ? after : before) }
   expect(await containsCheckpoint(machine, { epoch: EPOCH, revision: 9 }, async () => (caughtUp = true))).toBe(contained)

@@ -1,5 +1,5 @@
 /**
- * Version 2 of the client protocol: a client learns which history it talks to, and checks it again on every new connection.
+ * Version 2 of the client protocol lets a client detect a re-created or rolled-back cluster, by checking its epoch on every new connection.
  *
  *     cluster     varint cluster version | varint member's highest cluster version | u8 has epoch | [varint number | varint id]
  *     checkpoint  varint epoch number | varint epoch id | varint revision
@@ -8,7 +8,7 @@
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 
-/** One leadership in a cluster's history. The id is random, so two histories that have diverged share no later epoch. */
+/** Identifies one leader's period in a cluster's history. The id is random, so two histories that have diverged share no later epoch. */
 export interface EpochId {
   readonly number: number
   readonly id: number
@@ -27,7 +27,6 @@ export interface HistoryCheckpoint {
   readonly revision: number
 }
 
-/** The part of the state machine that identifies its history. */
 export interface HistorySource {
   readonly clusterVersion: number
   readonly maxClusterVersion: number
@@ -35,7 +34,7 @@ export interface HistorySource {
   checkHistory(checkpoint: HistoryCheckpoint): 'same' | 'different' | 'ahead' | 'unknown'
 }
 
-/** The member's side, for one connection. */
+/** Announces the member's cluster version and epoch to the client of one connection. */
 export class HistoryResponder {
   readonly #source: HistorySource
   #announced: ClusterInfo | null = null
@@ -44,12 +43,12 @@ export class HistoryResponder {
     this.#source = source
   }
 
-  /** The fields to add to the welcome. A version 1 client cannot read them. */
+  /** Returns the fields to add to the welcome frame: none for a client of protocol version 1, which cannot read them. */
   welcome(protocol: number): { readonly cluster?: ClusterInfo } {
     return protocol < 2 ? {} : { cluster: this.#announce() }
   }
 
-  /** Call this before every response and send the result first. Otherwise the client would count a revision towards the wrong epoch. */
+  /** Returns a frame if the epoch has changed. Send it before any response, or the client assigns revisions to the wrong epoch. */
   change(): { readonly type: 'cluster'; readonly id: 0; readonly cluster: ClusterInfo } | null {
     if (this.#announced === null || this.#announced.epoch === this.#source.epoch) return null
     return { type: 'cluster', id: 0, cluster: this.#announce() }
@@ -62,7 +61,7 @@ export class HistoryResponder {
   }
 }
 
-/** Whether the member's history contains the checkpoint. `catchUp` is a linearizable read, which tells lag from another history. */
+/** Whether the member's history contains the checkpoint. `catchUp` is a linearizable read, which distinguishes lag from divergence. */
 export async function containsCheckpoint(
   source: HistorySource,
   checkpoint: HistoryCheckpoint,

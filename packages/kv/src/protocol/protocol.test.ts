@@ -256,7 +256,7 @@ describe('client protocol', () => {
     )
   })
 
-  it('detects every truncation, and handles every flipped byte', () => {
+  it('decoding rejects every truncated frame, and throws only MALFORMED or VERSION_MISMATCH for a flipped byte', () => {
     fc.assert(
       fc.property(request, response, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (asked, answered, position, flip, cut) => {
         survives(requestBody(asked), position, flip, cut, decodeRequest)
@@ -266,7 +266,7 @@ describe('client protocol', () => {
     )
   })
 
-  it('handles random bytes', () => {
+  it('decoding random bytes throws only MALFORMED or VERSION_MISMATCH', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), (garbage) => {
         survives(garbage, 0, 0, false, decodeRequest)

@@ -37,7 +37,6 @@ import {
 import { canWrite, type Txn } from '../model/txn.js'
 import { REFUSAL_CODES, type RefusalCode } from '../model/result.js'
 
-/** The queries that clients may send. */
 export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery
 /** The result of a read-only transaction. The store owns the values. */
 export type TxnQueryAnswer = { readonly type: 'txn' } & TxnReading

@@ -31,7 +31,7 @@ export const CLIENT_PROTOCOL: VersionRange = { min: 1, max: 2 }
 /** The largest frame that a client sends. It is slightly above the request limit, so that an oversized request gets a precise error. */
 export const MAX_CLIENT_FRAME_BYTES: number = MAX_REQUEST_BYTES + 64 * 1024
 
-/** Holds a watch event with two values of LARGE_REQUEST_BYTES. Under the default limits, frames stay below the 4 MiB that 0.1.0 reads. */
+/** The largest frame that a member sends: a watch event with two maximum-size values. By default, frames stay below 0.1.0's 4 MiB limit. */
 export const MAX_MEMBER_FRAME_BYTES: number = 24 * 1024 * 1024
 
 export const RequestType = {
@@ -49,7 +49,6 @@ export const RequestType = {
 } as const
 const REQUEST_TYPES: ReadonlySet<number> = new Set(Object.values(RequestType))
 
-/** A user name with a password or a token. */
 export interface Credentials {
   readonly user: string
   /** Empty when there is a token. */
@@ -82,7 +81,6 @@ export interface WriteRequest {
   readonly parsed: Command
 }
 
-/** Appends the request as one frame. */
 export function writeRequest(writer: ByteWriter, request: ClientRequest, crc32: Crc32): void {
   const start = beginFrame(writer)
   writer.u8(RequestType[request.type])
@@ -164,7 +162,7 @@ function readRest(reader: ByteReader, type: number, id: number): DecodedRequest 
 function readVersions(reader: ByteReader): VersionRange {
   const protocol = { min: reader.u16('protocol.min'), max: reader.u16('protocol.max') }
   if (protocol.min > protocol.max) reader.fail('protocol', `${protocol.min} to ${protocol.max} is not a valid range`)
-  // The hello of a newer version may have more fields.
+  // Allow trailing bytes from a newer client, whose hello may have more fields.
   if (protocol.max <= CLIENT_PROTOCOL.max) reader.end()
   return protocol
 }

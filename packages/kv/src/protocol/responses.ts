@@ -52,7 +52,6 @@ export const ResponseType = {
 } as const
 
 export interface Welcome {
-  /** The negotiated protocol version. */
   readonly protocol: number
   readonly clusterId: number
   readonly memberId: number
@@ -60,9 +59,9 @@ export interface Welcome {
   readonly leaderAddress: string
   /** The largest frame that the server accepts. */
   readonly maxFrameBytes: number
-  /** The most pending requests on this connection. Further ones are refused with OVERLOADED. */
+  /** The maximum number of pending requests on this connection. Further requests are refused with OVERLOADED. */
   readonly maxInFlight: number
-  /** Unique to this connection. Another member uses it to prove its membership. */
+  /** A string that is unique to this connection. A client that is another member uses it to prove its membership. */
   readonly challenge: string
   /** Present if the member answers `history` requests (version 2). */
   readonly cluster?: ClusterInfo
@@ -126,7 +125,6 @@ export function errorFromWire(error: WireError): BalsaError {
   return new BalsaError(error.family === 'refused' ? 'UNAVAILABLE' : 'OUTCOME_UNKNOWN', `${error.code}: ${error.message}`, details)
 }
 
-/** Appends the response as one frame. */
 export function writeResponse(writer: ByteWriter, response: ServerResponse, crc32: Crc32): void {
   const start = beginFrame(writer)
   writer.u8(ResponseType[response.type])

@@ -1,4 +1,3 @@
-/** A member's status, and its encoding. */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { type MembershipRole, readMembershipRole, writeMembershipRole } from './admin.js'
 
@@ -91,7 +90,7 @@ const NUMBERS = [
 
 const TEXTS = ['name', 'version', 'leaderAddress', 'stateHash'] as const satisfies readonly (keyof MemberStatus)[]
 
-/** An id, three empty strings and a role. */
+/** The smallest encoded member: an id, three empty strings and a role. */
 const SMALLEST_MEMBER_BYTES = 5
 
 export function writeStatus(writer: ByteWriter, status: MemberStatus): void {

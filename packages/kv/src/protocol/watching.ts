@@ -14,20 +14,19 @@ import type { KeyRecord, StoreEvent } from '../model/key-record.js'
 import { readRecord, withValue, writeRecord } from '../model/txn-codec.js'
 import type { WatchRequest } from '../watch/types.js'
 
-/** One delivery of a watch. */
 export interface WatchedEvents {
   /** The store's revision. */
   readonly revision: number
   /** Every event up to this revision has been delivered. */
   readonly position: number
-  /** The last revision here continues in the next delivery. */
+  /** Whether the events of the last revision here continue in the next delivery. */
   readonly more: boolean
   readonly events: readonly StoreEvent[]
 }
 
 const WatchFlag = { previous: 1, noPut: 2, noDelete: 4 } as const
 const EventFlag = { delete: 1, previous: 2 } as const
-/** Its flags, a revision and a key length. */
+/** The smallest encoded event: flags, a revision and a key length. */
 const SMALLEST_EVENT_BYTES = 3
 
 export function writeWatchRequest(writer: ByteWriter, request: WatchRequest): void {

@@ -13,7 +13,7 @@ export class LastRevision {
   revision = 0
   readonly #events = new Map<number, { readonly key: ByteString; readonly flags: number }>()
 
-  /** Call it with the entries of `current` first: `past` names every deletion, but also some puts. */
+  /** Inspects one table entry. Pass the entries of `current` first, because `past` lists some puts as well as every deletion. */
   see(table: Table, { key, value }: TableEntry): void {
     if (table === 'current') {
       const { modRevision, place, version } = decodeHead(value)
@@ -34,7 +34,7 @@ export class LastRevision {
     if (!this.#events.has(place)) this.#events.set(place, { key, flags })
   }
 
-  /** The table `history` with only these events. */
+  /** Returns the entries of a `history` table that holds only the rebuilt events. */
   blocks(): readonly TableEntry[] {
     const scratch = new MemoryBackend()
     const history = new HistoryEnd(scratch)

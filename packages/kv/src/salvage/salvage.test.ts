@@ -63,7 +63,7 @@ function historyOf(backend: Backend, from: number): string[] {
 
 const blocks = entriesOf(original, 'history')
 it.each([...blocks.map((_, at) => ['history', at] as const), ['past', 0] as const, ['chains', 0] as const])(
-  'a loss in %s at entry %d costs only old revisions',
+  'salvage loses only old revisions if table %s is corrupt at entry %d',
   async (table, lost) => {
     const [salvage, backend] = [await withLoss(table, (at) => at === lost), persistent()]
     expect(await salvage.losesOnlyHistory(log())).toBe(true)
@@ -73,7 +73,7 @@ it.each([...blocks.map((_, at) => ['history', at] as const), ['past', 0] as cons
     expect(historyOf(backend, compactedRevision)).toEqual(historyOf(original, compactedRevision))
     for (const kept of ['current', 'leaseKeys', 'sessions'] as const) expect(entriesOf(backend, kept)).toEqual(entriesOf(original, kept))
 
-    // A later compaction leaves nothing behind, and the counters stay right.
+    // Check that a later compaction leaves no index entries behind, and that the counters stay correct.
     const saved = new DrivenMachine({ backend })
     for (let at = 0; at < 40; at++) saved.run(put(`new${at}`))
     saved.run({ type: 'compact', stamp: null, revision: saved.revision }, ...blocks.map((): Command => ({ type: 'advance' })))
@@ -83,7 +83,7 @@ it.each([...blocks.map((_, at) => ['history', at] as const), ['past', 0] as cons
   },
 )
 
-it('keeps a revision that a logged write reads, and reports no loss for intact tables', async () => {
+it('losesOnlyHistory is false if a logged write reads a lost revision, or if nothing is damaged', async () => {
   const reading = (revision: number) =>
     log(
       machine.entry(

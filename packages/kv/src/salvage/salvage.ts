@@ -34,7 +34,7 @@ type Pause = () => Promise<void> | null
 
 const HISTORY_TABLES: readonly Table[] = ['history', 'past', 'chains']
 const LEASE_INDEXES: readonly Table[] = ['leaseKeys', 'leaseDeadlines']
-/** An old version is found through these, so a loss in one of them costs the whole history. */
+/** Old versions are found through these tables, so a loss in any of them makes the whole history unusable. */
 const HISTORY_NEEDS: readonly Table[] = ['current', 'past', 'chains', 'meta']
 const REGRANTED_TTL_MS = 3_600_000
 const PAGE_ENTRIES = 64
@@ -55,7 +55,7 @@ export class Salvage {
     this.#pause = pause
   }
 
-  /** Reads everything once. `pause` is called after each entry. */
+  /** Scans all tables once, and records what is lost. `pause` is called after each entry. */
   static async survey(source: DamagedTables, pause: Pause = () => null): Promise<Salvage> {
     const salvage = new Salvage(source, pause)
     for (const table of TABLES) {
@@ -106,8 +106,8 @@ export class Salvage {
   }
 
   /**
-   * Whether there is damage, and `copyTo` loses nothing but old revisions. `tail` is the log after the applied index: a write in it that
-   * also reads a dropped revision may have been acknowledged, and would be refused when it is applied again.
+   * Whether the tables are damaged, but `copyTo` would lose only old revisions. `tail` is the log after the applied index. The result is
+   * false if a write in it reads a lost revision, because that write may have been acknowledged but would be refused on replay.
    */
   async losesOnlyHistory(tail: AsyncIterable<AppliedCommand>): Promise<boolean> {
     if (this.losses.length === 0 || !this.losses.every(({ table }) => HISTORY_TABLES.includes(table))) return false

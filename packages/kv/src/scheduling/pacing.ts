@@ -3,7 +3,7 @@ import { Scheduler } from './scheduler.js'
 import { StepTimer, UNTIMED } from './step-timer.js'
 
 /**
- * A time slice is this share of the time that other work took since the previous slice, within the bounds below. Long work therefore
+ * A time slice lasts this fraction of the time that other work took since the previous slice, within the bounds below. Long work therefore
  * finishes even on a busy member.
  */
 const SLICE_SHARE = 0.3
@@ -14,7 +14,7 @@ const LONGEST_SLICE_MS = 4
 export class Pacing {
   readonly #clock: Clock | null
   readonly #scheduler: Scheduler | null
-  /** The time that first steps have taken in this event-loop iteration. */
+  /** The total time that the first steps of new jobs have taken in this event-loop iteration. */
   #begunMs = 0
 
   /** Without a clock everything is done at once. */
@@ -39,7 +39,7 @@ export class Pacing {
     return result
   }
 
-  /** Hundreds of jobs may start in one iteration. Returns null if another first step fits, or else a promise to await first. */
+  /** Limits how many jobs start in one event-loop iteration. Returns null if another may start now, or else a promise to await first. */
   turnToBegin(): Promise<void> | null {
     return this.#scheduler === null || this.#begunMs < LONGEST_SLICE_MS ? null : this.#scheduler.next('machine')
   }

@@ -13,7 +13,7 @@ function hostClock() {
 }
 const iteration = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-it('is shared by everything on one clock', () => {
+it('Scheduler.of returns one shared scheduler per clock', () => {
   const clock = new ManualClock()
   expect(Scheduler.of(clock)).toBe(Scheduler.of(clock))
   expect(Scheduler.of(clock)).not.toBe(Scheduler.of(new ManualClock()))
@@ -30,7 +30,7 @@ it('grants one slice per iteration and alternates between classes of work', asyn
   }
 })
 
-it('is over budget late in an iteration, and not in the next one', async () => {
+it('isOverBudget turns true after 20 ms in an event-loop iteration, and resets in the next one', async () => {
   const clock = hostClock()
   const scheduler = Scheduler.of(clock)
   const after = (ms: number): boolean => ((clock.nowMs += ms), scheduler.isOverBudget)

@@ -4,14 +4,14 @@ import { type Clock, Fifo } from '@balsa/raft'
 export interface SchedulerClock extends Pick<Clock, 'now' | 'defer'> {
   /** Calls back at the end of this event-loop iteration, however much deferred work is queued. */
   afterIteration?(callback: () => void): void
-  /** Calls back before any further I/O; from a promise reaction, after all reactions that are ready have run. */
+  /** Calls back before any further I/O. If called from a promise callback, it waits until all queued promise callbacks have run. */
   afterMicrotasks?(callback: () => void): void
 }
 
 /** `machine`: long commands, scans and snapshots. `output`: watch events and large responses. `input`: throttled connections. */
 export type WorkClass = 'machine' | 'output' | 'input'
 
-/** How long new requests may start in one event-loop iteration: a small part of the heartbeat interval. */
+/** For how long new requests may be started in one event-loop iteration. It is a small part of the heartbeat interval. */
 const REQUEST_BUDGET_MS = 20
 
 const schedulers = new WeakMap<SchedulerClock, Scheduler>()
@@ -92,7 +92,7 @@ export class Scheduler {
       const untilMs = this.#clock.now() + REQUEST_BUDGET_MS
       do {
         this.#requests.shift()?.()
-        // Most of the cost of a request lies in the promise reactions that it triggers.
+        // Wait for the microtasks that the request triggers, because they are most of its cost.
         await new Promise<void>((resolve) => this.afterMicrotasks(resolve))
       } while (this.#requests.length > 0 && this.#clock.now() <= untilMs)
     }

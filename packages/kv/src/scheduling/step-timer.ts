@@ -4,8 +4,8 @@ import type { Steps } from './steps.js'
 const STEP_MS = 2
 
 /**
- * Bounds one step of long work by time. Counts of keys and bytes cannot, because any read may wait for the disk. It may decide where work
- * is interrupted, and nothing else.
+ * Limits one step of long work by time, which counts of keys and bytes cannot do, because any read may wait for the disk. The timer may
+ * decide only where work yields, and must never affect results.
  */
 export class StepTimer {
   readonly #clock: Pick<Clock, 'now'> | null

@@ -60,7 +60,7 @@ beforeEach(() => {
   machine = new KvStateMachine()
 })
 
-it('hundreds of lagging clients get a few events per iteration, and all of them in order', async () => {
+it('hundreds of lagging clients share a few events per event-loop iteration, and each gets all events in order', async () => {
   const clients = Array.from({ length: 100 }, () => new Client())
   for (const { streams } of clients) streams.open(1, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
@@ -115,7 +115,7 @@ it('a watch that waits for its time slice can be cancelled or compacted', async 
   for (const id of [1, 2]) client.streams.open(id, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()
   client.reads = false
-  // More than a watcher can have pending, and more than the event cache holds.
+  // Write more revisions than a watcher can have pending, and more bytes than the event cache holds.
   for (let at = 0; at < 3000; at++) put(4 * KIB)
   client.reads = true
   client.streams.resume()
@@ -147,7 +147,7 @@ it('a watch that is cancelled before it starts leaks nothing, even if its id is 
   expect(machine.watches.size).toBe(0)
 })
 
-it('a refused watch ends at once, even without credit', async () => {
+it('an unauthorized watch ends at once, even without flow-control credit', async () => {
   const refused = { refusal: 'UNAUTHENTICATED', position: 0, pull: () => null, close: () => undefined } as const
   const client = new Client({ revision: 1, areCaughtUp: true, open: () => refused })
   client.streams.open(1, { ...EVERYTHING, startRevision: 1 }, 0)

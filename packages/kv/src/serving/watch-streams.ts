@@ -5,7 +5,6 @@ import { type ServerResponse, wireError } from '../protocol/responses.js'
 import type { GuardedWatcher, WatchDelivery, Watches, WatchRequest } from '../watch/types.js'
 import { PULL_BYTES, TURN_BYTES, type Turns } from '../scheduling/turns.js'
 
-/** What {@link WatchStreams} needs from its connection. */
 export interface WatchConnection {
   send(response: ServerResponse): void
   /** False under backpressure. Nothing more is then sent until `resume`. */
@@ -76,7 +75,7 @@ export class WatchStreams {
     )
   }
 
-  /** More bytes may be sent. A credit of 0 asks for the watch's position. */
+  /** Allows the watch to send `bytes` more bytes. A credit of 0 requests the watch's position. */
   credit(id: number, bytes: number): void {
     const stream = this.#streams.get(id)
     if (stream === undefined) return
@@ -107,7 +106,7 @@ export class WatchStreams {
     })
   }
 
-  /** Call periodically. Sends the position of each watch that has been idle for long. */
+  /** Call periodically. Sends the position of each watch that has been idle for PROGRESS_INTERVAL_MS. */
   progress(): void {
     const nowMs = this.#connection.now()
     for (const stream of this.#streams.values()) {
@@ -117,7 +116,6 @@ export class WatchStreams {
     }
   }
 
-  /** Ends all watches with this error. */
   end(error: BalsaError): void {
     for (const stream of [...this.#streams.values()]) this.#fail(stream, error)
   }
@@ -139,14 +137,14 @@ export class WatchStreams {
   }
 
   #wake(stream: Stream): void {
-    // Checked regardless of credit, so that a client cannot keep an unauthorized watch by granting none.
+    // Check the permission regardless of credit, so that a client cannot keep an unauthorized watch open by granting none.
     if (stream.watcher?.refusal) return this.#fail(stream, refusalError(stream.watcher.refusal))
     if (this.#stopped.has(stream)) return
     this.#pump(stream, TURN_BYTES)
     this.resume()
   }
 
-  /** Sends about `limit` bytes, and returns how many of them are left. */
+  /** Sends up to about `limit` bytes of events, and returns the unused part of `limit`. */
   #pump(stream: Stream, limit: number): number {
     let budget = limit
     while (stream.credit > 0 && stream.watcher !== null) {

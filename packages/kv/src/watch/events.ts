@@ -17,7 +17,7 @@ export function deliveredBytes({ key, record, previous }: StoreEvent): number {
 }
 
 interface KeptRevision {
-  /** Indexed by place. Events that have not been read are missing. */
+  /** The events by their index within the revision. Events that have not been read are missing. */
   readonly events: (SharedEvent | undefined)[]
   bytes: number
 }
@@ -29,7 +29,7 @@ export class EventReader {
   readonly #maxBytes: number
   readonly #kept = new Map<number, KeptRevision>()
   #bytes = 0
-  /** A running total of read work that is not delivered, such as the superseded values that are read with events. */
+  /** A running total of the bytes that were read but not delivered, such as the superseded values that are stored with events. */
   passedBytes = 0
 
   constructor(reader: VersionReader, compactedRevision: () => number, maxBytes: number) {
@@ -50,7 +50,7 @@ export class EventReader {
     this.#forgetOldest()
   }
 
-  /** Returns the events from place `from` to `last`, or a first page of them; null if they are compacted. Both places must have events. */
+  /** Returns a revision's events at indexes `from` to `last`, or the first page of them; null if compacted. Both indexes must exist. */
   page(revision: number, from: number, last: number): readonly SharedEvent[] | null {
     const kept = this.#fromMemory(revision, from, last)
     if (kept !== null) return kept

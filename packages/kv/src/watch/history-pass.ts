@@ -17,15 +17,15 @@ export interface HistoryBounds {
 }
 
 export interface SliceOutcome {
-  /** Watchers with something to pull, or compacted ones. */
+  /** The watchers to notify, because they have events to pull or their position was compacted. */
   readonly ready: readonly WatcherState[]
   /** Watchers that have seen everything up to the present. */
   readonly caughtUp: readonly WatcherState[]
 }
 
 /**
- * One pass through the history for all lagging watchers, from the oldest of their positions to the present. Each event is read once and
- * matched against an index of the watchers. A watcher whose position the pass has already left waits for the next one. It runs in slices.
+ * One time-sliced pass through the history for all lagging watchers, from the oldest of their positions to the present. Each event is read
+ * once, and matched against an index of the watchers. A new watcher whose position the pass has already passed waits for the next pass.
  */
 export class HistoryPass {
   readonly #index = new RangeIndex<WatcherState>()
@@ -79,7 +79,7 @@ export class HistoryPass {
     const ready: WatcherState[] = []
     if (this.#revision < history.compactedRevision) this.#skipCompacted(history.compactedRevision, ready)
     let finished = false
-    // The pass can run out of watchers early, if all of them stall.
+    // Stop early if no watchers remain, which happens when all of them reach their limit of pending revisions.
     for (let left = limit; left > 0 && !finished && this.#members.size > 0; ) {
       const visited = this.#page(history, Math.min(left, PAGE_EVENTS), timer)
       finished = visited === null
@@ -93,7 +93,7 @@ export class HistoryPass {
     return { ready, caughtUp }
   }
 
-  /** Returns the work done in events, which is at least `limit`, or null at the end of the history. */
+  /** Matches about `limit` events. Returns the work done, counted in events, or null at the end of the history. */
   #page(history: HistoryBounds, limit: number, timer: StepTimer): number | null {
     let left = limit
     walkHistory(history.tables, this.#revision, this.#place, ({ revision, place, name, isDeletion, supersededBytes }) => {
@@ -123,7 +123,7 @@ export class HistoryPass {
     state.phase = 'behind'
     this.#members.add(state)
     this.#index.add(state.bounds, state)
-    // Its pending revisions are held back until the pass is past them, and it may match no further event that would wake it.
+    // Notify it later: its pending revisions are held back until the pass has moved past them, and no further event may wake it.
     if (state.pending.length > 0) this.#touched.add(state)
   }
 
@@ -131,7 +131,7 @@ export class HistoryPass {
     for (const state of [...this.#members]) {
       if (state.nextRevision >= compactedRevision) continue
       this.remove(state)
-      // This revision is only partly matched, and must not be delivered as if it were complete.
+      // Drop the current revision, which is only partly matched and must not be delivered as if it were complete.
       if (state.nextRevision <= this.#revision) state.forgetRevision(this.#revision)
       state.phase = 'compacted'
       ready.push(state)
@@ -156,7 +156,7 @@ export class HistoryPass {
       const isComplete = (revision: number | undefined): boolean =>
         state.phase !== 'behind' || revision === undefined || revision < this.#revision
       if (isComplete(state.pending[0]?.revision)) ready.push(state)
-      // Keep it until its last revision is complete, even if the rest of that revision has no event for it.
+      // Keep the watcher in `#touched` until its last pending revision is complete, even if no further event matches it.
       if (isComplete(state.pending.at(-1)?.revision)) this.#touched.delete(state)
     }
   }

@@ -103,11 +103,11 @@ class Watched {
   readonly request: WatchRequest
   /** Whether it pulls everything whenever it is notified. */
   readonly prompt: boolean
-  /** Its last pull returned null, and it has not been notified since. */
+  /** Whether its last pull returned null, and it has not been notified since. */
   idle = false
   #pulled = false
   closed = false
-  /** True while it is prompt and no restore has happened. */
+  /** Whether the watcher must never see a compaction: it pulls on every notification, and no restore has happened. */
   keepsUp: boolean
   #start: number
   #seen = 0
@@ -120,7 +120,7 @@ class Watched {
     this.prompt = prompt
     this.#start = request.startRevision || revision + 1
     this.watcher = machine.watches.open(request, () => {
-      // The first call may come before the first pull.
+      // Expect a notification only after a pull returned null, or before the first pull.
       expect(this.idle || !this.#pulled).toBe(true)
       this.idle = false
     })
@@ -211,7 +211,7 @@ class World {
     })
   }
 
-  /** One batch; sometimes with a compaction in it. */
+  /** Applies one batch, which sometimes includes a compaction. */
   apply(entries: Entries, compactBack: number): void {
     const compact: Entries =
       compactBack < 3
@@ -277,7 +277,7 @@ class World {
 }
 
 describe('watchers against a list of all events', () => {
-  it('receive each matching event once and in order, or learn that it is compacted', async () => {
+  it('random watchers receive each matching event once and in order, or learn that it was compacted', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 100, maxLength: 250, size: 'max' }),

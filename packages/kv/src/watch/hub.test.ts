@@ -63,7 +63,7 @@ function drain(watcher: Watcher, maxBytes = Number.POSITIVE_INFINITY): string[] 
 }
 
 describe('a watcher', () => {
-  it('is notified once when events are ready, and gets them in order', () => {
+  it('a watcher is notified once when events are ready, and gets them in order', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher, calls } = watch({})
     expect(watcher.pull(1000)).toBeNull()
@@ -83,7 +83,7 @@ describe('a watcher', () => {
     expect(drain(watcher)).toEqual([])
   })
 
-  it('sees a key, a prefix, a range, or everything from a key on', () => {
+  it('a watcher can watch a key, a prefix, a range, or everything from a key on', () => {
     const { apply, watch } = bound(new Fixture())
     const watchers = [
       { key: bytes('b'), rangeEnd: bytes('') },
@@ -103,7 +103,7 @@ describe('a watcher', () => {
 })
 
 describe('a transaction', () => {
-  it('arrives in one delivery, even if only part of it is watched', () => {
+  it("a transaction's events arrive in one delivery, even if only some of its keys are watched", () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch(prefix('b'))
     const write = (key: string): TxnOperation => ({ type: 'put', key: bytes(key), value: bytes('v'), lease: 0n, previous: false })
@@ -115,7 +115,7 @@ describe('a transaction', () => {
 })
 
 describe('a start revision', () => {
-  it('in the past reads the history back to the compacted revision, and reports compaction before that', () => {
+  it('a watch can start as far back as the compacted revision, and reports compaction for an earlier start', () => {
     const { apply, watch } = bound(new Fixture())
     for (let at = 2; at <= 9; at++) apply(put('k', String(at)))
     apply({ type: 'compact', stamp: null, revision: 5 })
@@ -126,7 +126,7 @@ describe('a start revision', () => {
     expect(watcher.pull(1000)).toBeNull()
   })
 
-  it('in the future waits for that revision', () => {
+  it('a watch that starts at a future revision waits for that revision', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch({ startRevision: 4 })
     expect([drain(watcher), watcher.position]).toEqual([[], 3])
@@ -134,14 +134,14 @@ describe('a start revision', () => {
     expect([drain(watcher), watcher.position]).toEqual([['4 c='], 4])
   })
 
-  it('must be an integer >= 0', () => {
+  it('rejects a start revision that is negative or not an integer', () => {
     const { watch } = bound(new Fixture())
     for (const startRevision of [-1, 1.5, Number.NaN]) expect(() => watch({ startRevision })).toThrow(/cannot start/)
   })
 })
 
 describe('a slow watcher', () => {
-  it('gets the missed events when it pulls again, and resumes inside a split revision', () => {
+  it('a slow watcher gets the missed events when it pulls again, and can resume in the middle of a revision', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher, calls } = watch({})
     expect(watcher.pull(1000)).toBeNull()
@@ -154,7 +154,7 @@ describe('a slow watcher', () => {
     expect(watcher.position).toBe(1001)
   })
 
-  it('learns that the history was compacted while it lagged', () => {
+  it('a slow watcher learns that the history was compacted while it lagged', () => {
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ watch: { maxRecentBytes: 0 } })))
     const { watcher } = watch({})
     for (let at = 2; at <= 200; at++) apply(put('k', String(at)))
@@ -166,7 +166,7 @@ describe('a slow watcher', () => {
 })
 
 describe('a caught-up watcher', () => {
-  it('gets events that the same batch compacts', () => {
+  it('a caught-up watcher gets events even if the same batch compacts them', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch({ previous: true })
     apply(put('k', '1'), put('k', '2'), remove('k'), put('k', '3'), { type: 'compact', stamp: null, revision: 5 }, { type: 'advance' })
@@ -175,7 +175,7 @@ describe('a caught-up watcher', () => {
 })
 
 describe('a lagging watcher', () => {
-  it('gets small deliveries, because each waits in memory for a slow client', () => {
+  it('a lagging watcher gets small deliveries, because each is buffered for a slow client', () => {
     const { apply, watch } = bound(new Fixture())
     const { watcher } = watch({})
     for (let at = 0; at < 100; at++) apply(put('k', 'v'.repeat(10_000)))
@@ -186,7 +186,7 @@ describe('a lagging watcher', () => {
 })
 
 describe('very many watchers of one key', () => {
-  it('are notified once each over several iterations, and miss no event', () => {
+  it('many watchers of one key are each notified once, over several event-loop iterations, and miss no event', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ clock })))
@@ -207,7 +207,7 @@ describe('very many watchers of one key', () => {
     expect(notified()).toBe(400)
   })
 
-  it('are notified one per iteration if the value is large', () => {
+  it('watchers of a large value are notified one per event-loop iteration', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const { apply, watch } = bound(new Fixture(new KvStateMachine({ clock })))
@@ -223,7 +223,7 @@ describe('very many watchers of one key', () => {
     expect(notified()).toBe(20)
   })
 
-  it('count as caught up only when all have been notified', () => {
+  it('areCaughtUp is true only once all watchers have been notified', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const { apply, watch, machine } = bound(new Fixture(new KvStateMachine({ clock })))
@@ -240,7 +240,7 @@ describe('very many watchers of one key', () => {
 })
 
 describe('the history', () => {
-  it('is read once for all lagging watchers, in slices, and no further until they pull', () => {
+  it('reads the history once for all lagging watchers, in time slices, and stops until they pull', () => {
     const turns: (() => void)[] = []
     const clock = { now: () => 0, setTimer: () => ({ cancel: () => undefined }), defer: (run: () => void) => void turns.push(run) }
     const backend = new MemoryBackend()
@@ -270,7 +270,7 @@ it('limits the number of open watchers', () => {
   expect(open).not.toThrow()
 })
 
-it('counts a watcher with long bounds as several, and releases that weight once', () => {
+it('counts a watcher with long key bounds as several toward the limit, and releases that count only once', () => {
   const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 20 } }))
   const open = () => machine.watches.open({ ...PLAIN, ...EVERYTHING, key: new Uint8Array(8000) }, () => undefined)
   const first = open()
@@ -316,7 +316,7 @@ describe('a revision that is searched in several slices', () => {
     }
   }
 
-  it('is not delivered in part if it is compacted meanwhile, even if it is cached', () => {
+  it('does not deliver part of a revision that is compacted while the history pass is inside it', () => {
     const { clock, watch, apply } = sliced()
     watch({})
     apply(all(writes('a', 10)))
@@ -328,7 +328,7 @@ describe('a revision that is searched in several slices', () => {
     expect(drain(watcher)).toEqual(['compacted 3'])
   })
 
-  it('notifies a watcher that had it pending when it joined the pass', async () => {
+  it('notifies a watcher whose pending revision was held back when it joined the history pass', async () => {
     const { clock, watch, apply, applyLong } = sliced()
     const { watcher, calls } = watch(prefix('b'))
     apply(all([write('b'), ...writes('a', 10), write('c')]))
@@ -340,7 +340,7 @@ describe('a revision that is searched in several slices', () => {
     expect([calls(), drain(watcher)]).toEqual([2, ['2 b=v']])
   })
 
-  it('is read over several iterations if many other events lie between the watched ones', async () => {
+  it('delivers a revision over several iterations if many unwatched events lie between the watched ones', async () => {
     const { clock, watch, apply, applyLong } = sliced()
     for (let at = 0; at < 10; at++) apply(all(writes(`a${at}/`, 1000)))
     const { watcher, calls } = watch(prefix('b'))

@@ -11,7 +11,6 @@ import type { WatchDelivery, Watcher, WatchRequest } from './types.js'
 import type { StoreEvent } from '../model/key-record.js'
 import { type PendingBudget, type PendingRevision, WatcherState } from './watcher-state.js'
 
-/** The applied state that a hub watches. */
 export interface WatchSource {
   readonly tables: TableReader
   revision(): number
@@ -24,11 +23,11 @@ export interface WatchLimits {
   /** The history events matched per time slice. Default 1000, about a millisecond. */
   readonly sliceEvents?: number
   /**
-   * The most pending revisions of all watchers together, at about 40 bytes each. Beyond it a watcher may have 64, and finds the rest in the
-   * history later. Default 262,144.
+   * The limit on revisions that are queued for all watchers together, at about 40 bytes each. Beyond it, each watcher may queue only 64,
+   * and finds the rest in the history later. Default 262,144.
    */
   readonly maxPendingRevisions?: number
-  /** The most open watchers. Each takes up to 3 KiB, including its stream, and one with long bounds counts as several. Default 500,000. */
+  /** The limit on open watchers. Each takes up to 3 KiB with its stream; one with long key bounds counts as several. Default 500,000. */
   readonly maxWatchers?: number
 }
 
@@ -48,7 +47,7 @@ const DEFAULT_WATCHERS = 500_000
 
 /** A watcher with long bounds counts as several, because its bounds are stored more than once. */
 const weightOf = ({ key, rangeEnd }: WatchRequest): number => 1 + Math.floor((key.length + rangeEnd.length) / 512)
-/** The most watchers, and bytes of their events, notified per iteration. Each may write a whole value to its client. */
+/** Limits on the watchers, and the bytes of their events, notified per event-loop iteration. Each may write a whole value to its client. */
 const MAX_NOTIFIED_WATCHERS = 16
 const MAX_NOTIFIED_BYTES = 256 * 1024
 /** A delivery of several revisions ends at this size, because this much is buffered for each slow client. */
@@ -91,7 +90,7 @@ export class WatchHub {
   #failure: Error | null = null
   #ready: WatcherState[] = []
   #notifying = false
-  /** A deferred callback will notify the remaining ready watchers. */
+  /** Whether a deferred callback is scheduled to notify the remaining ready watchers. */
   #notificationDue = false
 
   constructor(source: WatchSource, options: WatchHubOptions) {
@@ -112,12 +111,11 @@ export class WatchHub {
     return this.#revision
   }
 
-  /** Open watchers. */
   get size(): number {
     return this.#watchers.size
   }
 
-  /** Watchers that are caught up; they may still have something to pull. */
+  /** The number of watchers that are not searching the history. They may still have events to pull. */
   get caughtUp(): number {
     return this.#live.size
   }
@@ -248,7 +246,7 @@ export class WatchHub {
     this.#journal.isOpen = this.#live.size > 0
   }
 
-  /** Makes an unassigned watcher live, compacted or part of the history pass, according to its position. */
+  /** Chooses a watcher's phase from its position: caught up, compacted, or searching the history. */
   #assign(state: WatcherState): void {
     if (state.nextRevision > this.#revision) {
       state.phase = 'live'
@@ -387,7 +385,7 @@ export class WatchHub {
     invariant(maxBytes > 0, 'maxBytes is positive')
     const delivery = this.#find(state, maxBytes)
     state.armed = delivery === null
-    // This pull makes a queued notification unnecessary.
+    // Cancel any queued notification, which this pull makes unnecessary.
     state.queued = false
     this.#notifyReady()
     return delivery
@@ -414,7 +412,7 @@ export class WatchHub {
     return null
   }
 
-  /** Returns 'later' if the revision has more events for the watcher, but the step was used up skipping other ones. */
+  /** Returns the next delivery or null, or 'later' if the revision has more events for the watcher but skipping others used up the step. */
   #take(state: WatcherState, maxBytes: number): WatchDelivery | 'later' | null {
     if (state.pending.length === 0) return null
     this.#timer.start()
@@ -445,20 +443,20 @@ export class WatchHub {
       if (events.length > 0 && hasPassedMuch()) break
     }
     if (events.length === 0) return more ? 'later' : null
-    // The owner ends its turn by bytes, so a delivery that took its whole time counts as a full step.
+    // The caller limits its time slice by bytes, so report a delivery that used all its time as a full step of bytes.
     const passedBytes = Math.max(this.#events.passedBytes - passedBefore, this.#timer.isUp() ? STEP_BYTES : 0)
     return { type: 'events', revision: this.#revision, events, bytes, passedBytes, more }
   }
 
   /**
-   * Collects the watcher's events of one revision: up to `budget` bytes but at least one, or until `isEnough`. Returns null if it is
-   * compacted.
+   * Collects the watcher's events of one revision: at least one, and then up to `budget` bytes or until `isEnough`. Returns null if the
+   * revision is compacted.
    */
   #collect(state: WatcherState, { revision, first, last }: PendingRevision, budget: number, isEnough: () => boolean): Taken | null {
     const events: StoreEvent[] = []
     let bytes = 0
     for (let place = first; place <= last; ) {
-      // Stopping here is safe: the event at the last place is always a wanted one, so more will follow.
+      // Stopping here is safe: the event at `last` always matches the watcher, so another delivery will follow.
       if (place > first && isEnough()) return { events, bytes, nextPlace: place }
       const page = this.#events.page(revision, place, last)
       if (page === null) return null
@@ -468,7 +466,7 @@ export class WatchHub {
           this.#events.passedBytes += PASSED_EVENT_BYTES
           continue
         }
-        // The previous value may have to be read.
+        // Check the time first, because the event's previous value may have to be read from disk.
         if (state.previous && events.length > 0 && this.#timer.isUp()) return { events, bytes, nextPlace: event.place }
         const view = event.view(state.previous)
         const size = deliveredBytes(view)

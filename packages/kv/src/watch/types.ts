@@ -20,11 +20,11 @@ export type WatchDelivery =
       readonly revision: number
       /** At least one event, ordered by revision and then by the order of the writes. */
       readonly events: readonly StoreEvent[]
-      /** Their size for flow control. */
+      /** The size of the events, for flow control. */
       readonly bytes: number
       /** The work spent on old values and skipped events, in bytes. None of it is delivered. */
       readonly passedBytes: number
-      /** The last revision here continues in the next delivery. */
+      /** Whether the events of the last revision here continue in the next delivery. */
       readonly more: boolean
     }
   /** The final delivery: the next events are compacted, and the watcher is closed. Watch again from `compactedRevision` or later. */
@@ -36,9 +36,9 @@ export type WatchDelivery =
  */
 export interface Watcher {
   /**
-   * Returns the next events, as many whole revisions as fit in `maxBytes` (counting keys, values, and 64 bytes per event and previous
-   * version). A revision that exceeds it alone comes in parts of at least one event, as may one that superseded large values. After null,
-   * `onReady` is called once when there is more.
+   * Returns the next events: as many whole revisions as fit in `maxBytes` (counting keys, values, and 64 bytes per event and previous
+   * version). A revision is split into parts of at least one event if it exceeds `maxBytes`, or sometimes if it replaced large values.
+   * After a pull returns null, `onReady` is called once when more events are available.
    */
   pull(maxBytes: number): WatchDelivery | null
   /** Every event up to this revision has been pulled, so a new watch from the next one would miss nothing. It never decreases. */
@@ -55,9 +55,7 @@ export interface GuardedWatcher extends Omit<Watcher, 'pull'> {
   pull(maxBytes: number): WatchDelivery | { readonly type: 'refused'; readonly code: RefusalCode } | null
 }
 
-/** Opens watches on one member's state. */
 export interface Watches {
-  /** The revision of the watched state. */
   readonly revision: number
   /** Whether no watcher is searching the history, and each one with events to pull has been notified. */
   readonly areCaughtUp: boolean

@@ -1,6 +1,6 @@
 import type { Bounds } from '../model/key-range.js'
 
-/** A revision with undelivered events for a watcher, at some of the places from `first` to `last`. */
+/** A revision with undelivered events for a watcher. Their indexes within the revision lie between `first` and `last`. */
 export interface PendingRevision {
   readonly revision: number
   first: number
@@ -18,9 +18,9 @@ export interface PendingRevision {
  */
 export type WatcherPhase = 'live' | 'behind' | 'waiting' | 'stalled' | 'compacted' | 'closed'
 
-/** Every watcher may have this many pending revisions. Each takes three numbers. */
+/** Every watcher may queue this many pending revisions, regardless of the shared budget. */
 const FEW_PENDING_REVISIONS = 64
-/** It may have up to this many while the shared budget lasts. */
+/** A watcher may queue up to this many pending revisions while the shared budget lasts. */
 const MANY_PENDING_REVISIONS = 2048
 
 /** The pending revisions that all watchers together may still add. */
@@ -42,7 +42,6 @@ export class WatcherState {
   readonly pending: PendingRevision[] = []
   /** Whether the owner waits for `onReady`, because its last pull returned null. */
   armed = true
-  /** Whether it is queued for notification. */
   queued = false
 
   constructor(
