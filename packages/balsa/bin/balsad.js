@@ -1,3 +1,3 @@
 #!/usr/bin/env node
-// A file of its own, in the repository: npm links programs when it installs, and dist is built later.
+// This launcher is checked in because npm links executables at install time, before dist is built.
 import '../dist/bundle/balsad.js'

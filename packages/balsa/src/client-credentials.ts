@@ -1,4 +1,4 @@
-/** The certificates of `connect`. A client needs them only when it dials, so that is when it reads their files and checks their expiry. */
+/** The client certificates for `connect`. They are needed only to dial, so the files are read and checked for expiry on each dial. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { requireTls, type TlsOptions } from '@balsa/host'
@@ -12,7 +12,7 @@ export class ClientCredentials {
   readonly #warned = new Set<string>()
   #current: TlsOptions
 
-  /** Throws INVALID. */
+  /** Loads the files. Throws INVALID if they are unusable. */
   constructor(contents: TlsOptions = {}, paths: ClientTlsPaths = {}) {
     this.#paths = Object.entries(paths).flatMap(([name, path]) => (path === undefined ? [] : [[name, resolve(path)] as const]))
     if (this.#paths.some(([, path]) => path.includes('-----BEGIN')))

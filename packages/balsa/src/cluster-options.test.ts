@@ -5,7 +5,7 @@ const remote = { id: 'b', members: { b: 'host2:7001', a: 'host1:7001' } }
 const secret = 's'.repeat(32)
 
 describe('readClusterOptions', () => {
-  it('accepts a secret beyond loopback, and returns data that a worker can receive', () => {
+  it('accepts a non-loopback address with a secret, and returns plain data that a worker can receive', () => {
     const cluster = structuredClone(readClusterOptions({ ...remote, secret }))
     expect(cluster).toMatchObject({ founding: [{ name: 'a' }, { name: 'b' }], listen: { host: 'host2', port: 7001 }, joins: false, secret })
   })
@@ -16,7 +16,7 @@ describe('readClusterOptions', () => {
     [{ secret, tls: {} as never }, /both set/],
     [{ tls: { cert: 'a', key: 'b' } as never }, /needs ca, cert and key/],
     [{ members: { b: 7001 as never } }, /members.b must be/],
-  ])('refuses %j', (options, message) => {
+  ])('rejects the cluster options %j', (options, message) => {
     expect(() => readClusterOptions({ ...remote, ...options })).toThrow(message)
   })
 })

@@ -30,15 +30,15 @@ export interface ClusterOptions {
   /** This member's name: a key of `members`, unless `joinAs` is given. */
   readonly id: string
   /**
-   * The initial members: name -> `host:port` where the others reach it. The same on every member, also after membership changes.
+   * The initial members, as a map from name to peer `host:port`. It must be the same on every member, even after membership changes.
    *
-   * A sole initial member that loses its disk after others have joined must be added again under a new name. Restarted while they are
-   * down, or on a loopback address, it would bootstrap a new cluster, and the writes it acknowledged there would be lost.
+   * If the only initial member loses its disk after others have joined, add it again under a new name. If it were restarted while the
+   * others are down, or on a loopback address, it would bootstrap a new cluster, and the writes that it acknowledged there would be lost.
    */
   readonly members: Readonly<Record<string, string>>
   /**
-   * The `host:port` of a member that is not in `members`. It joins once a membership change has added its name. A removed member needs a
-   * new name to come back.
+   * This member's `host:port`, if it is not in `members`. It joins once a membership change has added its name. A removed member needs a
+   * new name to rejoin.
    */
   readonly joinAs?: string
   /** The `host:port` to listen on. Default: the address at which the others reach this member. */
@@ -52,16 +52,16 @@ export interface ClusterOptions {
    * for this member's host, for both server and client authentication.
    */
   readonly tls?: Required<TlsOptions>
-  /** As `tls`, from files that may be renewed while the member runs. */
+  /** Like `tls`, but read from files, which may be renewed while the member runs. */
   readonly tlsFiles?: TlsPaths
   /** Allows listening beyond loopback with neither `secret` nor `tls`. Default false. */
   readonly insecure?: boolean
-  /** Gives different ids to clusters whose members have the same names. */
+  /** A token that is mixed into the IDs, so that clusters whose members have the same names get different IDs. */
   readonly clusterToken?: string
   /**
-   * How long members with empty directories wait for the rest of `members` before they bootstrap a cluster without them, in ms. A missing
-   * member may be a single node that brings data. With Infinity they never bootstrap without all, and `openTimeoutMs` ends the wait.
-   * Default: 20,000, but no longer than two thirds of `openTimeoutMs`.
+   * How long members with empty directories wait for the rest of `members` before bootstrapping without them, in ms. They wait because a
+   * missing member may be a former single node with data. With Infinity, they wait for all members until `openTimeoutMs` expires. Default:
+   * 20,000, but at most two thirds of `openTimeoutMs`.
    */
   readonly waitForAllMembersMs?: number
 }
@@ -86,7 +86,7 @@ export interface Cluster {
   /** The initial members, sorted by name. */
   readonly founding: readonly Member[]
   readonly own: Member
-  /** This member is not among the initial ones. */
+  /** Whether this member joins an existing cluster instead of bootstrapping one. */
   readonly joins: boolean
   readonly waitForAllMembersMs?: number | undefined
   readonly listen: HostPort
@@ -100,7 +100,7 @@ export interface Cluster {
 
 export const configError = (message: string, hint?: string): BalsaError => new BalsaError('CONFIG', message, { hint })
 
-/** Throws CONFIG (fatal). */
+/** Validates the cluster options. Throws CONFIG (fatal). */
 export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
   const { id, members, joinAs, secret, previousSecret, tls, waitForAllMembersMs, clusterToken: token = DEFAULT_IDENTITY.token } = options
   if (id === undefined) throw configError('id is missing: the name of this member')
@@ -130,13 +130,13 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
   return { token, founding, own, joins, waitForAllMembersMs, listen, secret, previousSecret, tls, tlsFiles }
 }
 
-/** Requires a CA, because without one the port would accept every publicly signed certificate. Throws CONFIG. */
+/** Throws CONFIG unless `tls` has a CA, certificate and key. Without a CA, the port would accept every publicly signed certificate. */
 export function requireMutualTls(option: string, tls: TlsOptions): void {
   if (!(tls.ca && tls.cert && tls.key)) throw configError(`${option} needs ca, cert and key`)
   requireTls(tls, 'CONFIG')
 }
 
-/** Makes the paths absolute, because the application may change its working directory. Throws CONFIG or INVALID. */
+/** Validates the TLS file paths and makes them absolute, in case the application changes directory. Throws CONFIG or INVALID. */
 export function readTlsPaths(option: string, contents: TlsOptions | undefined, paths: TlsPaths | undefined): TlsPaths | undefined {
   if (paths === undefined) return undefined
   if (contents !== undefined) throw configError(`${option} and ${option}Files are both set`, 'Use one of them.')

@@ -19,7 +19,7 @@ describe('connect', () => {
     }
   })
 
-  it('rejects on a timeout, on an abort, and without endpoints', async () => {
+  it('connect fails on a timeout, on an abort, and without endpoints', async () => {
     const [closed = 0] = await freePorts(1)
     await expect(connect({ endpoints: [`127.0.0.1:${closed}`], deadlineMs: 200 })).rejects.toMatchObject({
       code: 'DEADLINE',

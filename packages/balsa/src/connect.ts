@@ -14,7 +14,7 @@ export interface ConnectOptions {
   readonly protocol?: 'balsa' | 'etcd'
   /** For `https://` endpoints: a custom CA, and a client certificate and key for mTLS. */
   readonly tls?: TlsOptions
-  /** As `tls`, but paths. The files are read again for each new connection, so they can be renewed. */
+  /** Like `tls`, but with file paths. The files are read again for each new connection, so they can be renewed. */
   readonly tlsFiles?: ClientTlsPaths
   /** Credentials for a cluster with authentication. Use TLS, or the password travels in clear text. */
   readonly login?: Login

@@ -1,4 +1,4 @@
-/** The certificates of a member inside an application: reloads their files, warns before they expire, and names an expiry in errors. */
+/** Manages an embedded member's certificates: reloads the files, warns before they expire, and mentions an expiry in errors. */
 import { certificateFault, NodeClock, parseAddress, TlsFiles, type TlsSource } from '@balsa/host'
 import { expiryNotice, watchExpiry } from '@balsa/host/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
@@ -62,8 +62,8 @@ async function open(
 }
 
 /**
- * Adds certificate failures to a DEADLINE error. A peer with an expired certificate looks like one that is down, so this tries one more
- * handshake with each peer.
+ * Adds certificate failures to a DEADLINE error. A peer with an expired certificate looks the same as a peer that is down, so this tries
+ * one more handshake with each peer to find out.
  */
 async function explained(error: unknown, cluster: Cluster | null): Promise<unknown> {
   if (!(error instanceof BalsaError) || error.code !== 'DEADLINE' || cluster?.certificates === undefined) return error

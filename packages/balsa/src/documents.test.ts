@@ -8,7 +8,7 @@ const read = (path: string): string => readFileSync(new URL(`../../../${path}`, 
 describe('docs/cli.md', () => {
   const text = read('docs/cli.md')
 
-  it('lists the same exit codes as --help', () => {
+  it('docs/cli.md lists the same exit codes as --help', () => {
     const rows = EXIT_MEANINGS.map(([code, meaning]) => `| ${code} | ${meaning} |`)
     expect(text.split('\n').filter((line) => /^\| \d \|/.test(line))).toEqual(rows)
   })
@@ -43,7 +43,7 @@ describe('docs/cli.md', () => {
     'snapshot convert',
     ...['member demote', 'member remove', 'member update', 'transfer-leader'],
     ...['lock', 'elect', 'alarm list', 'alarm disarm', 'snapshot save', 'snapshot status', 'snapshot restore', 'recover', 'check-history'],
-  ])('names every option of %s', async (command) => {
+  ])('docs/cli.md documents every option of %s', async (command) => {
     const { out } = await run([...command.split(' '), '--help'])
     expect(text).toContain(`## ${command}\n`)
     for (const [option] of out.matchAll(/--[a-z][a-z0-9-]+(?= [<a-z]| {2}|$)/gm))

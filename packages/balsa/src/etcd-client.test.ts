@@ -26,7 +26,7 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
   )
 
 describe('EtcdClient calls', () => {
-  it('write, read, and map gRPC errors to error codes', async () => {
+  it('EtcdClient writes and reads keys, and maps gRPC errors to Balsa error codes', async () => {
     await using client = open()
     const put = await client.call(KVService.methods.Put, { key: bytes('a'), value: bytes('1') })
     const range = await client.call(KVService.methods.Range, { key: bytes('a') })
@@ -40,14 +40,14 @@ describe('EtcdClient calls', () => {
     expect(Buffer.compare(read, big.value)).toBe(0)
   })
 
-  it('fail over to the next endpoint when one is unreachable', async () => {
+  it('EtcdClient fails over to the next endpoint when one is unreachable', async () => {
     const [unusedPort] = await freePorts(1)
     await using client = open([`127.0.0.1:${unusedPort}`, 'not an address', ...cluster.endpoints])
     expect((await client.call(MaintenanceService.methods.Status, {})).version).toMatch(/^3\./)
     expect((await client.call(KVService.methods.Put, { key: bytes('b'), value: bytes('1') })).header?.revision).toBeGreaterThan(1)
   })
 
-  it('end at their deadline, on abort, and when the client closes', async () => {
+  it('an EtcdClient call fails at its deadline, on abort, and when the client closes', async () => {
     const [unusedPort] = await freePorts(1)
     await using client = open([`127.0.0.1:${unusedPort}`], 200)
     expect(await codeOf(client.call(KVService.methods.Put, { key: bytes('a') }))).toBe('DEADLINE')
@@ -61,7 +61,7 @@ describe('EtcdClient calls', () => {
     expect(() => open([])).toThrow('at least one endpoint')
   })
 
-  it('stream large watch events completely and in order', async () => {
+  it('EtcdClient streams large watch events completely and in order', async () => {
     await using client = open()
     let isCreated = (): void => undefined
     const created = new Promise<void>((resolve) => {

@@ -96,7 +96,7 @@ describe('the store over the etcd API', () => {
       })()
       const happened: string[] = []
       for (let at = 0; at < WRITES; at++) {
-        // A client connects to the first endpoint first.
+        // Stop the member that serves the watch: a client connects to its first endpoint first.
         if (at === WRITES / 3) await cluster.members[0]?.close()
         const [first, second] = [`k/${at}/a`, `k/${at}/b`] as const
         const done = await writing.transaction({ success: [first, second].map((key) => ({ type: 'put', key, value: 'x' })) })
@@ -107,7 +107,7 @@ describe('the store over the etcd API', () => {
       expect((await watching.put('after', '1')).version).toBe(1)
     }))
 
-  it('applies confirmed writes once and refused writes never, while members restart', () =>
+  it('applies each acknowledged write once and no rejected write, while members restart', () =>
     withCluster(3, async (cluster) => {
       await using store = await connect({ endpoints: cluster.endpoints, protocol: 'etcd' })
       const outcomes = new Map<string, string>()

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from './connect.js'
 import { temporaryDirectory } from './local-cluster.test-support.js'
 
-/** Too large for the engine's cache of tree nodes, so that every read goes to the file. */
+/** A value too large for the engine's tree node cache, so that every read goes to the file. */
 const VALUE = '<the value to damage>'.padEnd(1000)
 const LONG_WAIT = { timeout: 30_000 }
 const PAGES = ['/metrics', '/status', '/healthz', '/readyz', '/livez?verbose', '/health', '/version', '/console/cluster']
@@ -18,7 +18,7 @@ const ROUTES = {
   cluster: ['member/list'],
 }
 
-/** Closing a log segment waits for `gate`, so a member that has found corruption keeps its client port open until then. */
+/** A file system that, once armed, delays closing a log segment until `gate` resolves. The failed member's client port then stays open. */
 function slowToClose(gate: Promise<void>) {
   const fileSystem = new NodeFileSystem()
   const openFile = fileSystem.open.bind(fileSystem)
@@ -62,7 +62,7 @@ it('a member survives every kind of request between finding corruption and repai
   const post = (route: string) => http(`/v3/${route}`, { method: 'POST', body: JSON.stringify({ key: btoa('key'), ID: 1, TTL: 60 }) })
   await native.put('key', VALUE)
   disk.isArmed = true
-  // The value reaches the data file some time after the put.
+  // Retry, because the value reaches the data file only some time after the put.
   await vi.waitFor(async () => {
     await damage(dataDir)
     await post('kv/range')

@@ -72,7 +72,7 @@ const RESPONSE = [frame('0104', '88'), frame('0000', Buffer.from('hello').toStri
   '',
 )
 
-/** A raw server that sends GOAWAY with this last stream ID. The Node.js server always reports all streams as processed. */
+/** Starts a raw server that sends GOAWAY with `lastStreamId`. The Node.js server cannot: it reports all streams as processed. */
 function leaving(lastStreamId: number): Promise<string> {
   const goAway = Buffer.from('0000080700'.padEnd(34, '0'), 'hex')
   goAway.writeUInt32BE(lastStreamId, 9)
@@ -84,7 +84,7 @@ async function onRequest(answer: (socket: Socket) => void): Promise<string> {
   const raw = createTcpServer((socket) => {
     socket.on('error', () => undefined)
     socket.write(settings)
-    // The request follows the connection preface and the settings.
+    // Respond only once the request has arrived. It follows the connection preface and the settings.
     let bytes = 0
     socket.on('data', (data) => {
       bytes += data.length
@@ -121,7 +121,7 @@ describe('NodeHttp2Dialer', () => {
     expect((await eventsOf(endpoint, true)).slice(0, 2)).toEqual(['headers 200', 'closed'])
   })
 
-  it('reports a stream as unprocessed only if it was refused or lies above the GOAWAY ID', async () => {
+  it("reports a stream as unprocessed only if it was refused or its ID exceeds GOAWAY's last stream ID", async () => {
     expect(await eventsOf(await serve((stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM)))).toEqual(['unprocessed'])
     expect(await eventsOf(await serve((stream) => stream.close(constants.NGHTTP2_INTERNAL_ERROR)))).toEqual(['closed'])
     expect(await eventsOf(await leaving(0))).toEqual(['leaving', 'unprocessed'])
@@ -149,7 +149,7 @@ describe('NodeHttp2Dialer', () => {
     await new Promise<void>((resolve) => strict.close(() => resolve()))
   })
 
-  it('can be closed while it is connecting', async () => {
+  it('a session can be closed while it is still connecting', async () => {
     const endpoint = await serve(() => undefined)
     const events: string[] = []
     await new Promise<void>((resolve) => {

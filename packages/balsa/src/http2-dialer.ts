@@ -99,8 +99,8 @@ class NodeSession implements Http2Session {
   }
 
   /**
-   * Whether the stream was refused, never sent, or lies above the GOAWAY ID. A REFUSED_STREAM code from GOAWAY says nothing about a single
-   * stream.
+   * Whether the server cannot have processed the stream: it was refused, was never sent, or has an ID above GOAWAY's last stream ID. A
+   * REFUSED_STREAM code that came from GOAWAY says nothing about an individual stream.
    */
   #isUnprocessed({ id, rstCode }: ClientHttp2Stream): boolean {
     if (id === undefined || id > this.#lastStreamId) return true

@@ -1,4 +1,4 @@
-// The suite lists sqlite3, a native addon, but never loads it. An override in the root package.json keeps it out of the install.
+// Keyv's test suite depends on sqlite3, a native addon, but never loads it. An override in the root package.json skips its install.
 import { rm } from 'node:fs/promises'
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
 import { Keyv } from 'keyv'
@@ -15,7 +15,7 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true })
 })
 
-// Some of its cases expect a write and a read to finish within a TTL of 100 ms, which a busy machine can miss.
+// Allow retries: some cases expect a write and a read to finish within a TTL of 100 ms, which a busy machine can miss.
 describe("Keyv's published suite", { retry: 5 }, () => {
   keyvTestSuite(vitest, Keyv, () => new KeyvBalsa(store))
   keyvIteratorTests(vitest, Keyv, () => new KeyvBalsa(store))

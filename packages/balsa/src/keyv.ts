@@ -14,7 +14,7 @@ export interface KeyvBalsaOptions {
 
 const OWN_ADAPTER = 'Give each Keyv instance its own `new KeyvBalsa(store)`. The adapters can share the store.'
 
-/** Runs `work` once for each namespace, and again after a failure. */
+/** Runs `work` once per namespace and caches the promise. A failure is not cached, so the next call tries again. */
 function once(started: Map<string, Promise<void>>, namespace: string, work: () => Promise<void>): Promise<void> {
   const running =
     started.get(namespace) ??
@@ -41,16 +41,16 @@ export class KeyvBalsa extends EventEmitter {
   readonly #root: Namespace
   #opts = { dialect: 'etcd', url: '' }
   #namespace: string | undefined = undefined
-  /** The version of the first Keyv instance. */
+  /** The major version of the first Keyv instance that attached to this adapter. */
   #major: 5 | 6 | null = null
   /**
-   * What has happened in the current synchronous run. Keyv 6 attaches by reading `capabilities` and subscribing to `error`. Keyv 5
-   * subscribes, sets `namespace` and reads `opts`. An application's own listener matches neither.
+   * Tracks the steps by which a Keyv instance attaches, within one synchronous run. Keyv 6 reads `capabilities` and subscribes to `error`.
+   * Keyv 5 subscribes, sets `namespace` and reads `opts`. An application's own listener matches neither sequence.
    */
   #attaching: { step: 'probed' | 'subscribed' | 'named'; readonly namespace: string | undefined } | null = null
-  /** The namespaces of Keyv 5 instances, once there are several. */
+  /** The namespaces of the Keyv 5 instances that share this adapter. Empty unless there are several. */
   readonly #shared = new Set<string>()
-  /** The class through which every Keyv 6 instance but the first calls the adapter. */
+  /** The name of Keyv 6's bridge class, a wrapper through which every instance except the first calls the adapter. */
   #bridge: string | null = null
   readonly #collected = new Map<string, Promise<void>>()
   readonly #marked = new Map<string, Promise<void>>()
@@ -90,7 +90,7 @@ export class KeyvBalsa extends EventEmitter {
     this.#opts = opts
   }
 
-  /** Read by Keyv 6. It is false for every instance but the first, so that those add their namespace to each key. */
+  /** Read by Keyv 6. `expires` is false for every instance except the first, which makes them add their namespace to each key. */
   get capabilities(): { readonly expires: boolean } {
     this.#recordAttachStep('probed')
     return { expires: this.#major === null }
@@ -127,8 +127,8 @@ export class KeyvBalsa extends EventEmitter {
         inBatches(entries, ({ key, value, expires }) => this.set(key, value, expires)),
       deleteMany: async (keys: string[]) => inBatches(keys, (key) => this.delete(key)),
     }
-    // Keyv 6 requires these methods. Keyv 5 must not see them, or it would trust `has` instead of checking the exact expiry time. Nor
-    // must a bridge, which would leave the namespace to the adapter.
+    // Keyv 6 requires these methods. Hide them from Keyv 5, which would trust `has` instead of checking the exact expiry time. Hide them
+    // from Keyv 6's bridge too, which would otherwise not add its namespace to the keys.
     for (const [name, method] of Object.entries(methods))
       Object.defineProperty(this, name, {
         configurable: true,
@@ -139,7 +139,7 @@ export class KeyvBalsa extends EventEmitter {
       })
   }
 
-  /** Must be called before the first `await`. */
+  /** Whether Keyv 6's bridge made the current call. This inspects the call stack, so call it before the first `await`. */
   #isBridged(): boolean {
     return this.#bridge !== null && isCalledBy(this.#bridge)
   }
@@ -155,7 +155,7 @@ export class KeyvBalsa extends EventEmitter {
     return new Entries(this.#root, areasOf(namespace, this.#major ?? 5))
   }
 
-  /** Keeps keys without Keyv 5's prefix from being moved to another namespace. Must precede the write of `key`. */
+  /** Marks a namespace whose keys lack Keyv 5's prefix, so they are not moved to another namespace. Call it before writing `key`. */
   async #mark(namespace: string, key: string): Promise<void> {
     if (namespace === '' || this.#shared.size > 0) return
     if (this.#major === 6) await once(this.#marked, namespace, () => markIfUnprefixed(this.#root, namespace))
@@ -208,7 +208,7 @@ export class KeyvBalsa extends EventEmitter {
       throw new BalsaError('INVALID', 'KeyvBalsa: clear() cannot tell which of the Keyv instances on this adapter called it', {
         hint: OWN_ADAPTER,
       })
-    // A bridge calls this only if it has no namespace.
+    // Keyv 6's bridge calls clear() only for an instance without a namespace.
     const namespace = this.#isBridged() ? '' : (this.#namespace ?? '')
     const entries = await this.#entries(namespace)
     if (namespace !== '') await evictMisplaced(this.#root, namespace)
@@ -221,7 +221,7 @@ export class KeyvBalsa extends EventEmitter {
     return namespace ? this.#listBridged(namespace) : this.#list('', '')
   }
 
-  /** Splits the namespace as its keys are split. The bridge skips what does not start with the whole namespace. */
+  /** Lists a bridged namespace, split like its keys. The bridge itself filters out keys that do not start with the whole namespace. */
   #listBridged(whole: string): AsyncGenerator<[string, string], void> {
     const { namespace } = this.#locate(`${whole}::`, true)
     return this.#list(namespace, `${namespace}::`)

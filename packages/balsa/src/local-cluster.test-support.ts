@@ -34,7 +34,7 @@ export class LocalCluster {
     const scheme = secure ? 'https' : 'http'
     for (let at = 0; at < size; at++) {
       const name = `n${at + 1}`
-      // All members and clients share one busy event loop, so the default timeouts would cause elections.
+      // Use longer timeouts: all members and clients share one busy event loop, so the defaults would cause elections.
       const flags = [
         '--heartbeat-interval=100',
         '--election-timeout=1000',

@@ -1,4 +1,4 @@
-/** Migrations between real clusters in this process, through balsactl and as a library. */
+/** Tests migrations between real clusters in this process, through balsactl and through the library. */
 import { EtcdClient, Migration, type MigrationOptions } from '@balsa/client'
 import { crc32, NodeClock, NodeRandom } from '@balsa/host'
 import { LeaseService } from '@balsa/proto/etcdserverpb'
@@ -119,7 +119,7 @@ describe('balsactl migrate', () => {
     expect([await target.leases(), (await target.get('b/x'))?.lease]).toEqual([[lease], lease])
   })
 
-  it('refuses a non-empty target unless forced, a target of another migration, and the source itself', async () => {
+  it('refuses a non-empty target unless forced, a target in another migration, and a target that is the source', async () => {
     await fill()
     await target.put('mine', '1')
     const refused = await migrate('--once')
@@ -202,7 +202,7 @@ describe('as a library', () => {
     await source.delete('k/0')
     await source.delete('k/110')
     const comparison = migration.copyAndCompare()
-    // Far more round trips than it takes to list the keys of both sides.
+    // Give the comparison time to run: this takes far more round trips than listing the keys of both clusters.
     for (let at = 0; at < 50; at++) await target.get('k/110')
     arrive()
     expect((await comparison).differing.map(text)).toEqual([])
@@ -337,7 +337,7 @@ describe('as a library', () => {
   it.each([
     [1_000_204, () => clientOf(1)],
     [200, withoutBump],
-  ])('never lowers a revision when the source is %i ahead', async (gap, to) => {
+  ])('never gives a key a lower revision on the target when the source is %i revisions ahead', async (gap, to) => {
     await getAheadBy(gap)
     await source.put('copied', '1')
     const migration = await start({ to: to() })
@@ -367,7 +367,7 @@ describe('as a library', () => {
     for (const migration of [strict, lax]) migration.close()
   })
 
-  it('keeps the history of a target that holds other keys', async () => {
+  it('does not compact a target that holds keys outside the migrated prefix', async () => {
     const { revision } = await target.put('other', '1')
     await source.put('app/a', '1')
     expect((await migrate('--prefix', 'app/', '--once', '--finish')).err).toContain('the target was not compacted')

@@ -22,7 +22,7 @@ describe.each([
   ['connect', () => connect({ endpoints: cluster.endpoints, deadlineMs })],
   ['connect over the etcd API', () => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs })],
 ])('%s', (name, open: () => Promise<Store>) => {
-  it('has a mirror that loads, shows own writes, syncs and closes', async () => {
+  it("a mirror loads existing keys, reflects its store's writes, syncs and closes", async () => {
     const store = await open()
     try {
       const flags = store.namespace(`${name}/`).json<number>()

@@ -11,7 +11,7 @@ import { temporaryDirectory } from './local-cluster.test-support.js'
 import { Replica } from './node-replica.js'
 import { pem } from './tls.test-support.js'
 
-/** Adds numbers: the smallest state machine that can go wrong. */
+/** A minimal state machine that adds up numbers. */
 class Sum implements StateMachine<number, null, number> {
   #sum = 0
 
@@ -51,7 +51,7 @@ describe('Replica.open', () => {
     [{ id: 'a', dataDir: 'a' }, 'members is missing'],
     [{ id: 'a', members: { a: '127.0.0.1:1' }, stateMachine: { apply: () => [] } }, 'stateMachine has no query, snapshot, restore'],
     [{ id: 'a', datadir: 'a' }, 'Replica.open: unknown option datadir: did you mean dataDir?'],
-  ])('refuses %o', async (options, message) => {
+  ])('Replica.open rejects the incomplete or misspelled options %o', async (options, message) => {
     await expect(Replica.open(options as never)).rejects.toMatchObject({ code: 'CONFIG', message })
   })
 
@@ -72,7 +72,7 @@ describe('Replica.open', () => {
     await Promise.all(replicas.map((replica) => replica.close()))
   })
 
-  it('names the leader and its address in NOT_LEADER, and forwards on request', async () => {
+  it('a follower names the leader and its address in NOT_LEADER, and forwards proposals if asked to', async () => {
     const ports = await freePorts(2)
     const members = { a: `127.0.0.1:${ports[0]}`, b: `127.0.0.1:${ports[1]}` }
     const open = (id: string, electionTimeoutMs: number) =>
@@ -148,7 +148,7 @@ describe('Replica.open', () => {
     expect(names.flatMap((name) => /\.(?:snap.*|log|wal)$/.exec(name) ?? [])).toEqual(['.snapshot', '.log'])
   })
 
-  it('stops at corruption without a factory, and repairs it with one', async () => {
+  it('fails on corrupt storage if stateMachine is an object, and repairs it if stateMachine is a factory', async () => {
     const first = await Replica.open(alone())
     await first.waitFor('is-leader')
     await first.propose(Uint8Array.of(5))
@@ -187,7 +187,7 @@ describe('Replica.open', () => {
     await using replica = await Replica.open(alone())
     await replica.waitFor('caught-up', { timeoutMs: 20_000 })
     expect((await replica.propose(Uint8Array.of(2), { timeoutMs: 20_000 })).result).toBe(2)
-    // `deadlineMs` used to be an absolute time here, which callers mistook for a duration.
+    // `deadlineMs` is rejected because it used to be an absolute time here, which callers mistook for a duration.
     const withWrongOption = replica.propose(Uint8Array.of(2), { deadlineMs: 20_000 } as object)
     await expect(withWrongOption).rejects.toMatchObject({ code: 'INVALID', hint: expect.stringContaining('timeoutMs') })
   })
@@ -219,7 +219,7 @@ describe('Replica.open', () => {
       Replica.open({
         id: 'a',
         dataDir: join(directory, 'a'),
-        // Stands in for a non-loopback address.
+        // 0.0.0.0 stands in for a non-loopback address.
         members: { a: `0.0.0.0:${first}` },
         listen: `127.0.0.1:${first}`,
         stateMachine: new Sum(),
@@ -287,7 +287,7 @@ describe('Replica.open', () => {
       /core\.snapshotChunkBytes must be at most/,
     ],
     [{ members: { a: '10.1.1.1:1', b: '10.1.1.2:1' } }, /not loopback, and peers are not authenticated/],
-  ])('refuses %j', async (wrong, message) => {
+  ])('Replica.open rejects the invalid options %j', async (wrong, message) => {
     await expect(Replica.open({ ...alone(), ...wrong })).rejects.toMatchObject({
       code: 'CONFIG',
       message: expect.stringMatching(message),

@@ -22,7 +22,7 @@ export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOption
    * it, and it cannot be turned off again. Pass a codec if results are not plain data.
    */
   readonly exactlyOnce?: RaftReplicaOptions<Result, Query, Answer>['exactlyOnce']
-  /** Poll instead of sleeping for up to 0.3 ms while a single read waits on a fast network. Default true. */
+  /** Whether to busy-poll for up to 0.3 ms, instead of sleeping, while a single read waits on a fast network. Default true. */
   readonly busyPolling?: boolean
   /** The highest cluster version to use. 3 keeps a new cluster's directories readable by release 0.3.0. Default: the newest. */
   readonly maxClusterVersion?: number
@@ -88,7 +88,7 @@ export const Replica = {
       call,
       cluster,
       kind: isStoreMachine(first) ? 'store' : 'replica',
-      // A repair would have to discard a durable state's files, which only their owner knows.
+      // Only repair a machine without durable state: a repair would have to discard that state's files, which only the machine knows.
       reopens: typeof stateMachine === 'function' && (first.durable ?? null) === null,
       deadlineMs: MEMBERSHIP_DEADLINE_MS,
       settings: () => ({

@@ -72,7 +72,7 @@ describe('openStore', () => {
     await (await openStore({ dataDir })).close()
   })
 
-  it('closes all files when one of them is corrupt', async ({ skip }) => {
+  it('closes all its files when opening fails on a corrupt file', async ({ skip }) => {
     await (await openStore({ dataDir })).close()
     await writeFile(join(dataDir, 'peers'), 'none')
     await expect(openStore({ dataDir })).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('peers') })

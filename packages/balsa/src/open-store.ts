@@ -38,7 +38,7 @@ export async function openStore(options: OpenStoreOptions): Promise<ManagedStore
   }
 }
 
-/** The server's code is loaded here, on first use, and only into the thread that runs it. */
+/** Starts the member. The server's code is imported here, on first use, and only into the thread that runs it. */
 async function openMember(settings: StoreSettings, context: OpenContext, worker: boolean): Promise<MemberHandle> {
   if (settings.cluster !== null) return (await import('./embedded/member-thread.js')).MemberThread.open(settings, context, worker)
   const [{ startMember }, { manage }] = await Promise.all([import('./embedded/start-member.js'), import('./embedded/management.js')])

@@ -7,6 +7,7 @@ it.each([
   [30_000, 5000, 10_000],
   [6000, 1000, 2000],
   [Infinity, 1000, Infinity],
-])('leaves time for the first election: openTimeoutMs %d, electionTimeoutMs %s', (openTimeoutMs, electionTimeoutMs, expected) =>
-  expect(maxWaitForAllMs(openTimeoutMs, electionTimeoutMs)).toBe(expected),
+])(
+  'the wait for all members leaves time for an election (openTimeoutMs %d, electionTimeoutMs %s)',
+  (openTimeoutMs, electionTimeoutMs, expected) => expect(maxWaitForAllMs(openTimeoutMs, electionTimeoutMs)).toBe(expected),
 )

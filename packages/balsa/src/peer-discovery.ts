@@ -1,4 +1,4 @@
-/** Turns the cluster options of `openStore`, `replicate` and `Replica.open` into the lifecycle's bootstrap decision. */
+/** Decides from the options of `openStore`, `replicate` and `Replica.open` whether a member bootstraps, joins or restarts. */
 import { type DataDirectory, NodeClock, openDataDirectory, PeerPort } from '@balsa/host'
 import {
   answerProbes,
@@ -25,11 +25,11 @@ import type { Opening } from './embedded/opening.js'
 
 const PROBE_TIMEOUT_MS = 2000
 const WAIT_FOR_ALL_MS = 20_000
-/** The share of `openTimeoutMs` for waiting on all members. The rest is left for the first election. */
+/** The fraction of `openTimeoutMs` that may be spent waiting for all members. The rest is left for the first election. */
 const WAIT_SHARE = 2 / 3
-/** An election takes up to two election timeouts, and a split vote needs another. */
+/** Election timeouts to reserve for the first election. It takes up to two, and a split vote causes a second election. */
 const ELECTION_TIMEOUTS = 4
-/** Probes are served only after this wait. By then, a clustered process that holds the directory also holds the peer port. */
+/** How long to wait for the lock before serving probes. By then, a clustered process that holds the lock also holds the peer port. */
 const LOCKED_FOR_MS = 1000
 
 export interface Search extends Pick<BootstrapOptions, 'kind' | 'directory' | 'aloneAfterMs' | 'warn'> {
@@ -47,7 +47,7 @@ export interface Place extends StartingPoint {
   readonly discovery?: Discovery
 }
 
-/** `members` supplies the response to a probe. */
+/** Creates the cluster's peer port. `members` supplies the response to a discovery probe. */
 export function peerPortFor(cluster: Cluster, members: () => object | null): PeerPort {
   const secure = peerSocketsOf(cluster)
   return new PeerPort({ listeners: [cluster.listen], secure, insecure: false, clock: new NodeClock(), members })
@@ -77,11 +77,11 @@ export async function lockAndAnnounce(
   }
 }
 
-/** The latest time at which the default wait for all members ends, in ms from the start. */
+/** The upper limit of the default wait for all members, in ms. */
 export const maxWaitForAllMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
   Math.min(WAIT_SHARE * openTimeoutMs, openTimeoutMs - ELECTION_TIMEOUTS * electionTimeoutMs)
 
-/** An explicit `waitForAllMembersMs` also delays bootstrapping alone, because two minorities could otherwise form separate clusters. */
+/** Returns the bootstrap wait times. An explicit `waitForAllMembersMs` also delays a solo bootstrap, or two minorities could diverge. */
 function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening, electionTimeoutMs }: Search) {
   if (given === undefined || joins)
     return { waitForAllMs: WAIT_FOR_ALL_MS, maxWaitForAllMs: maxWaitForAllMs(opening.timeoutMs, electionTimeoutMs) }

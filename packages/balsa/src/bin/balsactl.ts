@@ -7,7 +7,7 @@ const { stdout, stderr } = process
 let hasReader = true
 stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') return
-  // For example, the disk is full under `> file`. The output is incomplete, so the command fails.
+  // Any other error, such as a full disk under `> file`, leaves the output incomplete, so the command fails.
   stderr.write(`balsactl: the output cannot be written: ${error.message}\n`)
   process.exit(EXIT.failed)
 })

@@ -14,6 +14,8 @@ it.each([
   ['--name=false --name --force=false --other=true', '--name=false --name --force=false --other=true'],
   ['--name --force --force=false --name', '--name --force --name'],
   ['--force -- job --force=false', '--force -- job --force=false'],
-])('%s becomes %s', (line, expected) => expect(rewritten(line)).toBe(expected))
+])('rewrites the arguments "%s" as "%s"', (line, expected) => expect(rewritten(line)).toBe(expected))
 
-it.each(['--force=', '--force=no'])('refuses %s', (line) => expect(() => rewritten(line)).toThrow(/--force must be true or false/))
+it.each(['--force=', '--force=no'])('rejects %s, whose value is not a boolean', (line) =>
+  expect(() => rewritten(line)).toThrow(/--force must be true or false/),
+)

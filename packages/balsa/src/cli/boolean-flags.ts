@@ -1,8 +1,8 @@
-/** etcd's tools accept `--flag=true` and `--flag=false` for every switch. Commander does not, so these are rewritten before it parses. */
+/** Rewrites `--flag=true` and `--flag=false` before Commander parses them. etcd's tools accept these forms, but Commander does not. */
 import type { Option } from 'commander'
 import { UsageError } from './text.js'
 
-/** The spellings of Go's `strconv.ParseBool`. */
+/** The boolean spellings that Go's `strconv.ParseBool` accepts. */
 const TRUE = /^(?:1|t|true)$/i
 const FALSE = /^(?:0|f|false)$/i
 

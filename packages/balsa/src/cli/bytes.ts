@@ -2,7 +2,7 @@ import { escapeControl } from '@balsa/server'
 import type { Io } from './io.js'
 import { UsageError } from './text.js'
 
-/** How bytes are written on the command line and in the output. */
+/** The encoding of keys and values in arguments and output. */
 export type Encoding = 'text' | 'hex' | 'base64'
 
 export interface EncodingFlags {
@@ -55,7 +55,7 @@ export function jsonBytes(bytes: Uint8Array, encoding: Encoding): { readonly tex
   return { text: Buffer.from(bytes).toString(used), encoding: used }
 }
 
-/** Larger than any valid value, so reading stops here. */
+/** The limit on standard input. It exceeds the size of any valid value. */
 const MAX_STDIN_BYTES = 10 * 1024 * 1024
 
 /** Decodes the VALUE argument. For `-`, returns the raw bytes of standard input. */

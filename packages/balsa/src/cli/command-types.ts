@@ -1,4 +1,4 @@
-/** What `main.ts` passes to the modules that declare commands. */
+/** Types of the helpers that `main.ts` passes to the modules that declare commands. */
 import type { Command } from 'commander'
 import type { CommonFlags } from './options.js'
 
@@ -10,7 +10,7 @@ export interface Example {
 /** Adds the options that every command takes, and the examples for its help. */
 export type WithCommon = (command: Command, examples: readonly Example[]) => Command
 
-/** Wraps `run` as a commander action that only selects it. `main` runs it after parsing. */
+/** Returns a Commander action that records `run` as the selected command. `main` calls `run` after parsing. */
 export type Choose = <Flags extends CommonFlags>(
   path: string,
   run: (flags: Flags, args: readonly string[]) => Promise<number>,

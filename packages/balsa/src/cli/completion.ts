@@ -46,7 +46,7 @@ const VALUES: ReadonlyMap<string, readonly string[]> = new Map<string, readonly 
   ['--only', ['puts', 'deletes']],
 ])
 
-/** The candidates for the last of `words`, which follow the program name. */
+/** Returns the completions for the last element of `words`, which are the arguments after the program name. */
 export function complete(program: Command, words: readonly string[]): string[] {
   const current = words.at(-1) ?? ''
   let command = program

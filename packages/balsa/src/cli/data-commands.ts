@@ -13,7 +13,7 @@ const withSelection = (command: Command): Command =>
     .option('--from', 'select all keys from KEY onwards')
     .option('--to <end>', 'select the keys from KEY up to, but not including, END')
 
-/** Commands about keys, values and leases. */
+/** Declares the commands for keys, values and leases. */
 export function addData(program: Command, io: Io, choose: Choose, withCommon: WithCommon): void {
   addReads(program, io, choose, withCommon)
   addWrites(program, io, choose, withCommon)

@@ -1,4 +1,4 @@
-/** `snapshot status --write-out`: the formats of etcdutl, whose field names runbooks and backup scripts rely on. */
+/** The etcdutl output formats for `snapshot status --write-out`. Runbooks and backup scripts rely on their field names. */
 import { jsonLine, table } from './output.js'
 import type { SavedSnapshot } from '../restore/saved-snapshot.js'
 import { UsageError } from './text.js'
@@ -13,7 +13,7 @@ function sizeText(bytes: number): string {
   return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${UNITS[power]}`
 }
 
-/** Throws UsageError for an unknown format. */
+/** Returns the formatter for `format`. Throws UsageError for an unknown format. */
 export function etcdutlStatus(format: string): (saved: Pick<SavedSnapshot, 'head' | 'fileBytes' | 'sha256'>) => string {
   if (!FORMATS.includes(format)) throw new UsageError(`--write-out must be ${FORMATS.join(', ')}, not ${JSON.stringify(format)}`)
   return ({ head: { revision, keys }, fileBytes, sha256 }) => {

@@ -46,7 +46,7 @@ describe('a guarded process', () => {
     expect(await run('process.exit(process.env.CODE)')).toBe(42)
   })
 
-  it.runIf(hasSignals)('reports the signal that ended it (needs POSIX signals)', async () => {
+  it.runIf(hasSignals)('returns the exit code for the signal that killed the command (needs POSIX signals)', async () => {
     expect(await run('process.kill(process.pid, "SIGUSR2")')).toBe(exitCodeOfSignal('SIGUSR2'))
   })
 
@@ -64,45 +64,48 @@ describe('a guarded process', () => {
     expect(errors).toEqual(['/: cannot be run (EACCES)'])
   })
 
-  it.runIf(hasSignals).each([false, true])('gets SIGTERM, then SIGKILL with its children; at a terminal: %s', async (atTerminal) => {
-    const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
-    const file = (name: string): string => JSON.stringify(join(directory, name))
-    const up = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 20_000 }).toBe(true)
-    const live = 'setInterval(() => 0, 1000)'
-    const graceful = new AbortController()
-    const first = run(
-      `process.on("SIGTERM", () => process.exit(7)); ${live}; fs.writeFileSync(${file('polite')}, "")`,
-      graceful,
-      10_000,
-      atTerminal,
-    )
-    await up('polite')
-    graceful.abort()
-    expect(await first).toBe(7)
-    const forced = new AbortController()
-    const ignoresSigterm = `process.on("SIGTERM", () => 0); ${live}; fs.writeFileSync`
-    const child = `${ignoresSigterm}(${file('child')}, String(process.pid))`
-    const second = run(
-      `child_process.spawn(process.execPath, ["-e", ${JSON.stringify(child)}]); ${ignoresSigterm}(${file('parent')}, "")`,
-      forced,
-      100,
-      atTerminal,
-    )
-    await up('parent')
-    await up('child')
-    forced.abort()
-    expect(await second).toBe(128 + 9)
-    const pid = Number(readFileSync(join(directory, 'child'), 'utf8'))
-    await expect.poll(() => hasEnded(pid), { timeout: 20_000 }).toBe(true)
-    rmSync(directory, { recursive: true })
-  })
+  it.runIf(hasSignals).each([false, true])(
+    'on abort, sends SIGTERM to the command, then SIGKILL to it and its children (terminal: %s)',
+    async (atTerminal) => {
+      const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
+      const file = (name: string): string => JSON.stringify(join(directory, name))
+      const up = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 20_000 }).toBe(true)
+      const live = 'setInterval(() => 0, 1000)'
+      const graceful = new AbortController()
+      const first = run(
+        `process.on("SIGTERM", () => process.exit(7)); ${live}; fs.writeFileSync(${file('polite')}, "")`,
+        graceful,
+        10_000,
+        atTerminal,
+      )
+      await up('polite')
+      graceful.abort()
+      expect(await first).toBe(7)
+      const forced = new AbortController()
+      const ignoresSigterm = `process.on("SIGTERM", () => 0); ${live}; fs.writeFileSync`
+      const child = `${ignoresSigterm}(${file('child')}, String(process.pid))`
+      const second = run(
+        `child_process.spawn(process.execPath, ["-e", ${JSON.stringify(child)}]); ${ignoresSigterm}(${file('parent')}, "")`,
+        forced,
+        100,
+        atTerminal,
+      )
+      await up('parent')
+      await up('child')
+      forced.abort()
+      expect(await second).toBe(128 + 9)
+      const pid = Number(readFileSync(join(directory, 'child'), 'utf8'))
+      await expect.poll(() => hasEnded(pid), { timeout: 20_000 }).toBe(true)
+      rmSync(directory, { recursive: true })
+    },
+  )
 
   it.runIf(hasSignals).each([
     ['SIGTERM', false],
     ['SIGTERM', true],
     ['SIGQUIT', false],
     ['SIGUSR2', false],
-  ] as const)('waits for its descendants after forwarding %s; at a terminal: %s', async (name, atTerminal) => {
+  ] as const)("waits for the command's descendants after forwarding %s (terminal: %s)", async (name, atTerminal) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
     // Removing the directory also ends the worker if the test fails.
     onTestFinished(() => rmSync(directory, { recursive: true }))

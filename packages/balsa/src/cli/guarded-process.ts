@@ -7,7 +7,7 @@ import { WindowsProcessTree } from './windows-process-tree.js'
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM'] as const
 /** Signals that the keyboard sends to the terminal's whole foreground process group. */
 const KEYBOARD_SIGNALS: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT'])
-/** Poll intervals: to track the descendants of a command at a terminal, and to wait for them after the command has exited. */
+/** How often to list the command's descendants: while it runs in a terminal (POLL_MS), and after it has exited (EXIT_POLL_MS). */
 const POLL_MS = 500
 const EXIT_POLL_MS = 50
 /** On Windows the command shares this process's console, so it receives Ctrl-C directly. */
@@ -26,7 +26,7 @@ export interface GuardedOptions {
   readonly onStartError: (text: string) => void
 }
 
-/** Listens for termination signals from construction on, so that none is lost while the handler is replaced. */
+/** Listens for termination signals from the moment it is constructed, so that no signal is lost when the handler is replaced. */
 export class Signals {
   /** The first signal received. */
   received: NodeJS.Signals | null = null
@@ -68,9 +68,9 @@ export function notStarted(program = '', error: NodeJS.ErrnoException): { readon
 }
 
 /**
- * Runs a command with this process's standard streams, and resolves with its exit code (128 + n if signal n killed it). Signals are
- * forwarded to the command, and after one the call also waits for the command's descendants. Aborting `signal` kills them all. Without a
- * command, it waits for a signal or the abort, and resolves with 0.
+ * Runs a command with this process's standard streams, and resolves with its exit code (128 + n if signal n killed it). Forwards signals to
+ * the command, and then also waits for its descendants. Aborting `signal` kills the command and its descendants. If the command is empty,
+ * waits for a signal or the abort, and resolves with 0.
  */
 export function runGuarded({
   command,
@@ -83,7 +83,7 @@ export function runGuarded({
 }: GuardedOptions): Promise<number> {
   const [program, ...args] = command
   return new Promise((resolve) => {
-    // Ctrl-Z would stop this process and lose the lock, or stop the command and waste it. The listener must exist before the command does.
+    // Undo Ctrl-Z: a stopped balsactl would lose the lock, and a stopped command would hold it idle. Listen before spawning the command.
     const resume = (): void => tree.send('SIGCONT')
     if (program !== undefined) process.on('SIGTSTP', resume)
     const options = { stdio: 'inherit', detached: !atTerminal && !IS_WINDOWS, env: { ...environment } } as const
@@ -116,7 +116,7 @@ export function runGuarded({
       onStartError(text)
       end(code)
     })
-    // A shell script dies from the signal at once, while the program that it started may still be cleaning up.
+    // After a signal, wait for descendants too: a shell script dies at once, while the program that it started may still be cleaning up.
     const endAfterDescendants = (code: number): void => {
       if (signals.received === null || signal.aborted || tree.poll().length === 0) return end(code)
       clearInterval(pollTimer)

@@ -2,7 +2,7 @@ import { keyLeaseId } from '@balsa/kv/internal'
 import { expect, it } from 'vitest'
 import { ImportLeases } from './import-leases.js'
 
-it('remembers a shared lease across any number of expiring keys', async () => {
+it('reuses a shared lease even after importing 100,000 keys that have their own leases', async () => {
   let granted = 0n
   const leases = new ImportLeases({ grantLease: (ttlMs) => Promise.resolve({ id: ++granted, ttlMs }) as never })
   const shared = { lease: '0000000000000007', ttlMs: 60_000 }

@@ -4,16 +4,16 @@ import { isKeyLease, keyLeaseId } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import type { ImportRecord } from './import-record.js'
 
-/** Beyond this many, keys that shared a lease may get separate ones. That keeps memory bounded. */
+/** Bounds the lease cache. Once the cache overflows, keys that shared a lease in the export may get separate leases. */
 const MAX_REMEMBERED_LEASES = 100_000
 
 const namesKeyLease = (exported: string): boolean => /^[0-9a-f]{16}$/.test(exported) && isKeyLease(BigInt(`0x${exported}`))
 
-/** Grants one lease for each exported one, so that keys that shared a lease still expire together. */
+/** Grants one new lease for each lease in the export, so that keys that shared a lease still expire together. */
 export class ImportLeases {
   readonly #store: Pick<KeyValueStore, 'grantLease'>
   readonly #leases = new Map<string, Promise<bigint>>()
-  /** Kept separately: there is one for every expiring key, and they would evict the shared leases. */
+  /** Per-key leases have their own cache: every key with a TTL has one, so they would evict the shared leases. */
   readonly #keyLeases = new Map<string, Promise<bigint>>()
 
   constructor(store: Pick<KeyValueStore, 'grantLease'>) {
@@ -38,7 +38,7 @@ export class ImportLeases {
     return namesKeyLease(exported) ? this.#keyLeases : this.#leases
   }
 
-  /** An exported key lease is granted as a key lease again, so that cluster downtime still counts towards its TTL. */
+  /** Grants a lease for `exported`. A per-key lease stays a per-key lease, so that cluster downtime still counts towards its TTL. */
   async #grant(exported: string, ttlMs: number): Promise<bigint> {
     try {
       return (await this.#store.grantLease(ttlMs, namesKeyLease(exported) ? { id: keyLeaseId(randomInt(2 ** 40)) } : {})).id

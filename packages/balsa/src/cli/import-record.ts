@@ -7,17 +7,17 @@ export interface ImportRecord {
   readonly key: Uint8Array
   readonly value: Uint8Array
   readonly ttlMs: number | null
-  /** Records with the same name here share one new lease. */
+  /** The lease ID from the export. Records with the same ID share one new lease. */
   readonly lease: string | null
 }
 
 type Fields = Readonly<Record<string, unknown>>
 
 const USED = ['key', 'keyEncoding', 'value', 'valueEncoding', 'lease', 'ttlMs']
-/** Exports carry these, but the store assigns them. */
+/** Fields that import ignores: exports contain them, but the store assigns them. */
 const IGNORED = ['createRevision', 'modRevision', 'version', 'revision', 'ageMs']
 
-/** Throws UsageError. */
+/** Parses one line of input. Throws UsageError if it is invalid. */
 export function parseRecord(line: string): ImportRecord {
   const fields = parseObject(line)
   const unknown = Object.keys(fields).find((name) => !USED.includes(name) && !IGNORED.includes(name))
@@ -41,7 +41,7 @@ function parseObject(line: string): Fields {
   try {
     return JSON.parse(line) as Fields
   } catch {
-    // The parser's message would quote the line, which may hold a secret.
+    // Omit the JSON parser's message: it would quote the line, which may hold a secret.
     throw new UsageError(`not valid JSON; ${expected}`)
   }
 }

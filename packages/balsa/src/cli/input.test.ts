@@ -1,4 +1,4 @@
-/** The commands that read files and standard input, against a real member. */
+/** Tests the commands that read files and standard input against a real member. */
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -79,7 +79,7 @@ it('export and import keep bytes, the largest value, TTLs and shared leases', as
   expect((await ctl('export --prefix n/29')).out.trimEnd().split('\n')).toHaveLength(11)
 })
 
-it('import keeps a shared lease when another lease of the batch has ended', async () => {
+it('import keeps keys on their shared lease when another lease in the same batch has been revoked', async () => {
   const line = (key: string, lease: string) => Buffer.from(`${JSON.stringify({ key, value: '', lease, ttlMs: 3_600_000 })}\n`)
   const leaseOf = async (key: string) => (await store.get(key))?.lease
   async function* lines() {
@@ -92,7 +92,7 @@ it('import keeps a shared lease when another lease of the batch has ended', asyn
   expect([await count(), await leaseOf('c')]).toEqual([3, await leaseOf('a')])
 })
 
-it('import of a bad file writes nothing; from a pipe it reports how far it got', async () => {
+it('import of an invalid file writes nothing, and import from a pipe reports how many keys it wrote', async () => {
   const text = '{"key":"a","value":"1"}\n{"key":"a","value":"2"}\n{"key":'
   await writeFile(join(directory, 'bad'), text)
   expect(await ctl(`import ${join(directory, 'bad')}`)).toMatchObject({ code: 2, err: expect.stringContaining('line 3') })
@@ -100,14 +100,17 @@ it('import of a bad file writes nothing; from a pipe it reports how far it got',
   expect(await ctl('import', text)).toMatchObject({ code: 6, err: expect.stringMatching(/after importing 1 keys.*line 3/) })
 })
 
-it.each([10, 200])('a table with a key of %i characters and a long value fits a terminal and loses nothing', async (length) => {
-  await store.put('k'.repeat(length), 'v'.repeat(300))
-  const { out } = await ctl('get -o table --prefix k', '', { terminal: true })
-  expect(Math.max(...out.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
-  expect([out.match(/k/g)?.length, out.match(/v/g)?.length]).toEqual([length, 300])
-})
+it.each([10, 200])(
+  'get wraps a table with a key of %i characters and a long value to the terminal width without truncating',
+  async (length) => {
+    await store.put('k'.repeat(length), 'v'.repeat(300))
+    const { out } = await ctl('get -o table --prefix k', '', { terminal: true })
+    expect(Math.max(...out.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
+    expect([out.match(/k/g)?.length, out.match(/v/g)?.length]).toEqual([length, 300])
+  },
+)
 
-it('a password saved as UTF-16 works at login, also from a CRLF environment file', async () => {
+it('a password set from UTF-16 input works at login, even from environment variables that end in CR', async () => {
   await ctl('user add root', windows('sécret\n', 'utf16le'))
   await ctl('user grant-role root root')
   expect((await ctl('auth enable')).code).toBe(0)

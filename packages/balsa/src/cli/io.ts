@@ -8,9 +8,9 @@ export interface Io {
   readonly stderrIsTerminal?: boolean
   /** The width of the terminal. Default 80. */
   readonly columns?: number
-  /** Resolves when more may be written. */
+  /** Writes to standard output. Resolves when the stream can take more. */
   out(bytes: string | Uint8Array): Promise<void>
-  /** False once standard output is closed. Streaming commands stop then. */
+  /** Returns false once standard output is closed, which tells streaming commands to stop. */
   hasReader(): boolean
   err(text: string): void
 }
@@ -31,7 +31,7 @@ export const EXIT_MEANINGS: readonly (readonly [ExitCode, string])[] = [
 
 export const isTerminal = (stdin: Readable): boolean => 'isTTY' in stdin && stdin.isTTY === true
 
-/** The width that tables must fit. In a pipe each row stays on one line. */
+/** The maximum width of a table. It is unlimited in a pipe, so that each row stays on one line. */
 export const tableWidth = (io: Io): number => (io.stdoutIsTerminal ? (io.columns ?? 80) : Number.POSITIVE_INFINITY)
 
 const MAX_LINE_LENGTH = 64 * 1024

@@ -26,7 +26,7 @@ const balsactl = (...args: readonly string[]) => run(['--endpoints', endpoints, 
 const parsed = async (...args: readonly string[]): Promise<unknown> => JSON.parse((await balsactl(...args, '-o', 'json')).out)
 
 describe('put, get, append, del', () => {
-  it('print short results in the plain format', async () => {
+  it('put, get, append and del print short results in the plain format', async () => {
     expect(await balsactl('put', 'plain', 'hello')).toMatchObject({ code: 0, out: 'OK\n', err: '' })
     expect(await balsactl('append', 'plain', ' world')).toMatchObject({ code: 0, out: 'OK\n' })
     expect(await balsactl('get', 'plain')).toMatchObject({ code: 0, out: 'hello world\n' })
@@ -38,7 +38,7 @@ describe('put, get, append, del', () => {
     expect(await balsactl('get', 'plain')).toMatchObject({ code: 3, out: '', err: 'balsactl get: key plain not found\n' })
   })
 
-  it('print the JSON fields that docs/cli.md documents', async () => {
+  it('put, get, append and del print the JSON fields that docs/cli.md documents', async () => {
     const written = { revision: expect.any(Number), createRevision: expect.any(Number), modRevision: expect.any(Number) }
     expect(await parsed('put', 'j', 'a')).toEqual({ ...written, version: 1, previous: null })
     expect(await parsed('append', 'j', 'bc')).toEqual({
@@ -90,7 +90,7 @@ describe('put, get, append, del', () => {
     expect(ran).toMatchObject({ code: 6, err: expect.stringContaining('1 keys are deleted') })
   })
 
-  it('print aligned columns with a header in the table format', async () => {
+  it('put, get, append and del print aligned columns with a header in the table format', async () => {
     const put = await balsactl('put', 't', 'some value', '--output', 'table')
     expect(put.out).toMatch(/^RESULT {2}REVISION {2}PREVIOUS\nOK {6} +\d+ +-\n$/)
     const get = await balsactl('get', 't', '--output', 'table')
@@ -99,7 +99,7 @@ describe('put, get, append, del', () => {
     expect((await balsactl('append', 't', 'x', '-o', 'table')).out).toMatch(/^RESULT.*\nOK /)
   })
 
-  it('takes bytes as hex, base64 or from standard input, and gives them back unchanged', async () => {
+  it('put accepts bytes as hex, as base64 or from standard input, and get returns them unchanged', async () => {
     const bytes = Uint8Array.from({ length: 256 }, (_, at) => at)
     expect(await run(['put', 'bytes', '-', '--endpoints', endpoints], { stdin: bytes })).toMatchObject({ code: 0 })
     expect((await balsactl('get', 'bytes')).bytes).toEqual(Buffer.concat([bytes, Buffer.from('\n')]))
@@ -114,7 +114,7 @@ describe('put, get, append, del', () => {
     expect(await parsed('get', '--hex', '0001')).toMatchObject({ key: '0001', keyEncoding: 'hex', value: 'ff', valueEncoding: 'hex' })
   })
 
-  it('escape control characters on a terminal', async () => {
+  it('get escapes control characters on a terminal', async () => {
     await balsactl('put', 'evil', '\u001b[31mred\u0007\nnext')
     const shown = await run(['get', 'evil', '--endpoints', endpoints], { terminal: true })
     expect(shown.out).toBe('\\u001b[31mred\\u0007\nnext\n')
@@ -138,14 +138,14 @@ describe('put, get, append, del', () => {
     expect((await balsactl('get', 'cas')).out).toBe('3\n')
   })
 
-  it('treat __proto__ and similar names as ordinary keys', async () => {
+  it('put and get treat __proto__ and similar names as ordinary keys', async () => {
     for (const key of ['__proto__', 'constructor', 'hasOwnProperty', 'toString']) {
       expect(await balsactl('put', key, key)).toMatchObject({ code: 0 })
       expect(await balsactl('get', key)).toMatchObject({ code: 0, out: `${key}\n` })
     }
   })
 
-  it('exit with 1 and a hint when a request is rejected', async () => {
+  it('get exits with 1 and a hint when the request is rejected', async () => {
     const tooLong = await balsactl('get', 'k'.repeat(8193))
     expect(tooLong).toMatchObject({ code: 1, err: expect.stringMatching(/^balsactl get: TOO_LARGE: .*\nNext: balsactl get --help\n$/) })
     expect((await balsactl('put', 'k', '-')).code).toBe(0)
@@ -256,7 +256,7 @@ describe('endpoint defrag', () => {
 })
 
 describe('without a reachable member', () => {
-  it('exits with 4, and names the endpoint and the command to run next', async () => {
+  it('a command exits with 4 if no member is reachable, and names the endpoint and the command to run next', async () => {
     const [closed = 0] = await freePorts(1)
     const where = ['--endpoints', `127.0.0.1:${closed}`, '--timeout', '300ms']
     for (const command of [
@@ -377,7 +377,7 @@ describe('usage', () => {
 })
 
 describe('members down', () => {
-  it('are listed as unreachable, and status exits with 4', async () => {
+  it('status lists a stopped member as unreachable, and exits with 4', async () => {
     const own = await LocalCluster.start(3)
     try {
       const [first] = own.members

@@ -49,7 +49,7 @@ function withCommon(command: Command, examples: readonly Example[]): Command {
     .addHelpText('after', `${exampleHelp(examples)}${exitHelp}`)
 }
 
-/** Also adds --etcd, for commands that work over the etcd API. */
+/** Like `withCommon`, but also adds --etcd, for commands that work over the etcd API. */
 const withEtcd: WithCommon = (command, examples) =>
   withCommon(command, examples).addOption(common('--etcd', 'use the etcd v3 API, which etcd and Balsa both serve'))
 
@@ -64,7 +64,7 @@ function buildProgram(io: Io, chosen: (run: Run, path: string, flags: CommonFlag
     helpWidth: 80,
     minWidthToWrap: 20,
     subcommandTerm: (command) => command.name(),
-    // The first sentence.
+    // Show only the first sentence of the description.
     subcommandDescription: (command) => command.description().replace(/\.(?: .*|$)/s, ''),
   })
   const choose = <Flags extends CommonFlags>(path: string, run: (flags: Flags, args: readonly string[]) => Promise<number>) =>
@@ -336,7 +336,7 @@ const OFFLINE: ReadonlySet<string> = new Set([
   'snapshot convert',
 ])
 
-/** etcdutl also takes flags in front of the command, and Kubernetes' manual puts `--data-dir` and `--write-out` there. */
+/** Moves `snapshot restore` or `snapshot status` before any leading flags. etcdutl allows that order, and the Kubernetes manual uses it. */
 function withSnapshotFirst(args: readonly string[]): readonly string[] {
   const at = args.findIndex((word, index) => word === 'snapshot' && ['restore', 'status'].includes(args[index + 1] ?? ''))
   const isFlagOrValue = (word: string, index: number): boolean => word.startsWith('-') || /^--?\w[^=]*$/.test(args[index - 1] ?? '')
@@ -399,7 +399,7 @@ const ETCDCTL_NAMES: ReadonlyMap<string, string> = new Map([
   ['--ignore-lease', '--keep-lease'],
 ])
 
-/** `lock -- ./backup.sh` would hold a lock of that name and run nothing. */
+/** Throws if `lock` or `elect` has no name before `--`. Otherwise `lock -- ./backup.sh` would hold a lock of that name and run nothing. */
 function requireName(program: Command, args: readonly string[]): void {
   const [command] = commandsNamed(program, args)
   const end = args.indexOf('--')

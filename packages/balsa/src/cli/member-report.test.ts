@@ -48,7 +48,7 @@ describe('status', () => {
     expect(err).toMatch(/\nwarning: the state of n2 differs from another member's at index 5/)
   })
 
-  it('shows the cluster version, and names a 0.1.0 member that holds it back', async () => {
+  it('shows the cluster version, and names a 0.1.0 member that blocks its upgrade', async () => {
     const [a = 0, b = 0] = await freePorts(2)
     const upgraded = await serve(a, JSON.stringify(report('n1', [], { role: 'leader', clusterVersion: 1, maxClusterVersion: 2 })))
     const old = await serve(b, JSON.stringify(report('n2', [])))
@@ -99,7 +99,7 @@ describe('fetchCluster', () => {
 })
 
 describe('an unreachable endpoint', () => {
-  it('is named after the member that has its address', async () => {
+  it('fetchCluster labels an unreachable endpoint with the name of the member at that address', async () => {
     const [a = 0, closed = 0] = await freePorts(2)
     const down = `127.0.0.1:${closed}`
     const first = await serve(a, JSON.stringify(report('n1', [listed('n1', `127.0.0.1:${a}`), listed('n2', down)])))
@@ -123,7 +123,7 @@ describe('fetchStatus', () => {
 })
 
 describe('lagOf', () => {
-  it("is the highest commit index of any member minus the member's applied index", () => {
+  it("lagOf returns the highest commit index of any member minus this member's applied index", () => {
     const of = (commitIndex: number, appliedIndex: number) => ({
       endpoint: 'e',
       name: 'n',

@@ -19,7 +19,7 @@ export interface MemberReport {
   readonly logBytes: number
   /** Free space on the data directory's disk. Null or absent if unknown. */
   readonly diskFreeBytes?: number | null
-  /** Absent on release 0.1.0. */
+  /** Members of release 0.1.0 do not report this field. */
   readonly storage?: { readonly diskFull: boolean; readonly lastCorruption: string | null }
   readonly ready: boolean
   readonly reason: string
@@ -63,7 +63,7 @@ export async function fetchStatus(endpoint: string, timeoutMs: number, tls: TlsO
   try {
     const { code, body } = await httpGet(endpoint, '/status', timeoutMs, tls)
     if (code !== 200) {
-      // A member that is starting or under repair gives the reason.
+      // A member that is starting or being repaired says so in the `reason` field of the body.
       const reason = /"reason":"([\w ]{1,100})"/.exec(body)?.[1]
       return { endpoint, name: '', status: null, error: `HTTP ${code}${reason === undefined ? '' : `: ${reason}`}` }
     }
@@ -99,8 +99,8 @@ export async function fetchCluster(
 }
 
 /**
- * Adds a row for each member whose client address is unknown, unless there are enough unreachable, unnamed endpoints to account for them
- * all. If there is exactly one of each, the endpoint gets the member's name.
+ * Adds a row for each member whose client address is unknown, unless the unreachable endpoints without a name could account for all of
+ * those members. If there is exactly one such member and one such endpoint, the endpoint gets the member's name.
  */
 function withUnlocated(reports: readonly EndpointReport[], unlocated: MemberReport['members']): readonly EndpointReport[] {
   const unnamed = reports.filter(({ status, name }) => status === null && name === '')
@@ -114,7 +114,7 @@ function withUnlocated(reports: readonly EndpointReport[], unlocated: MemberRepo
   return reports.map((report) => (report === only ? { ...report, name: member.name } : report))
 }
 
-/** Below this much free space, `status` and `doctor` warn. The log, or one flush of the tables, can need as much. */
+/** `status` and `doctor` warn when less disk space than this is free. The log, or one flush of the tables, can need this much. */
 export const LOW_DISK_BYTES: number = 256 * 1024 * 1024
 
 /** Describes problems for the operator: mixed clusters, no leader, divergence and low disk space. */

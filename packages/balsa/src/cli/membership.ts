@@ -31,7 +31,7 @@ export function findMember({ members }: MembersView, text: string): MemberDetail
   })
 }
 
-/** Like `findMember`, but if a member and its replacement share the name, returns the old one. */
+/** Like `findMember`, but if a member and its replacement have the same name, returns the member that is being replaced. */
 export function findReplaced(view: MembersView, text: string): MemberDetail {
   const successors = new Set(view.members.filter(({ name }) => name === text).map(({ replaces }) => replaces))
   const replaced = view.members.find(({ id, name }) => name === text && successors.has(id))
@@ -65,7 +65,7 @@ export function readPeerAddress(text: string, what: string): string {
   }
 }
 
-/** By convention the client port is one below the peer port. Ports that other members on the host use are skipped. */
+/** Returns the conventional client address: the first port below the peer port that no other member on the host uses. */
 export function usualClientAddress(peerAddress: string, others: readonly Pick<MemberDetail, 'address' | 'clientAddress'>[] = []): string {
   const taken = new Set(others.flatMap(({ address, clientAddress }) => [address, clientAddress]))
   const { host, port: peerPort } = parseAddress(peerAddress)
@@ -82,7 +82,7 @@ const isLocal = (address: string): boolean => isLocalHost(parseAddress(address).
 export interface StartOptions {
   /** Whether the cluster uses TLS. The command then has placeholders for the certificate files. */
   readonly secure: boolean
-  /** Default: NAME.balsa */
+  /** The data directory. Default: NAME.balsa */
   readonly dataDir?: string
   /** The flags that point the member at its peers, such as --join. */
   readonly others?: string
@@ -107,15 +107,15 @@ export function startCommand(
   ].join(' ')
 }
 
-/** Neither a backup nor the member list shows whether the cluster uses a peer secret, so a start command may lack it. */
+/** Returns a warning if `command` uses --insecure. The cluster may use a peer secret, which neither a backup nor the member list shows. */
 export const insecureWarning = (command: string): string | null =>
   command.endsWith(' --insecure')
     ? '--insecure opens both ports without authentication. If the cluster uses --peer-secret-file or TLS, pass those flags instead.'
     : null
 
 /**
- * Builds the --join flag for a new member at `address`. Prefers the voters' client addresses to the given endpoints, and avoids loopback
- * ones for a remote member.
+ * Builds the --join flag for a new member at `address`. Prefers the voters' client addresses to `givenEndpoints`, and avoids loopback
+ * addresses if the new member is remote.
  */
 export function joinFlag({ members }: MembersView, givenEndpoints: readonly string[], address: string): string {
   const known = members

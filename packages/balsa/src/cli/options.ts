@@ -26,7 +26,7 @@ export interface CommonOptions {
   readonly secure: boolean
   readonly output: OutputFormat
   readonly timeoutMs: number
-  /** Only the key, lease and lock commands support `etcd`. */
+  /** The wire protocol. `etcd` works only with the commands that accept --etcd. */
   readonly protocol: 'balsa' | 'etcd'
   /** The credentials, or null if none were given. */
   readonly login: Login | null
@@ -80,7 +80,7 @@ export function readLogin(text: string | undefined, io: Pick<Io, 'environment'>,
   return { user, password }
 }
 
-/** A shell that sources a file with CRLF line endings leaves the CR in each value. */
+/** Reads an environment variable without its trailing CR, which a shell leaves when it sources a file with CRLF line endings. */
 export const variable = ({ environment }: Pick<Io, 'environment'>, name: string): string | undefined =>
   environment[name]?.replace(/\r$/, '')
 
@@ -123,5 +123,5 @@ function toMs(text: string): number {
   return Number(number) * MS[unit as keyof typeof MS]
 }
 
-/** A lease's TTL in whole ms. The upper limit, almost 300 years, is etcd's. */
+/** Parses a lease's TTL into whole ms. The upper limit of almost 300 years is the same as etcd's. */
 export const readTtl = (text: string, flag: string): number => Math.ceil(readDuration(text, flag, '1s', '2500000h'))

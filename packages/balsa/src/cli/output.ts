@@ -10,7 +10,7 @@ export interface Column {
   readonly right?: boolean
 }
 
-/** A wrapped column that is narrower than this is hard to read. */
+/** The minimum width of a wrapped column. A narrower column is hard to read. */
 const MIN_WRAP_WIDTH = 20
 
 /**
@@ -41,7 +41,7 @@ export function table(
   return [titles, ...safe].map((row, at) => `${paint(line(row), at - 1)}\n`).join('')
 }
 
-/** `label` followed by `text`, which wraps at spaces where it can and continues under its own start. */
+/** Returns `label` followed by `text`, wrapped with a hanging indent. Lines break at spaces where possible. */
 function hanging(label: string, text: string, width: number): string {
   const textWidth = Math.max(MIN_WRAP_WIDTH, width - label.length)
   if (text.length <= textWidth) return label + text

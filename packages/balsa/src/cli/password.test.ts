@@ -26,7 +26,7 @@ it('does not echo a typed password', async () => {
   expect(await secretLine(terminal('half\x03').io, 'Password: ')).toBeNull()
 })
 
-it('prompts only when a user name is given without a password', async () => {
+it('prompts for a password only when a user name is given without one', async () => {
   expect(await withPassword({ user: 'ann' }, terminal('secret\r').io)).toEqual({ user: 'ann:secret' })
   expect(await withPassword({}, terminal('secret\r', { BALSA_USER: 'bob' }).io)).toEqual({ user: 'bob:secret' })
   for (const flags of [{}, { user: 'ann:1' }]) expect(await withPassword(flags, terminal('').io)).toBe(flags)

@@ -19,7 +19,7 @@ export async function newPassword(io: Io, name: string): Promise<string> {
   return password
 }
 
-/** Reads one line per prompt without echo. Returns fewer if the input ends, and at most one if it is not a terminal. */
+/** Reads one line per prompt without echo. Returns fewer lines if the input ends, and at most one if the input is not a terminal. */
 async function secretLines(io: Io, prompts: readonly string[]): Promise<readonly string[]> {
   const { stdin } = io
   const prompt = (at: number): void => io.err(prompts[at] ?? '')

@@ -8,7 +8,7 @@ interface Running {
 }
 
 /**
- * A command and its descendants. Normally the command has its own process group. At a terminal it does not, because it would lose the
+ * A command and its descendants. The command normally has its own process group. In a terminal it does not, because it would lose the
  * terminal and could not prompt for a password. So descendants are also tracked by polling, which misses a process whose parent exited
  * between two polls.
  */
@@ -22,12 +22,12 @@ export class ProcessTree {
     this.#known = new Set(first === undefined ? [] : [first])
   }
 
-  /** Returns the processes that are still running. The others are dropped, because their pids may be reused. */
+  /** Returns the tree's running processes. Stops tracking those that have exited, because their pids may be reused. */
   poll(): readonly Running[] {
     const running = runningProcesses()
     if (running === null) return []
     for (const { pid, group } of running) if (group === this.#group) this.#known.add(pid)
-    // Iterating over a Set also visits the entries added meanwhile, so this finds all generations.
+    // Iterating over a Set also visits entries that are added during the loop, so this finds descendants at any depth.
     for (const known of this.#known) for (const { pid, parent } of running) if (parent === known) this.#known.add(pid)
     const members = running.filter(({ pid }) => this.#known.has(pid))
     this.#known = new Set(members.map(({ pid }) => pid))
@@ -53,7 +53,7 @@ function send(pid: number, name: NodeJS.Signals): void {
 
 /** Lists all processes except zombies, which may never be reaped in a container. Returns null if the list is unavailable. */
 function runningProcesses(): Running[] | null {
-  // Minimal Linux images have no `ps`.
+  // On Linux, read /proc, because minimal images have no `ps`.
   const lines = process.platform === 'linux' ? linesOfProc() : linesOfPs()
   const running = lines.flatMap((line) => {
     const [, pid, state = 'Z', parent, group] = /^\s*(\d+) +(?:\(.*\) )?(\S+) +(\d+) +(\d+)/s.exec(line) ?? []

@@ -10,7 +10,7 @@ it.each<[ReadFlags, object]>([
     { consistency: 'stale', maxStaleMs: 200 },
   ],
   [{ maxStale: '2s' }, { consistency: 'stale', maxStaleMs: 2000 }],
-])('reads %j', (flags, mode) => {
+])('derives the read mode from the flags %j', (flags, mode) => {
   expect(readModeOf(flags)).toEqual(mode)
 })
 
@@ -19,6 +19,6 @@ it.each<[ReadFlags, RegExp]>([
   [{ consistency: 'lease', stale: true }, /--stale contradicts --consistency lease/],
   [{ consistency: 'linearizable', maxStale: '1s' }, /--max-stale requires a stale read/],
   [{ maxStale: '0' }, /--max-stale must be between 1ms and 60m/],
-])('refuses %j', (flags, text) => {
+])('rejects the flags %j as invalid or contradictory', (flags, text) => {
   expect(() => readModeOf(flags)).toThrow(text)
 })

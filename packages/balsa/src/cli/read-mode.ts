@@ -9,7 +9,7 @@ export interface ReadFlags {
   readonly maxStale?: string
 }
 
-/** Throws UsageError for flags that contradict each other. */
+/** Returns the read consistency that the flags select. Throws UsageError if they are invalid or contradict each other. */
 export function readModeOf({ consistency, stale, maxStale }: ReadFlags): ReadMode {
   const wanted = consistency ?? (stale === true || maxStale !== undefined ? 'stale' : 'linearizable')
   if (wanted !== 'linearizable' && wanted !== 'lease' && wanted !== 'stale') {

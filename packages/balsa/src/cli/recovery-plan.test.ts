@@ -24,7 +24,7 @@ function survivor(id: number, lastTerm: number, lastIndex: number, more: Partial
 }
 
 describe('which survivor to keep', () => {
-  it('prefers the later term, then the longer log, as an election does', () => {
+  it('keeps the survivor with the later last term, then the longer log, as an election would', () => {
     expect(planRecovery([survivor(1, 3, 90), survivor(2, 4, 10)], false).kept.directory).toBe('/d2')
     const plan = planRecovery([survivor(1, 4, 90), survivor(2, 4, 91)], false)
     expect(plan).toMatchObject({
@@ -71,13 +71,13 @@ describe('which survivor to keep', () => {
     expect(plan).toMatchObject({ kept: { directory: '/d1' }, loss: expect.stringContaining('(n2, n3)') })
   })
 
-  it('keeps a diverged member only if there is no other', () => {
+  it('keeps a diverged member only if no other member survives', () => {
     const diverged = survivor(2, 3, 95, { identity: { ...survivor(2, 3, 95).survey.identity, repair: { stage: 'lost' } } })
     expect(planRecovery([diverged, survivor(1, 3, 90)], false).kept.directory).toBe('/d1')
     expect(planRecovery([diverged], false).kept.directory).toBe('/d2')
   })
 
-  it('counts a witness, and reports the entries that only it has seen as lost', () => {
+  it('counts a witness towards the quorum, and reports entries that only the witness has seen as lost', () => {
     const configuration = { ...of(1, 2, 3, 4, 5), witnesses: [asMemberId(5)] }
     const plan = planRecovery([survivor(1, 3, 90, { configuration }), survivor(5, 4, 95, { configuration, holdsData: false })], false)
     expect(plan.kept.directory).toBe('/d1')
@@ -108,7 +108,7 @@ describe('planRecovery', () => {
     })
   })
 
-  it('refuses a surviving majority unless forced', () => {
+  it('refuses to recover if a majority survives, unless forced', () => {
     const majority = [survivor(1, 1, 1), survivor(2, 1, 1), survivor(3, 1, 1)]
     expect(refusal(majority)).toMatchObject({ code: 'NOT_RECOVERABLE', message: expect.stringContaining('3 of 5 voters are here') })
     expect(refusal(majority, true)).toBeNull()

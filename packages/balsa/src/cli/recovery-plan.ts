@@ -1,10 +1,10 @@
-/** Which survivor of a lost quorum to keep, why, and what that costs. Decides only; changes nothing. */
+/** Plans a recovery after the loss of quorum: which survivor to keep, and which writes may be lost. Changes no files. */
 import { asMemberId, BalsaError, type Configuration, type MemberId, type StoreSurvey } from '@balsa/raft'
 import { escapeControl, formatId } from '@balsa/server'
 
 /** A stopped member's data directory and what was found in it. */
 export interface Survivor {
-  /** As it was given on the command line. */
+  /** The path as it was given on the command line. */
   readonly directory: string
   readonly survey: StoreSurvey
 }
@@ -40,10 +40,10 @@ export function nameOf(configuration: Configuration, id: MemberId): string {
   return name === '' ? formatId(id) : escapeControl(name)
 }
 
-/** Raft's own order (paper, section 5.4.1): the later term of the newest entry, then the longer log. */
+/** Orders logs by how up to date they are (Raft paper, section 5.4.1): first by last term, then by last index. */
 const compare = (a: StoreSurvey, b: StoreSurvey): number => a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex
 
-/** A rolled-back member votes for nobody, and one that was reset only for logs that reach its vote floor. */
+/** Whether the member may vote for `candidate`. A rolled-back member never votes; a reset one needs a log that reaches its vote floor. */
 const mayVoteFor = ({ identity: { repair } }: StoreSurvey, candidate: StoreSurvey): boolean =>
   repair === undefined || repair.stage === 'restored' || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
 
@@ -53,14 +53,14 @@ const isContradicted = ({ survey }: Survivor): boolean => survey.identity.repair
 const notRecoverable = (message: string, hint: string): BalsaError => new BalsaError('NOT_RECOVERABLE', message, { hint })
 
 /**
- * Chooses the survivor to keep. `force` allows a surviving majority, and keeping a learner. Throws IDENTITY_MISMATCH (fatal) for
- * directories that do not belong together, and NOT_RECOVERABLE (refused) if none is usable or no recovery is needed.
+ * Chooses the survivor to keep. With `force`, it recovers even if a majority survives, and may keep a learner. Throws IDENTITY_MISMATCH
+ * (fatal) if the directories do not belong together, and NOT_RECOVERABLE (refused) if none is usable or no recovery is needed.
  */
 export function planRecovery(survivors: readonly Survivor[], force: boolean): RecoveryPlan {
   requireOneCluster(survivors)
   const kept = choose(survivors, force)
   const { configuration, identity } = kept.survey
-  // A witness with a more up-to-date log would not vote for any member that has data.
+  // Count only the survivors that would vote for the kept member. A witness with a more up-to-date log would not.
   const voters = survivors.filter(({ survey }) => compare(survey, kept.survey) <= 0 && mayVoteFor(survey, kept.survey))
   requireLostQuorum(voters, configuration, force)
   const own = configuration.members.find(({ id }) => id === identity.memberId)
@@ -114,7 +114,7 @@ function requireOneCluster(survivors: readonly Survivor[]): void {
 
 function choose(survivors: readonly Survivor[], force: boolean): Survivor {
   const usable = survivors.filter(({ survey }) => roleOf(survey) === 'voter' || (force && roleOf(survey) === 'learner' && survey.holdsData))
-  // A member that its peers have contradicted may have the longest log and a wrong state.
+  // Sort diverged and rolled-back members last: they may have the longest log but a wrong state.
   const [best] = usable.sort((a, b) => Number(isContradicted(a)) - Number(isContradicted(b)) || compare(b.survey, a.survey))
   if (best !== undefined) return best
   const roles = survivors.map(({ directory, survey }) => `${directory} belongs to a ${ROLE_NAMES[roleOf(survey)]}`).join(', ')
@@ -174,7 +174,7 @@ function lossText({ survey, directory }: Survivor, survivors: readonly Survivor[
     (other) =>
       `${other.directory} (${roleOf(other.survey)}) has seen term ${other.survey.lastTerm}, index ${other.survey.lastIndex}: the entries in between are lost.`,
   )
-  // An acknowledged write is on a majority. If the missing voters are a minority, a survivor has it, and so does the most up-to-date log.
+  // An acknowledged write is stored on a majority. So if only a minority of voters is missing, the most up-to-date survivor has it.
   const complete = survivors.filter((other) => mayVoteFor(other.survey, survey))
   const covered = votersOutgoing.length === 0 && further.length === 0 && voters.length - present(voters, complete) < majority(voters)
   if (covered) return 'no acknowledged write: the missing voters are not a majority.'

@@ -1,4 +1,4 @@
-/** Sorts the directories given to `recover` into intact and damaged ones. Changes nothing. */
+/** Classifies the directories given to `recover` as intact or damaged. Changes no files. */
 import { crc32, NodeFileSystem, ValuePatcher } from '@balsa/host'
 import { BalsaError, diagnoseStore } from '@balsa/raft'
 import { requireMember, verifyState } from './stopped-member.js'
@@ -17,8 +17,8 @@ export interface Findings {
 const fileSystem = new NodeFileSystem()
 
 /**
- * Throws NOT_RECOVERABLE if starting the members repairs some of them, unless `force` is set and another one is intact. Throws the
- * damage if no directory is usable.
+ * Diagnoses each directory. Throws NOT_RECOVERABLE if a damaged member could repair itself on startup, unless `force` is set and another
+ * directory is intact. If no directory is usable, throws an error that describes the damage.
  */
 export async function findSurvivors(directories: readonly string[], force: boolean): Promise<Findings> {
   for (const directory of directories) await requireMember(directory)
@@ -51,7 +51,7 @@ export async function findSurvivors(directories: readonly string[], force: boole
 
 const describe = (broken: readonly { readonly damage: BalsaError }[]): string => broken.map(({ damage }) => damage.message).join('; ')
 
-/** Whether another directory has an intact copy of a damaged value. */
+/** Whether the damaged values in `directory` can be patched with intact copies from the other directories. */
 async function hasCopies(directory: string, directories: readonly string[]): Promise<boolean> {
   const damage = await new ValuePatcher(directory).findDamage()
   return damage?.canPatch(await Promise.all(directories.map((other) => new ValuePatcher(other).copiesFor(damage.request)))) ?? false

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { bumpCommands, readBump } from './revision-bump.js'
 
-it.each(['-1', '1e9', '', String(2 ** 52)])('refuses a bump of %j', (bumpRevision) => {
+it.each(['-1', '1e9', '', String(2 ** 52)])('rejects the --bump-revision value %j', (bumpRevision) => {
   expect(() => readBump({ bumpRevision })).toThrow('--bump-revision must be')
 })
 

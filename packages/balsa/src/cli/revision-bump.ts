@@ -1,4 +1,4 @@
-/** `--bump-revision` and `--mark-compacted`, of `snapshot restore` and `recover`. */
+/** The `--bump-revision` and `--mark-compacted` flags of `snapshot restore` and `recover`. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '@balsa/host'
@@ -11,7 +11,7 @@ export interface BumpFlags {
   readonly markCompacted?: boolean
 }
 
-/** `recover` does not know the revision that it adds to, so it must leave room for it. */
+/** The largest bump. It is well below the largest revision, because `recover` does not know the revision that it adds the bump to. */
 const MAX_BUMP = MAX_BUMPED_REVISION / 4
 
 export function readBump(flags: BumpFlags): { readonly bumpRevision: number; readonly markCompacted: boolean } {
@@ -20,7 +20,7 @@ export function readBump(flags: BumpFlags): { readonly bumpRevision: number; rea
   return { bumpRevision, markCompacted: flags.markCompacted === true }
 }
 
-/** The commands that `recover` appends to the log of `directory`. A custom state machine would not understand them. */
+/** Returns the commands that `recover` appends to the log. Throws for a custom state machine, which would not understand them. */
 export function bumpCommands(flags: BumpFlags, directory: string): readonly Uint8Array[] {
   const commands = recoveryCommands(readBump(flags), new NodeRandom())
   if (commands.length > 0 && !existsSync(join(directory, 'tables')))

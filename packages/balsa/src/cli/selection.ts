@@ -15,7 +15,7 @@ export function keyOf(text: string, encoding: Encoding): Uint8Array {
   return key
 }
 
-/** The keys that KEY selects together with --prefix, --from or --to. Without those flags, the single key. */
+/** Returns the range that KEY selects with --prefix, --from or --to, or the single key if none of those flags is given. */
 export function selectionOf(keyText: string, flags: SelectionFlags, encoding: Encoding): Selection {
   if (!isRange(flags)) return keyOf(keyText, encoding)
   const key = decodeBytes(keyText, encoding, 'KEY')
@@ -30,7 +30,7 @@ export function selectionOf(keyText: string, flags: SelectionFlags, encoding: En
 
 export const isRange = ({ prefix, from, to }: SelectionFlags): boolean => prefix === true || from === true || to !== undefined
 
-/** A whole number of at least `least`, or undefined when the flag was not given. */
+/** Parses a flag's value as an integer of at least `least`. Returns undefined if the flag was not given. */
 export function wholeNumber(text: string | undefined, flag: string, least = 1): number | undefined {
   if (text === undefined) return undefined
   const number = /^\d+$/.test(text) ? Number(text) : Number.NaN

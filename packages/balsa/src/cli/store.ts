@@ -34,7 +34,7 @@ export async function withStore<T>(
   return closing(EtcdStore.open({ ...common(options), dialer: new NodeHttp2Dialer(tls) }), work)
 }
 
-/** Options for reaching the same members through the etcd API, the only one whose request limits server flags can raise. */
+/** Returns options that reach the same members over the etcd API. Server flags can raise the request limits only for that API. */
 export const overEtcd = (options: CommonOptions): CommonOptions => ({
   ...options,
   protocol: 'etcd',
@@ -45,7 +45,7 @@ export const overEtcd = (options: CommonOptions): CommonOptions => ({
 const isOverLimit = (error: unknown): error is BalsaError =>
   error instanceof BalsaError && (error.code === 'TOO_LARGE' || error.code === 'TOO_MANY_OPERATIONS')
 
-/** As `withStore`, for one write. If the native protocol refuses it as too large, nothing was applied, and etcd's API may take it. */
+/** Like `withStore`, for one write. If the native protocol rejects it as too large, which applies nothing, retries over the etcd API. */
 export async function withLargeWrite<T>(options: CommonOptions, write: (store: KeyValueStore) => Promise<T>): Promise<T> {
   try {
     return await withStore(options, write)

@@ -6,7 +6,7 @@ import { json, jsonLine, table, tabbed } from './output.js'
 import { describeError, exitCodeOf, UsageError } from './text.js'
 
 describe('exitCodeOf', () => {
-  it('is 6 for exactly the errors whose outcome is unknown', () => {
+  it("exitCodeOf returns 6 if and only if the error's outcome is unknown", () => {
     for (const code of Object.keys(ERROR_FAMILIES) as ErrorCode[]) {
       expect(exitCodeOf(new BalsaError(code, 'x')) === 6, code).toBe(ERROR_FAMILIES[code] === 'unknown')
     }
@@ -26,7 +26,7 @@ describe('exitCodeOf', () => {
 
 describe('describeError', () => {
   const context = { command: 'put', endpoints: ['h:1', 'h:2'] }
-  it('names code, reason, endpoints and the next command', () => {
+  it('describeError prints the error code, the reason, the endpoints and the command to run next', () => {
     expect(describeError(new BalsaError('OUTCOME_UNKNOWN', 'lost\u001b'), context)).toBe(
       'balsactl put: OUTCOME_UNKNOWN: lost\\u001b (asked h:1,h:2)\nNext: read the key before writing again: balsactl --endpoints h:1,h:2 get KEY\n',
     )
@@ -61,7 +61,7 @@ describe('output', () => {
 })
 
 describe('bytes', () => {
-  it('are decoded exactly or refused', () => {
+  it('decodeBytes decodes valid hex and base64, and rejects malformed input', () => {
     expect([...decodeBytes('00FF', 'hex', 'KEY')]).toEqual([0, 255])
     expect([...decodeBytes('AP8=', 'base64', 'KEY')]).toEqual([0, 255])
     for (const [text, encoding] of [
@@ -75,7 +75,7 @@ describe('bytes', () => {
     expect(encodingOf({})).toBe('text')
   })
 
-  it('are escaped for display, and labelled with their encoding in JSON', () => {
+  it('bytes are escaped for display, and labelled with their encoding in JSON', () => {
     expect(displayBytes(Uint8Array.of(0x41, 0x1b, 0xff), 'text')).toBe('A\\u001bÿ')
     expect(jsonBytes(Uint8Array.of(0x41), 'text')).toEqual({ text: 'A', encoding: 'utf8' })
     expect(jsonBytes(Uint8Array.of(0xff), 'text')).toEqual({ text: '/w==', encoding: 'base64' })

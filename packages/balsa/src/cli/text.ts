@@ -32,13 +32,13 @@ export function describeError(error: unknown, context: { readonly command: strin
   if (error instanceof UsageError) return `${invoked}: ${escapeControl(error.message)}\nSee: ${invoked} --help\n`
   if (!(error instanceof BalsaError)) return `${invoked}: ${escapeControl(messageOf(error))}\n`
   const endpoints = context.endpoints.join(',')
-  // Any member would give the same refusal, so the endpoints are not listed.
+  // Do not list the endpoints for a refusal, because every member would refuse in the same way.
   const answered = error.family === 'refused' && !UNREACHABLE.has(error.code)
   const asked = endpoints === '' || answered ? '' : ` (asked ${escapeControl(endpoints)})`
   return `${invoked}: ${error.code}: ${escapeControl(error.message)}${asked}\nNext: ${nextStep(error, context.command, endpoints)}\n`
 }
 
-/** The command that shows whether a change was applied, by the first word of the command that made it. */
+/** Maps the first word of a command to the command that shows whether its change was applied. */
 const SHOWN_BY: ReadonlyMap<string, string> = new Map([
   ['member', 'member list'],
   ['transfer-leader', 'member list'],

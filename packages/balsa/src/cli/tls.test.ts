@@ -24,7 +24,7 @@ describe('readTls', () => {
     [{ cacert: KEY }, HTTPS, /^--cacert: .*client\.key holds no certificate in PEM/],
     [{ cert: CERT, key: CERT }, HTTPS, /^--key: .*client\.pem holds no private key in PEM/],
     [{ cert: CERT, key: pemFile('server.key') }, HTTPS, /client\.pem, .*server\.key cannot be used: .*key values mismatch/],
-  ])('refuses %j for %j', (flags, endpoints, text) => {
+  ])('readTls rejects the flags %j with the endpoints %j', (flags, endpoints, text) => {
     expect(() => readTls(flags, endpoints)).toThrow(text)
   })
 
@@ -50,7 +50,7 @@ describe('a cluster that requires TLS client certificates', () => {
   const balsactl = (timeout: string, ...args: readonly string[]) =>
     run([...args, '--endpoints', secure.endpoints.join(','), '--timeout', timeout])
 
-  it.each(['balsa', 'etcd'] as const)('accepts connect() with protocol %s', async (protocol) => {
+  it.each(['balsa', 'etcd'] as const)('connect() reaches a mutual TLS cluster with protocol %s', async (protocol) => {
     const tls = { ca: pem('ca.pem'), cert: pem('client.pem'), key: pem('client.key') }
     const options = { endpoints: secure.endpoints, tls }
     await using store = protocol === 'etcd' ? await connect({ ...options, protocol }) : await connect(options)
@@ -63,7 +63,7 @@ describe('a cluster that requires TLS client certificates', () => {
     await expect(connect({ endpoints: plain.endpoints, tls: {} })).rejects.toThrow(/tls option requires https:\/\/ endpoints/)
   })
 
-  it('explains a missing https:// or client certificate', async () => {
+  it('balsactl explains that https:// or a client certificate is missing', async () => {
     const endpoints = secure.endpoints[0]?.replace('https://', '') ?? ''
     const inTheClear = (...args: readonly string[]) => run([...args, '--endpoints', endpoints, '--timeout', '1s'])
     expect((await inTheClear('get', 'a')).err).toContain('needs https://')
@@ -71,14 +71,14 @@ describe('a cluster that requires TLS client certificates', () => {
     expect((await balsactl('5s', 'status', '--cacert', CA)).out).toMatch(/\ttlsv13 alert certificate required\n/)
   })
 
-  it.each([[[]], [['--etcd']]])('serves balsactl with the flags %j', async (protocol) => {
+  it.each([[[]], [['--etcd']]])('balsactl reads, writes and watches over mutual TLS with the extra flags %j', async (protocol) => {
     const flags = [...certificates, ...protocol]
     expect(await balsactl('20s', 'put', 'b', '2', ...flags)).toMatchObject({ code: 0, out: 'OK\n' })
     expect(await balsactl('20s', 'get', 'b', ...flags)).toMatchObject({ code: 0, out: '2\n' })
     expect((await balsactl('20s', 'watch', 'b', '--rev', '1', '--limit', '1', ...flags)).out).toMatch(/\tput\tb\t2\n$/)
   })
 
-  it('supports the status, health and member commands', async () => {
+  it('the status, health and member commands work over mutual TLS', async () => {
     expect((await balsactl('20s', 'status', ...certificates)).out.match(/\tready\n/g)).toHaveLength(3)
     expect((await balsactl('20s', 'endpoint', 'health', ...certificates)).out.match(/\thealthy\t/g)).toHaveLength(3)
     const added = await balsactl('20s', 'member', 'add', 'n4', '127.0.0.1:9', '--learner', '--no-wait', ...certificates)
@@ -86,7 +86,7 @@ describe('a cluster that requires TLS client certificates', () => {
     expect(await balsactl('20s', 'member', 'remove', 'n4', ...certificates)).toMatchObject({ code: 0 })
   })
 
-  it('can be migrated in both directions, with per-side flags overriding the common ones', async () => {
+  it('migrate copies to and from a TLS cluster, and the --to-* TLS flags override the common ones', async () => {
     const there = ['migrate', '--from', secure.endpoints.join(','), '--to', plain.endpoints.join(','), '--once', '--finish']
     expect(await run([...there, ...certificates])).toMatchObject({ code: 0, out: expect.stringContaining('both are equal') })
     expect((await run(['get', '--endpoints', plain.endpoints.join(','), 'b'])).out).toBe('2\n')

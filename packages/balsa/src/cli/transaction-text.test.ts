@@ -81,7 +81,7 @@ describe('transactions as text', () => {
     ['{"compare":[{"key":"a"}]}', 'a condition must name exactly one of version'],
     ['{"success":[{"type":"transaction","success":[null]}]}', 'success must be an array of objects'],
     ['{"success":[{"type":"put","key":"a","value":"1","lease":"zz"}]}', 'must be hexadecimal'],
-  ])('refuses %j', (text, reason) => {
+  ])('rejects the invalid transaction %j', (text, reason) => {
     expect(() => parseTransaction(text)).toThrow(reason)
   })
 })

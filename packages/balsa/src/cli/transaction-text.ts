@@ -82,7 +82,7 @@ function wordsOf(line: string, number: number): Word[] {
     if (match === null)
       throw fail(`unclosed quote in column ${line.length - line.slice(at).trimStart().length + 1}; close it, or quote the whole value`)
     const [, quoted, plain, bare] = match
-    // `put name="Ann"` would otherwise write the key `name=`. An operator may touch its operands.
+    // Require a space between words, or `put name="Ann"` would write the key `name=`. Only an operator needs no space around it.
     const touches =
       at > 0 && /\S/.test(line.charAt(at)) && !OPERATORS.some((operator) => operator === bare || operator === words.at(-1)?.text)
     if (touches) throw fail(`a space is missing next to the quote in column ${at + 1}; write KEY VALUE, and quote the value as a whole`)

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { expect, it, vi } from 'vitest'
 import { WindowsProcessTree } from './windows-process-tree.js'
 
-// Other systems have no taskkill, so there this covers the fallback.
+// Only Windows has taskkill, so on other systems this test covers the fallback.
 it('kills the command, and never signals its pid after it has exited', async () => {
   const child = spawn(process.execPath, ['-e', 'setTimeout(() => 0, 120_000)'], { stdio: 'ignore' })
   const tree = new WindowsProcessTree(child)

@@ -9,15 +9,15 @@ export class WindowsProcessTree {
     this.#root = root
   }
 
-  /** Windows finds descendants only through a running root, so there are none to wait for after it has exited. */
+  /** Always returns no processes: Windows finds descendants only through a running root, so none can be awaited after it has exited. */
   poll(): readonly never[] {
     return []
   }
 
-  /** Every signal terminates the whole tree. */
+  /** Terminates the whole tree, whatever the signal. */
   send(_name: NodeJS.Signals): void {
     const root = this.#root
-    // Once the command has exited, its id may belong to another process.
+    // Do nothing once the command has exited, because its pid may belong to another process by now.
     if (root?.pid === undefined || root.exitCode !== null || root.signalCode !== null) return
     const taskkill = win32.join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', 'taskkill.exe')
     const { status } = spawnSync(taskkill, ['/PID', String(root.pid), '/T', '/F'], { stdio: 'ignore', windowsHide: true })

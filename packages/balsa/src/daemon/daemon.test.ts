@@ -16,7 +16,7 @@ describe('fatalLine', () => {
 })
 
 describe('readyLine', () => {
-  it('includes the name, IDs, addresses and data directory', () => {
+  it("readyLine includes the member's name, IDs, addresses and data directory", () => {
     const config = parseConfig([], {})
     const { clusterId, memberId } = config
     const member = { id: memberId, name: 'default', address: '', clientAddress: '', role: 'voter' as const }
@@ -29,7 +29,7 @@ describe('readyLine', () => {
 })
 
 describe('balsad --help', () => {
-  it('names every flag, shows examples and the exit codes', () => {
+  it('balsad --help lists every flag, examples and the exit codes', () => {
     const help = daemonHelp()
     for (const name of FLAG_NAMES) expect(help).toContain(`--${name}`)
     expect(help.split('\n').filter((line) => line.length > 80)).toEqual([])

@@ -29,12 +29,12 @@ const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
 const SAME_SIGNAL_MS = 500
 const EXIT_GRACE_MS = 2000
 /**
- * SIGHUP stops the member only at a terminal. Node.js resets the handler that `nohup` sets, so `nohup` is recognized by its redirected
- * streams.
+ * The signals that stop the member. SIGHUP is one of them only if a standard stream is a terminal. That check detects `nohup`, which
+ * redirects the streams; Node.js resets the signal handler that `nohup` sets.
  */
 const STOP_SIGNALS: readonly NodeJS.Signals[] = [0, 1, 2].some(isatty) ? ['SIGTERM', 'SIGINT', 'SIGHUP'] : ['SIGTERM', 'SIGINT']
 
-/** The signal handler during startup, which is safe to interrupt. PID 1 in a container ignores signals that have no handler. */
+/** Handles signals during startup, when it is safe to exit at once. Without a handler, PID 1 in a container would ignore them. */
 const exitImmediately = (): never => process.exit(EXIT.ok)
 
 /** Formats a fatal error and its hint as one line. */
@@ -64,7 +64,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   // A closed output pipe must not stop the member.
   process.stdout.on('error', () => undefined)
   process.stderr.on('error', () => undefined)
-  // By default SIGUSR1 opens the Node.js debugger to every local user. Log rotation tools commonly send it.
+  // Ignore SIGUSR1, which log rotation tools commonly send. By default it opens the Node.js debugger to every local user.
   process.on('SIGUSR1', () => undefined)
   process.on('SIGHUP', () => undefined)
   for (const signal of STOP_SIGNALS) process.on(signal, exitImmediately)
@@ -75,7 +75,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
       'exiting after an uncaught exception',
     )
     process.stderr.write(`${fatalLine(error)}\n`)
-    // Exit even if a full pipe has not taken that line: the member must not serve any more requests.
+    // Exit even if that line is still buffered for a full pipe: the member must not serve any more requests.
     process.exit(EXIT.fatal)
   })
   try {
@@ -108,7 +108,7 @@ function exitSoon(): void {
 }
 
 async function runMember(config: ServerConfig, logger: Logger): Promise<void> {
-  // A setting that has no effect is reported at every log level.
+  // Warn about settings that have no effect, whatever the log level.
   for (const warning of config.warnings) logger[config.logLevel === 'error' ? 'error' : 'warn']({}, warning)
   const tls = await openMemberTls(config, { clock: new NodeClock(), logger })
   try {
@@ -148,7 +148,7 @@ async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Pr
   })
   const fatal = await member.stopped
   if (fatal === null) return stopped
-  // Until now /healthz has reported the error. Close and exit, so that a supervisor sees the failure.
+  // The member has failed, and so far only /healthz reports that. Close it and exit, so that a supervisor sees the failure.
   await member.close().catch(() => undefined)
   throw fatal
 }

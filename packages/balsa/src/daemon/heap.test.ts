@@ -16,6 +16,6 @@ it('disables parallel scavenging on few cores, unless the command line sets it',
     expect(heapFlags([chosen], 1), chosen).toEqual(['--heap-growing-percent=400', ...KEEPING])
 })
 
-it('keeps compiled code while idle, unless the command line says otherwise', () => {
+it('disables the memory reducer and bytecode flushing, unless the command line sets them', () => {
   expect(heapFlags(['--memory-reducer', '--flush_bytecode'], 8)).toEqual(['--heap-growing-percent=400'])
 })

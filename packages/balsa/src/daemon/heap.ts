@@ -24,9 +24,9 @@ const FEW_CORES = 2
 const DISABLED_FLAGS = ['--memory-reducer', '--flush-bytecode']
 
 /**
- * Buffers are allocated with malloc. glibc returns free memory at the top of its heap to the system from 128 KiB on, and faults it in again
- * for the next requests. Freeing an mmapped chunk of up to 32 MiB raises that threshold to twice the chunk's size (mallopt(3),
- * M_MMAP_THRESHOLD). So one such chunk is allocated, and never touched.
+ * The size of a buffer that is allocated once, and never touched, to raise glibc's trim threshold. By default glibc returns free heap
+ * memory above 128 KiB to the system, so later buffers cause page faults. Freeing an mmapped chunk of up to 32 MiB raises the threshold to
+ * twice the chunk's size (see M_MMAP_THRESHOLD in mallopt(3)).
  */
 const FREED_CHUNK_BYTES: number = 31 * 1024 * 1024
 
@@ -43,6 +43,6 @@ export function heapFlags(execArgv: readonly string[], cores: number): readonly 
 /** Tunes V8 and malloc for fewer GC pauses and page faults. This affects the whole process, so the library never calls it. */
 export function tuneHeap(): void {
   for (const flag of heapFlags(process.execArgv, availableParallelism())) setFlagsFromString(flag)
-  // The first young-generation collection frees it.
+  // The buffer is unreferenced, so the first young-generation collection frees it.
   Buffer.allocUnsafeSlow(FREED_CHUNK_BYTES)
 }

@@ -3,7 +3,7 @@ import { describeFlags, ETCD_API_VERSION, VERSION } from '@balsa/server'
 /** Wraps to 80 columns, indented by six. */
 const indented = (text: string): string => text.replace(/(.{1,74})(?: +|$)/g, '      $1\n')
 
-/** Scripts written for etcd read the third word of the line that contains "Version". */
+/** The output of --version. It has an etcd line because scripts written for etcd read the third word of the line with "Version". */
 export const daemonVersion = (): string => `balsad ${VERSION}\netcd Version: ${ETCD_API_VERSION}\n`
 
 /** What `balsad --help` prints. */

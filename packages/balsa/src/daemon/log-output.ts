@@ -33,7 +33,7 @@ export interface LogTarget {
   readonly reopen?: () => void
 }
 
-/** Under systemd, standard error goes to the journal. */
+/** Matches the --log-outputs names that mean standard error. Under systemd, standard error goes to the journal. */
 const STANDARD_ERROR = /^(?:default|systemd\/journal|(?:\/dev\/)?stderr)$/
 
 /** Combines the targets of --log-outputs into one. Throws CONFIG if a file cannot be opened. */
@@ -61,7 +61,7 @@ export function openLogTargets(
   }
 }
 
-/** Written synchronously, so that the last line before an exit is kept. A full disk drops lines and does not stop the member. */
+/** Logs to a file synchronously, so that the last line before an exit is kept. A full disk drops lines but does not stop the member. */
 function logFile(path: string, onDropped: (lines: number) => void, rotator?: LogRotator): LogTarget {
   const open = (): number => openSync(path, constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK, 0o640)
   let descriptor: number | null

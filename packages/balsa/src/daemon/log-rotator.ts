@@ -19,7 +19,7 @@ export class LogRotator {
     this.#setting = setting
   }
 
-  /** Renames the open file if `line` would exceed its size limit. Returns true if the caller must reopen the path. */
+  /** Renames the open log file if writing `line` would exceed its size limit. Returns true if the caller must reopen the path. */
   rotateBefore(line: string, descriptor: number): boolean {
     const { size } = fstatSync(descriptor)
     if (size === 0 || size + Buffer.byteLength(line) <= this.#setting.maxBytes) return false
@@ -33,7 +33,7 @@ export class LogRotator {
       // The file was moved away, or its directory is read-only. Logging continues at the same path.
       return true
     }
-    // The next rotation repeats whatever fails here.
+    // Ignore cleanup failures: the next rotation tries again.
     this.#cleaning = this.#cleaning.then(() => this.#clean()).catch(() => undefined)
     return true
   }

@@ -18,7 +18,7 @@ const base = {
 } as unknown as ServerConfig
 const row = (id: string, name: string, address: string, role: string) => ({ id, name, address, clientAddress: '', role })
 
-/** Every timer fires at once. */
+/** A fake clock whose timers fire at once and advance the time by their delay. */
 function fastClock() {
   let nowMs = 0
   const setTimer = (delayMs: number, callback: () => void) => {
@@ -62,7 +62,7 @@ describe('startingPoint', () => {
   it.each([
     ['with the newly configured members, if it has promised nothing to the earlier ones', 0],
     ['with the earlier members, once it has shared a term with them', 1],
-  ])('%s', async (_what, term) => {
+  ])('after --initial-cluster changes, a member starts %s', async (_what, term) => {
     const dataDir = await temporaryDirectory()
     const told = (second: string) =>
       parseConfig(['--name=n1', `--data-dir=${dataDir}`, `--initial-cluster=n1=127.0.0.1:2380,n2=${second}`], {})
@@ -92,7 +92,7 @@ describe('startingPoint', () => {
     await rm(dataDir, { recursive: true })
   })
 
-  it('learns its ID from the cluster that it joins, once that lists it', async () => {
+  it('a joining member learns its ID from the cluster once the cluster lists it', async () => {
     const initialMember = row('1', 'n1', 'a:2380', 'voter')
     const pages = [
       { clusterId: 'ab', members: [initialMember] },
@@ -111,13 +111,13 @@ describe('startingPoint', () => {
     expect(await begin(joining, [{ clusterId: 'ab', members }])).toMatchObject({ memberId: 2 })
   })
 
-  it('finds its entry by address when the entry has no name', async () => {
+  it('a joining member finds its entry in the member list by address when the entry has no name', async () => {
     const members = [row('1', 'n1', 'a:2380', 'voter'), row('c4', '', 'c:2380', 'learner'), row('c5', '', 'b:2380', 'learner')]
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     expect(await begin(joining, [{ clusterId: 'ab', members }])).toMatchObject({ memberId: 0xc5 })
   })
 
-  it("waits briefly for a replacement entry when only a voter has its name, then takes that voter's ID", async () => {
+  it('a joining member waits briefly for a replacement entry if only a voter has its name, then takes that ID', async () => {
     const old = row('1', 'n2', 'b:2380', 'voter')
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     const pages = [
@@ -128,7 +128,7 @@ describe('startingPoint', () => {
     expect(await begin(joining, pages.slice(0, 1))).toMatchObject({ memberId: 1 })
   })
 
-  it('falls back to the port below each peer port when only peer addresses are given', async () => {
+  it('a joining member tries the port below each peer port when only peer addresses are given', async () => {
     const asked: string[] = []
     const member = (id: number, name: string, address: string) => ({ id, name, address, clientAddress: '' })
     const joining = {
@@ -151,7 +151,7 @@ describe('startingPoint', () => {
     expect(asked).toEqual(['a:2379', '[::1]:3379'])
   })
 
-  it('bootstraps if its name and its advertised address resolve to the same host, waiting for the DNS record', async () => {
+  it('bootstraps if its listed and advertised hosts resolve to the same address, and retries the DNS lookup', async () => {
     const config = parseConfig(['--initial-cluster=default=http://pod:2380'], {})
     const start = (addresses: string[]) => {
       let lookups = 0

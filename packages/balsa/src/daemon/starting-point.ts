@@ -1,4 +1,4 @@
-/** Turns the flags of `balsad` into the lifecycle's bootstrap decision. */
+/** Decides from the flags of `balsad` whether the member bootstraps a cluster, joins one, or restarts. */
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
@@ -17,9 +17,9 @@ import { type HttpResponse, httpGet } from '../http-get.js'
 
 export interface StartingPointOptions {
   readonly logger: Pick<Logger, 'info' | 'warn'>
-  /** For client ports. Default: no TLS. */
+  /** The TLS options for requests to other members' client ports. Default: no TLS. */
   readonly tls?: TlsOptions | null
-  /** Gets a page from a client port. */
+  /** Sends an HTTP GET request to a client port. */
   readonly get?: typeof httpGet
   /** Gets the member list from a peer port. */
   readonly getMembers?: (address: string, timeoutMs: number) => Promise<HttpResponse>
@@ -31,10 +31,10 @@ export interface StartingPointOptions {
   readonly resolve?: (host: string) => Promise<readonly string[]>
 }
 
-/** One attempt a second. The DNS record of a new pod appears some time after the pod starts. */
+/** How often to try a DNS lookup, once a second. The DNS record of a new pod appears some time after the pod starts. */
 const DNS_ATTEMPTS = 30
 const PROBE_TIMEOUT_MS = 2000
-/** A membership change takes a moment to reach every member. */
+/** How long a joining member waits to be listed. A membership change takes a moment to reach every member. */
 const JOIN_TIMEOUT_MS = 6000
 const WAIT_LOG_MS = 5000
 
@@ -52,7 +52,7 @@ export function peerProbes(config: ServerConfig & Partial<MemberTls>): Required<
   }
 }
 
-/** How the running member looks for a second cluster among --initial-cluster. --join names no peer ports. */
+/** Returns the settings for detecting a second cluster among the --initial-cluster peers. With --join, there are no peers to probe. */
 export function discoveryOf(config: ServerConfig, options: StartingPointOptions): Discovery {
   const { peers, addresses } = planOf(config, options)
   return {
@@ -151,7 +151,7 @@ async function probePeerPort(address: string, joins: boolean, options: StartingP
   return joins ? retryAtClientPort(address, state, (endpoint) => probeClientPort(endpoint, options)) : state
 }
 
-/** As in etcd, --initial-cluster may name this member's host differently from its advertised URL if both resolve to the same address. */
+/** Throws CONFIG unless --initial-cluster lists this member's advertised address. As in etcd, hosts match if they resolve to one IP. */
 async function requireListedHere({ members, memberId, advertisePeer, name }: ServerConfig, options: StartingPointOptions): Promise<void> {
   const listed = members.find(({ id }) => id === memberId)?.address ?? advertisePeer
   if (sameAddress(listed, advertisePeer)) return

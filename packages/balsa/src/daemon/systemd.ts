@@ -4,7 +4,7 @@ import { promisify } from 'node:util'
 import { messageOf } from '@balsa/raft'
 import type { Logger } from '@balsa/server'
 
-/** Does nothing outside systemd. Never rejects. */
+/** Tells systemd that the member is ready. Does nothing outside systemd, and never rejects. */
 export async function notifyReady(socketPath: string | undefined, logger: Pick<Logger, 'warn'>): Promise<void> {
   if (socketPath === undefined || socketPath === '') return
   try {
@@ -14,7 +14,7 @@ export async function notifyReady(socketPath: string | undefined, logger: Pick<L
   }
 }
 
-/** By default systemd accepts the message only from the main process, and Node.js has no Unix datagram sockets of its own. */
+/** Sends READY=1 with an addon, as Node.js has no Unix datagram sockets. By default systemd accepts it only from the main process. */
 async function sendDirectly(socketPath: string): Promise<void> {
   const { DgramSocket } = await import('node-unix-socket')
   const socket = new DgramSocket()
@@ -29,7 +29,7 @@ async function sendDirectly(socketPath: string): Promise<void> {
   }
 }
 
-/** For abstract sockets and platforms without the addon. Unless the member runs as root, the unit needs `NotifyAccess=all`. */
+/** Runs systemd-notify: the fallback for abstract sockets or a missing addon. A non-root member's unit needs `NotifyAccess=all`. */
 async function sendThroughHelper(socketPath: string): Promise<void> {
   await promisify(execFile)('systemd-notify', ['--ready'], { env: { ...process.env, NOTIFY_SOCKET: socketPath }, timeout: 10_000 })
 }

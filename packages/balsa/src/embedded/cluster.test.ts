@@ -1,4 +1,4 @@
-/** Clustered `openStore` on real files and sockets. The members run on this thread; tests/process/embedded.test.mjs has workers. */
+/** Tests clustered `openStore` with real files and sockets, on this thread. tests/process/embedded.test.mjs covers worker threads. */
 import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from 'test-ports'
@@ -44,7 +44,7 @@ async function seed(name: string): Promise<void> {
   await store.close()
 }
 
-it('reads, writes, watches, locks and leads on every instance, and serves clients on request', async () => {
+it('every instance can read, write, watch, lock and lead, and one with clientAddress serves clients', async () => {
   const stores = await Promise.all([open('a', { clientAddress: spare }), open('b'), open('c')])
   for (const [at, store] of stores.entries()) {
     const lock = await store.lock('lock')
@@ -87,14 +87,14 @@ it('grows a single node into a cluster with its data, and names the missing peer
   await expect(open('b', { dataDir: join(directory, 'a') })).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH' })
 })
 
-it('refuses to merge two single nodes, and leaves the second one as it was', async () => {
+it("refuses to merge two single nodes into one cluster, and leaves the second node's data unchanged", async () => {
   await Promise.all([seed('a'), seed('b')])
   await open('a')
   await expect(open('b')).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH', hint: expect.stringContaining('Only one instance') })
   expect(await textAt(await single('b'), 'from')).toBe('b')
 })
 
-it('writes nothing while the instances have different secrets', async () => {
+it('times out with an empty data directory if the instances have different secrets', async () => {
   const failures = ['a', 'b'].map((id) => open(id, { secret: id.repeat(32), openTimeoutMs: 1000 }).catch((error: unknown) => error))
   expect(await Promise.all(failures)).toMatchObject(
     [members.b, members.a].map((peer) => ({ code: 'DEADLINE', message: expect.stringContaining(peer) })),

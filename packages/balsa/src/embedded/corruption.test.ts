@@ -1,4 +1,4 @@
-/** A whole store on real files, which are damaged while it runs. BALSA_SEEDS=1000 runs that many corruptions. */
+/** Corrupts the real files of a running store. Set BALSA_SEEDS to the number of corruptions to try, such as 1000. */
 import { cp, open, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BalsaError, SeededRandom } from '@balsa/raft'

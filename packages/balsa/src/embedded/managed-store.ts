@@ -21,7 +21,7 @@ export interface MemberHandle extends Required<LocalMember> {
 
 const DEFAULT_DEADLINE_MS = 10_000
 
-/** What `openStore` returns: the key/value store, and the management of the cluster that this instance is a member of. */
+/** The store that `openStore` returns: the key/value API, plus calls to manage this instance's cluster. */
 export class ManagedStore extends SessionStore implements MembershipCalls {
   /** Resolves when this instance's member has stopped: to null after `close()`, otherwise to the fatal error. Never rejects. */
   readonly stopped: Promise<BalsaError | null>

@@ -1,11 +1,10 @@
-/** The public types of the management calls. */
 import type { MemberDetail, MemberStatus, MemberSummary } from '@balsa/kv'
 
 /** One instance's view of itself and the cluster. */
 export interface StoreStatus extends MemberStatus {
   /** Whether the instance knows a leader and has caught up. */
   readonly ready: boolean
-  /** One line that explains `ready`. */
+  /** A one-line explanation of why the instance is or is not ready. */
   readonly reason: string
   /** The name of the Raft leader; null while there is none. */
   readonly leader: string | null

@@ -27,10 +27,10 @@ const WORKER_NOT_ALLOWED =
   '--permission allows no worker, so the member runs on this thread, where a blocked event loop can cause elections. ' +
   'Add --allow-worker, or pass worker: false.'
 
-/** The worker's entry file. Null inside an application's own bundle, which lacks the file and, as CommonJS, also `import.meta.url`. */
+/** Returns the worker's entry file, or null inside an application's bundle, which lacks the file (and, in CommonJS, `import.meta.url`). */
 function workerFile(): URL | null {
   try {
-    // Bundlers copy the target of `new URL('./literal', import.meta.url)` as an asset, away from the libraries that it imports.
+    // Avoid `new URL('./literal', import.meta.url)`: bundlers would copy that file as an asset, without the libraries that it imports.
     const url = new URL(import.meta.url.replace(/[^/]*$/, 'member.worker.js'))
     return existsSync(url) ? url : null
   } catch {
@@ -43,11 +43,11 @@ async function startWorker(port: MessagePort): Promise<Worker | null> {
   const code = workerFile() ?? (await import('./worker-source.js')).workerSource()
   if (code === null) return null
   const options = { eval: typeof code === 'string', workerData: port, transferList: [port], ...withoutPreloads(), name: 'balsa' }
-  // For `new Worker(variable)`, Turbopack compiles every file in this folder as a possible worker.
+  // Avoid `new Worker(variable)`, which makes Turbopack compile every file in this folder as a possible worker.
   return Reflect.construct(Worker, [code, options]) as Worker
 }
 
-/** The application's side of a cluster member that runs in a worker thread, so that heartbeats do not depend on the application. */
+/** The application's handle to a cluster member in a worker thread. The thread keeps heartbeats going while the application is busy. */
 export class MemberThread implements MemberHandle {
   readonly stopped: Promise<BalsaError | null>
   readonly #control: MessagePort

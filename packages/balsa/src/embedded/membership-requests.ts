@@ -1,4 +1,4 @@
-/** Runs the membership calls of `openStore`, `replicate` and `Replica.open`, which name members instead of giving ids. */
+/** Runs the membership calls of `openStore`, `replicate` and `Replica.open`, which identify members by name instead of by ID. */
 import type { MemberDetail } from '@balsa/kv'
 import { asMemberId, BalsaError, type MemberId, type MembershipChange } from '@balsa/raft'
 
@@ -7,7 +7,7 @@ export interface Call {
   readonly force?: boolean | undefined
 }
 
-/** Plain data, so that it can be sent to a worker thread. */
+/** A membership call as plain data, so that it can be sent to a worker thread. */
 export type MembershipRequest = Call &
   (
     | { readonly type: 'members' }

@@ -7,11 +7,11 @@ import { COMPACTED_EARLY } from '@balsa/service/internal'
 export interface OpenContext {
   readonly signal: AbortSignal
   readonly logger: Logger | undefined
-  /** Shown to the user even without a logger. */
+  /** Shows a warning to the user, even if there is no logger. */
   readonly warn: (message: string) => void
 }
 
-/** The default logger of a single node. A repair may drop history, and points to a failing disk. */
+/** The default logger of a single node. It shows repairs as warnings, because a repair may drop history and suggests a failing disk. */
 export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
   warn: (_, message) => {
@@ -19,7 +19,7 @@ export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   },
 })
 
-/** The default logger of a cluster member. It may wait long for peers or disk space, which must not happen silently. */
+/** The default logger of a cluster member. It shows errors as warnings, so that a long wait for peers or disk space is not silent. */
 export const errorsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
   warn: (_, message) => {
@@ -34,7 +34,7 @@ const WARN_AFTER_MS = 5000
 const HINT =
   'Start a majority of the members with the same secret or certificates, and check that they reach each other. openTimeoutMs sets the wait.'
 
-/** Tracks the waits of one call that opens a member, so that a timeout or abort can say what it was waiting for. */
+/** Tracks what an opening member is waiting for, so that a timeout or abort error can name it. */
 export class Opening {
   readonly #call: string
   readonly #context: OpenContext
@@ -54,7 +54,7 @@ export class Opening {
     await this.#pause(reason)
   }
 
-  /** Throws ABORTED, or DEADLINE when the opening has been blocked for too long. */
+  /** Throws ABORTED if the signal has aborted, or DEADLINE if opening has been blocked for longer than the timeout. */
   check(reason: string): void {
     this.#throwIfAborted(reason)
     this.#blockedSinceMs ??= performance.now()

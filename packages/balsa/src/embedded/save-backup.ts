@@ -15,7 +15,7 @@ export async function saveBackup(path: string, state: () => AsyncIterable<Uint8A
   try {
     await createBackupFile(partial, state)
     const { head, fileBytes, sha256 } = await readSaved(partial)
-    // A virus scanner may have opened the new file, and this rename waits for it.
+    // Use NodeFileSystem's rename, which waits if a virus scanner has opened the new file.
     await new NodeFileSystem().rename(partial, path).catch((error: unknown) => Promise.reject(new Error(messageOf(error))))
     await new NodeFileSystem().syncDirectory(dirname(path))
     return { path, revision: head.revision, bytes: fileBytes, sha256 }

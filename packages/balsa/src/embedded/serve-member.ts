@@ -5,7 +5,7 @@ import { manage } from './management.js'
 import { startMember } from './start-member.js'
 import { type FromMember, noChecksum, portConnection, readPort, type ThreadCall, type ToMember, toPlain } from './thread-protocol.js'
 
-/** Runs one member for the application at the other end of `control`. */
+/** Runs one member, driven by the application's messages on the `control` port. */
 export function serveMember(control: MessagePort): void {
   const opening = new AbortController()
   const send = (message: FromMember): void => control.postMessage(message)

@@ -19,7 +19,7 @@ export const startMember = (settings: StoreSettings, context: OpenContext): Prom
 async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
-  // Locked first, so that an unusable directory is reported before any wait for peers.
+  // Lock the directory first, so that an unusable directory is reported before any wait for peers.
   const lock = await lockAndAnnounce(settings.cluster, { ...settings, ...context }, warn)
   const search = { kind: 'store', directory: lock.path, aloneAfterMs: Infinity, opening, logger, warn } as const
   let member: Member
@@ -65,7 +65,7 @@ function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { si
   }
 }
 
-/** A joining member also waits for its promotion, so that the cluster tolerates a failure once all instances have opened. */
+/** Waits until the member is ready and, if it is joining, promoted. The cluster then tolerates a failure once all instances are open. */
 async function untilReady(member: Member, opening: Opening): Promise<void> {
   let hasStopped = false
   void member.stopped.then(() => (hasStopped = true))

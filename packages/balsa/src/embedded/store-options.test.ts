@@ -16,7 +16,7 @@ it.each<[object, string]>([
   [{ autoCompaction: { mode: 'periodic', retention: 5 } }, 'did you mean retentionMs'],
   [{ autoCompaction: { mode: 'periodic', retentionMs: 5 } }, 'at least 1000'],
   [{ autoCompaction: { mode: 'revision' } }, 'retention must be an integer'],
-])('refuses %o', (options, message) => {
+])('rejects the store options %o', (options, message) => {
   expect(() => readStoreOptions({ dataDir: 'data', ...options })).toThrow(message)
 })
 

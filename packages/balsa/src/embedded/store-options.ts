@@ -20,15 +20,15 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
   /**
-   * Name -> `host:port` of each instance's peer port. Must be the same on all instances when the cluster first starts. Later it only
-   * tells an instance where to find the others. Without `id` and `members` the store is a single node that opens no peer port.
+   * Maps each instance's name to the `host:port` of its peer port. It must be the same on all instances when the cluster first starts;
+   * later it only tells an instance where the others are. Without `id` and `members`, the store is a single node with no peer port.
    */
   readonly members?: ClusterOptions['members']
-  /** With an empty directory, only ever join a running cluster, and never bootstrap a new one. Default false. */
+  /** If true, an instance with an empty directory only joins a running cluster, and never bootstraps a new one. Default false. */
   readonly join?: boolean
-  /** Cancels the opening (ABORTED). It has no effect on an open store. */
+  /** Aborting it makes `openStore` fail with ABORTED. It has no effect once the store is open. */
   readonly signal?: AbortSignal
-  /** How long the opening waits for a quorum, in ms. Time spent catching up does not count. May be Infinity. Default 30,000. */
+  /** How long `openStore` waits for a quorum, in ms. Time spent catching up does not count. May be Infinity. Default 30,000. */
   readonly openTimeoutMs?: number
   /** The time limit of each call, in ms. Default 10,000. */
   readonly deadlineMs?: number
@@ -42,7 +42,7 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
     | { readonly mode: 'revision'; readonly retention: number }
   /** The size of keys and history, in bytes, above which writes that add data fail with NO_SPACE. Default, 0 or -1: no quota. */
   readonly quotaBackendBytes?: number
-  /** The most conditions, and the most operations per branch, in a transaction. At most 1024. Default 128. */
+  /** The maximum number of conditions, and of operations per branch, in a transaction. At most 1024. Default 128. */
   readonly maxTxnOperations?: number
   /** `host:port` at which this instance serves `connect`, `balsactl`, the etcd API, metrics and the console. Default: none. */
   readonly clientAddress?: string
@@ -50,15 +50,15 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly clientListen?: string
   /** Mutual TLS on the client port, in PEM. Beyond loopback, that port needs this or `insecure`; `secret` does not protect it. */
   readonly clientTls?: Required<TlsOptions>
-  /** As `clientTls`, from files that may be renewed while the store is open. */
+  /** Like `clientTls`, but read from files, which may be renewed while the store is open. */
   readonly clientTlsFiles?: TlsPaths
-  /** Followers start an election after this long without the leader, in ms. Heartbeats are five times as frequent. Default 250. */
+  /** Followers start an election after this long without a heartbeat, in ms. The heartbeat interval is a fifth of it. Default 250. */
   readonly electionTimeoutMs?: number
   /** The highest cluster version to use. 1 keeps the directory readable by release 0.1.0. Default: the newest. */
   readonly maxClusterVersion?: number
   /** False runs a cluster member on the calling thread, where a blocked event loop can cause elections. Default true. */
   readonly worker?: boolean
-  /** Receives the member's log; a pino or Fastify logger fits. Default: a cluster member's errors become process warnings. */
+  /** Receives the member's log. A pino or Fastify logger works. Default: a cluster member's errors become process warnings. */
   readonly logger?: Logger
 }
 
@@ -114,11 +114,11 @@ export interface StoreSettings {
   readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | keyof SpaceLimits | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
 }
 
-/** Throws INVALID, CONFIG or DATA_DIRECTORY. */
+/** Validates the options of `openStore`. Throws INVALID, CONFIG or DATA_DIRECTORY. */
 export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
   checkOptions('openStore', options, OPTIONS)
   const { dataDir, logger, electionTimeoutMs, openTimeoutMs = DEFAULT_OPEN_TIMEOUT_MS } = options
-  // An empty path would be the working directory.
+  // Reject an empty path too, which would mean the working directory.
   if (!dataDir) throw new BalsaError('DATA_DIRECTORY', 'openStore: dataDir is missing', { hint: "Set it, for example dataDir: './data'." })
   requirePositiveLimits('openStore', options)
   requireLogger('openStore', logger, 'INVALID')
@@ -145,7 +145,7 @@ function requireInteger(name: string, value: number | undefined, min: number): n
   throw new BalsaError('INVALID', `openStore: ${name} must be an integer of at least ${min}, not ${value}`)
 }
 
-/** The ranges are those of balsad's flags. Infinity also means no limit. */
+/** Validates the history and quota options against the same ranges as balsad's flags. Infinity also means no limit. */
 function readSpaceLimits({ maxHistoryBytes, autoCompaction, quotaBackendBytes = 0 }: OpenStoreOptions): SpaceLimits {
   if (maxHistoryBytes !== undefined && maxHistoryBytes !== Infinity) requireInteger('maxHistoryBytes', maxHistoryBytes, MIN_HISTORY_BYTES)
   const hasQuota = quotaBackendBytes !== Infinity && requireInteger('quotaBackendBytes', quotaBackendBytes, -1) > 0
@@ -166,7 +166,7 @@ function readRetention(setting: NonNullable<MemberOptions['autoCompaction']>): N
   }
 }
 
-/** Null for a single node. */
+/** Returns the validated cluster options, or null for a single node. */
 export const clusterOrSingle = (options: Pick<OpenStoreOptions, keyof ClusterOptions | 'join'>): Cluster | null =>
   CLUSTER_ONLY.some((name) => options[name] !== undefined) ? readClusterOptions(options) : null
 

@@ -1,4 +1,4 @@
-/** The messages between an application and its member's thread. Store calls travel as the native protocol, on a port of their own. */
+/** The control messages between an application and its member's thread. Store calls use the native protocol on a separate port. */
 import type { MessagePort } from 'node:worker_threads'
 import { BalsaError, type Connection, type ConnectionHandlers, type ErrorCode, messageOf } from '@balsa/raft'
 import type { Logger } from '@balsa/server'
@@ -22,7 +22,7 @@ export type FromMember =
   | { readonly type: 'warning'; readonly message: string }
   | { readonly type: 'stopped'; readonly error: PlainError | null }
 
-/** Structured cloning would drop the class, code and hint of a BalsaError. */
+/** A BalsaError as plain data. Structured cloning of the error itself would drop its class, code and hint. */
 interface PlainError {
   readonly code: ErrorCode
   readonly message: string
@@ -36,12 +36,12 @@ export function toPlain(error: unknown): PlainError {
 
 export const fromPlain = ({ code, message, hint }: PlainError): BalsaError => new BalsaError(code, message, { hint })
 
-/** Frames between threads are copied in memory, so nothing can corrupt them on the way. */
+/** A constant checksum: frames between threads are copied in memory, so they cannot be corrupted in transit. */
 export const noChecksum = (): number => 0
 
-/** Wraps a port as one end of a byte stream. The limit on calls in flight and watch flow control bound the port's queue. */
+/** Wraps a port as one end of a byte stream. The in-flight call limit and watch flow control keep the port's queue bounded. */
 export const portConnection = (port: MessagePort): Connection => ({
-  // Posting a view would clone the whole buffer behind it.
+  // Copy a partial view first, because posting it would clone its whole underlying buffer.
   write: (bytes) => port.postMessage(bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)),
   bufferedBytes: 0,
   close: () => port.close(),

@@ -1,2 +1,2 @@
-/** The member's thread as one CommonJS script, for applications that bundle Balsa. scripts/bundle fills it in. */
+/** Returns the worker's code as one CommonJS script, for applications that bundle Balsa. scripts/bundle replaces this stub. */
 export const workerSource = (): string | null => null

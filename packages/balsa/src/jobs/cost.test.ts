@@ -1,10 +1,10 @@
-/** The cost of a job, counted in calls to the store and in the keys that they touch. */
+/** Measures the cost of a job as the number of store calls and of keys that they touch. */
 import type { JobOptions, KeyValue, Operation, OperationResult, Transaction } from '@balsa/kv'
 import { expect, it } from 'vitest'
 import { testStore } from '../test-store/test-store.js'
 import { Deployment } from './instances.test-support.js'
 
-/** `BALSA_WAITING_JOBS=1000000` runs the test at full size. */
+/** The length of the long queue. Set `BALSA_WAITING_JOBS=1000000` to run the test at full size. */
 const MANY_WAITING = Number(process.env['BALSA_WAITING_JOBS'] ?? 10_000)
 const MANY_IN_GROUP = Number(process.env['BALSA_GROUP_JOBS'] ?? 1000)
 
@@ -19,7 +19,7 @@ function keysOf(operations: readonly Operation[], results: readonly OperationRes
   }, 0)
 }
 
-/** Runs `measured` of `waiting` jobs, and returns the calls and keys per job. */
+/** Enqueues `waiting` jobs, runs `measured` of them, and returns the number of calls and of keys touched per job. */
 async function costOf(waiting: number, measured: number, options: JobOptions): Promise<{ calls: number; keys: number }> {
   const store = await testStore()
   const queue = store.queue('q')
@@ -68,7 +68,7 @@ it("a job's cost does not grow with the size of its group", { timeout: 600_000 }
   expect(many.calls).toBeLessThan(3.1)
 })
 
-it('a job that an idle local worker takes costs one write', async () => {
+it('a job costs one write if an idle worker in the same process takes it', async () => {
   const store = await testStore()
   const queue = store.queue<number>('q')
   queue.work(({ data }) => void (data < 100 && queue.add(data + 1)))
@@ -81,7 +81,7 @@ it('a job that an idle local worker takes costs one write', async () => {
   await store.close()
 })
 
-it('idle workers and schedules only renew their leases', async () => {
+it('idle workers and schedules make no calls except to renew their leases', async () => {
   const site = new Deployment(undefined, 1)
   const { store } = site.start()
   store.queue('q').work(() => undefined)

@@ -6,11 +6,11 @@ let croner: typeof Croner | undefined
 
 const calendar: Calendar = {
   parse(pattern, timeZone) {
-    // croner would take this for a date.
+    // Reject a pattern with a colon, which croner would parse as a date.
     if (pattern.includes(':')) throw new Error('a pattern has five or six fields; for a single date, add a job with `at`')
     if (timeZone === '') throw new Error('the time zone is empty')
     croner ??= loadCroner() as typeof Croner
-    // Without a function, croner sets no timer.
+    // croner sets no timer, because it is given no callback.
     const cron = new croner.Cron(pattern, { timezone: timeZone })
     return (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity
   },

@@ -11,14 +11,14 @@ let store: TestStore
 beforeEach(async () => void (store = await testStore({ now: START_MS })))
 afterEach(() => store.close())
 
-/** The keys of jobs, without those of live workers. */
+/** Lists the queue's keys, except those that register live workers. */
 const keys = async (within: Pick<Store, 'range'> = store): Promise<string[]> =>
   (await within.range({ prefix: '_jobs/' })).entries.map((entry) => entry.keyText()).filter((key) => !key.includes('/worker/'))
 
 const untilAborted = ({ signal }: Pick<Job<unknown>, 'signal'>): Promise<never> =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
 
-/** Resolves to the next job that starts. Its handler ends only by its signal. */
+/** Starts a worker, and resolves to the next job that it runs. That job runs until its signal aborts. */
 const nextRun = <T>(queue: { work(handler: (job: Job<T>) => unknown, options: object): unknown }): Promise<Job<T>> =>
   new Promise((resolve) => {
     queue.work((job) => {
@@ -28,7 +28,7 @@ const nextRun = <T>(queue: { work(handler: (job: Job<T>) => unknown, options: ob
   })
 
 describe('advance', () => {
-  it('runs jobs when they are due, and waits for their handlers', async () => {
+  it('advance runs jobs when they are due, and waits for their handlers', async () => {
     const queue = store.queue<string>('q')
     const done: string[] = []
     queue.work(async ({ data }) => {
@@ -48,7 +48,7 @@ describe('advance', () => {
     expect(done).toEqual(['now', 'delayed', 'at'])
   })
 
-  it('reaches a job although each turn of the event loop takes longer than the rest of its delay', async () => {
+  it('advance runs a delayed job even if each event-loop iteration takes longer than its remaining delay', async () => {
     const queue = store.queue('q')
     const done: unknown[] = []
     queue.work(({ data }) => done.push(data))
@@ -63,7 +63,7 @@ describe('advance', () => {
     expect(done).toEqual([1])
   })
 
-  it('runs every tick of a month', async () => {
+  it('advance runs every tick of a daily schedule over a month', async () => {
     const ticks: string[] = []
     store.cron('report', '30 2 * * *', { timeZone: 'Europe/Berlin' }, (tick) => ticks.push(tick.scheduledAt.toISOString()))
     await store.advance(31 * DAY_MS)
@@ -75,17 +75,20 @@ describe('a schedule', () => {
   it.each([
     ['latest', [1, 4, 5]],
     ['all', [1, 2, 3, 4, 5]],
-  ] as const)('does not overlap a run that is being retried, and then applies missed: %s', async (missed, expected) => {
-    const minutes: number[] = []
-    store.cron('tick', '* * * * *', { missed, backoffMs: 200_000, ...QUIET }, ({ scheduledAt, attempt }) => {
-      if (scheduledAt.getUTCMinutes() === 1 && attempt === 1) throw new Error('not yet')
-      minutes.push(scheduledAt.getUTCMinutes())
-    })
-    await store.advance(5 * 60_000)
-    expect(minutes).toEqual(expected)
-  })
+  ] as const)(
+    'a schedule starts no tick while a run is being retried, then catches up by the option missed: %s',
+    async (missed, expected) => {
+      const minutes: number[] = []
+      store.cron('tick', '* * * * *', { missed, backoffMs: 200_000, ...QUIET }, ({ scheduledAt, attempt }) => {
+        if (scheduledAt.getUTCMinutes() === 1 && attempt === 1) throw new Error('not yet')
+        minutes.push(scheduledAt.getUTCMinutes())
+      })
+      await store.advance(5 * 60_000)
+      expect(minutes).toEqual(expected)
+    },
+  )
 
-  it('leaves no keys a month after it was removed from the code', async () => {
+  it('a schedule leaves no keys a month after it was closed', async () => {
     const schedule = store.cron('tick', '@daily', () => undefined)
     await store.advance(DAY_MS)
     await schedule.close()
@@ -96,7 +99,7 @@ describe('a schedule', () => {
 })
 
 describe('a failing job', () => {
-  it('is retried with backoff, becomes a dead letter with its payload, and can be retried', async () => {
+  it('a failing job is retried with backoff, becomes a dead letter with its payload, and can be requeued', async () => {
     const queue = store.queue<{ n: number }>('q', { attempts: 3 })
     const [attempts, errors] = [[] as number[], [] as unknown[]]
     let isBroken = true
@@ -128,7 +131,7 @@ describe('a failing job', () => {
     expect(await keys()).toEqual([])
   })
 
-  it('times out even if its handler ignores the signal, and cannot commit afterwards', async () => {
+  it('a job times out even if its handler ignores the signal, and cannot commit afterwards', async () => {
     const queue = store.queue('q', { attempts: 1, timeoutMs: 20 })
     const { id } = await queue.add(1)
     const job = await new Promise<Job<unknown>>((started) => queue.work((run) => new Promise(() => started(run)), QUIET))
@@ -139,16 +142,19 @@ describe('a failing job', () => {
     await expect(job.commit([{ type: 'put', key: 'a', value: '' }])).rejects.toMatchObject({ code: 'FENCED' })
   })
 
-  it.each([undefined, 'text', Object.create(null), { toJSON: () => BigInt(1) }])('may throw anything (%#)', async (thrown) => {
-    const backoffMs = (): number => Number.NaN
-    const queue = store.queue('q', { attempts: 2, backoffMs })
-    queue.work(() => Promise.reject(thrown as Error), QUIET)
-    const { id } = await queue.add(1)
-    await store.advance(1000)
-    expect(await queue.get(id)).toMatchObject({ state: 'dead', error: expect.any(String) })
-  })
+  it.each([undefined, 'text', Object.create(null), { toJSON: () => BigInt(1) }])(
+    'a job becomes a dead letter even if its handler throws a non-Error value (case %#)',
+    async (thrown) => {
+      const backoffMs = (): number => Number.NaN
+      const queue = store.queue('q', { attempts: 2, backoffMs })
+      queue.work(() => Promise.reject(thrown as Error), QUIET)
+      const { id } = await queue.add(1)
+      await store.advance(1000)
+      expect(await queue.get(id)).toMatchObject({ state: 'dead', error: expect.any(String) })
+    },
+  )
 
-  it('becomes a dead letter if another program has overwritten its record', async () => {
+  it('a job becomes a dead letter if another program has overwritten its record', async () => {
     const queue = store.queue('q')
     const { id } = await queue.add(1)
     await store.put(`_jobs/1/q/job/${id}`, 'garbage')
@@ -158,7 +164,7 @@ describe('a failing job', () => {
   })
 })
 
-it('leaves no keys of finished jobs, and lets dead letters and once keys expire', async () => {
+it('leaves no keys of finished jobs, and lets dead letters and de-duplication keys expire', async () => {
   const queue = store.queue<number>('q', { attempts: 2, keepDeadMs: DAY_MS })
   let runs = 0
   const handler = ({ data, attempt }: Job<number>): void => {
@@ -176,7 +182,7 @@ it('leaves no keys of finished jobs, and lets dead letters and once keys expire'
 })
 
 describe('de-duplication', () => {
-  it('adds a job once within onceMs, also after it has run', async () => {
+  it('the once option drops duplicates within onceMs, even after the job has run', async () => {
     const queue = store.queue('q')
     queue.work(() => undefined)
     const options = { once: 'event', onceMs: 5000 }
@@ -187,7 +193,7 @@ describe('de-duplication', () => {
     expect(await queue.add(4, options)).toMatchObject({ added: true })
   })
 
-  it('coalesces until the job starts or is cancelled', async () => {
+  it('the coalesce option drops duplicates until the job starts or is cancelled', async () => {
     const queue = store.queue('q')
     const add = () => queue.add(1, { coalesce: 'ann' })
     await queue.cancel((await add()).id)
@@ -199,13 +205,16 @@ describe('de-duplication', () => {
 })
 
 describe('cancel', () => {
-  it.each([{}, { delayMs: DAY_MS }, { group: 'g' }, { group: 'g', delayMs: DAY_MS }])('removes a waiting job with %j', async (options) => {
-    const queue = store.queue('q')
-    const { id } = await queue.add(1, options)
-    expect([await queue.cancel(id), await queue.cancel(id), await queue.get(id), await keys()]).toEqual([true, false, null, []])
-  })
+  it.each([{}, { delayMs: DAY_MS }, { group: 'g' }, { group: 'g', delayMs: DAY_MS }])(
+    'cancel removes a waiting job that was added with %j',
+    async (options) => {
+      const queue = store.queue('q')
+      const { id } = await queue.add(1, options)
+      expect([await queue.cancel(id), await queue.cancel(id), await queue.get(id), await keys()]).toEqual([true, false, null, []])
+    },
+  )
 
-  it.each([{}, { group: 'g' }])('aborts a running job with %j, and fences its commit', async (options) => {
+  it.each([{}, { group: 'g' }])('cancel aborts a running job that was added with %j, and fences its commit', async (options) => {
     const queue = store.queue('q')
     const { id } = await queue.add(1, options)
     const job = await nextRun(queue)
@@ -233,7 +242,7 @@ describe('cancel', () => {
 })
 
 describe('transactions', () => {
-  it('add jobs only if they commit, several to one group in order', async () => {
+  it('a transaction adds only the jobs of the branch that runs, and keeps their order within a group', async () => {
     const queue = store.queue<number>('q')
     const adding = (...numbers: number[]) => numbers.map((n) => queue.adding(n, { group: 'g' }))
     await store.transaction({ compare: [{ key: 'missing', version: 1 }], success: adding(9), failure: adding(1, 2, 3) })
@@ -250,7 +259,7 @@ describe('transactions', () => {
     expect([done, await keys()]).toEqual([[1, 2, 3, 4, 5], []])
   })
 
-  it("add a job to its own queue from any namespace, and run job.commit in the queue's namespace", async () => {
+  it("a transaction in any namespace adds a job to the right queue, and job.commit uses the queue's namespace", async () => {
     const tenant = store.namespace('tenant/')
     const queue = tenant.queue('q')
     await store.namespace('users/').transaction({ success: [{ type: 'put', key: 'ann', value: '' }, queue.adding(1)] })
@@ -270,7 +279,7 @@ describe('transactions', () => {
     expect(await store.queue('other').counts()).toMatchObject({ waiting: 1 })
   })
 
-  it('fail the job if its commit is refused, even if the handler does not await it', async () => {
+  it('a job fails if its commit is rejected, even if the handler does not await the commit', async () => {
     const queue = store.queue('q', { attempts: 1 })
     queue.work((job) => void job.commit([{ type: 'put', key: 'a', value: { keep: true } }]).catch(() => undefined), QUIET)
     const { id } = await queue.add(1)
@@ -278,7 +287,7 @@ describe('transactions', () => {
     expect(await queue.get(id)).toMatchObject({ state: 'dead' })
   })
 
-  it('stay within a low limit on operations', async () => {
+  it('a queue keeps its transactions within a low maxTxnOperations', async () => {
     const small = await testStore({ maxTxnOperations: 16 })
     let done = 0
     const queue = small.queue('q', { limit: 40 })
@@ -290,14 +299,14 @@ describe('transactions', () => {
   })
 })
 
-it('runs a job once if its token moved while a claim was losing the race for the limit', async () => {
+it('runs a job only once if other workers move its token and fill the concurrency limit during a claim', async () => {
   const queue = store.queue('q', { limit: 2 })
   const seen: unknown[] = []
   queue.work((job) => seen.push(job.data), { concurrency: 2, onError: (error) => seen.push(error) })
   await store.advance()
   const { id } = await queue.add('job', { delayMs: 1000 })
   const transaction = store.transaction.bind(store)
-  // Just before the claim, other workers move the token and use up the limit.
+  // Just before the claim, simulate other workers that move the job's token and fill the concurrency limit.
   store.transaction = async (claim) => {
     store.transaction = transaction
     const puts = [`todo/now/1/${id}`, 'working/a', 'working/b'].map(
@@ -313,7 +322,7 @@ it('runs a job once if its token moved while a claim was losing the race for the
   expect(seen).toEqual(['job'])
 })
 
-it('takes the next job after another worker has won the race for one, if the limit allows both', async () => {
+it('claims the next job after another worker has won the first, if the concurrency limit allows both', async () => {
   const queue = store.queue('q', { limit: 2 })
   const seen: unknown[] = []
   queue.work((job) => seen.push(job.data))
@@ -332,7 +341,7 @@ it('takes the next job after another worker has won the race for one, if the lim
   expect(seen).toEqual(['next'])
 })
 
-it('runs a job that is added through an empty namespace while its group ends', async () => {
+it('runs a job that is added through an empty namespace while the last job of its group is finishing', async () => {
   const done: unknown[] = []
   const handler = ({ data }: Job<unknown>): void => {
     if (done.push(data) === 1) void store.namespace('').queue('q').add(2, { group: 'g' })
@@ -351,7 +360,7 @@ it('reports the age of the oldest job that could start', async () => {
   expect(await queue.counts()).toMatchObject({ oldestMs: 4000 })
 })
 
-it('sends additions that are pending when the store closes, and refuses later ones', async () => {
+it('completes add calls that are pending when the store closes, and rejects later ones', async () => {
   const queue = store.queue('q')
   const added = queue.add(1)
   await store.close()

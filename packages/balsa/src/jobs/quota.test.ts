@@ -7,7 +7,7 @@ import { openStore } from '../open-store.js'
 
 const LONG_WAIT = { timeout: 60_000 }
 
-it.each(['before', 'after'])('drains a store that is over its quota, with workers that start %s it fills up', async (start) => {
+it.each(['before', 'after'])('workers drain a queue while the store is over its quota, if they start %s it fills up', async (start) => {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-jobs-'))
   const store = await openStore({ dataDir, quotaBackendBytes: 1024 * 1024, logger: { debug() {}, info() {}, warn() {}, error() {} } })
   onTestFinished(async () => {

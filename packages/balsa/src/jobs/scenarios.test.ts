@@ -1,4 +1,4 @@
-/** What goes wrong with queues and schedules in production: several instances, faults and deploys. */
+/** Tests queues and schedules under production conditions: several instances, faults and deploys. */
 import type { CronOptions, Job, Operation } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import type { AppInstance } from '@balsa/sim/internal'
@@ -31,11 +31,11 @@ describe('a blocked event loop', () => {
     return { outcomes, log: await site.read('log') }
   }
 
-  it('cannot commit its job if another worker has recovered it', async () => {
+  it('a worker with a blocked event loop cannot commit its job if another worker has recovered the job', async () => {
     expect(await block(true)).toEqual({ outcomes: ['second committed', 'first FENCED'], log: { '': 'second ' } })
   })
 
-  it('commits its job if no other worker has recovered it', async () => {
+  it('a worker with a blocked event loop still commits its job if no other worker has recovered the job', async () => {
     expect(await block(false)).toEqual({ outcomes: ['first committed'], log: { '': 'first ' } })
   })
 })
@@ -72,7 +72,7 @@ it('runs a job if and only if its transaction committed, when the leader and the
   expect(await site.read('done/')).toEqual(added)
 })
 
-/** Starts instances of one schedule, and records the second of each tick and of its run. */
+/** Returns helpers that start instances of one schedule, and record each tick's scheduled second and how late it ran. */
 function schedule(site: Deployment, defaults: CronOptions = {}) {
   const originMs = site.wallMs
   const ticks: number[] = []
@@ -89,7 +89,7 @@ function schedule(site: Deployment, defaults: CronOptions = {}) {
 }
 
 describe('a missed tick', () => {
-  it('is enqueued once, whichever instance is killed just before it', async () => {
+  it('each tick runs once, whichever instance is killed just before it', async () => {
     const { ticks, start, passTo } = schedule(new Deployment())
     const instances = [start(), start(), start()]
     for (const [at, instance] of instances.entries()) {
@@ -106,18 +106,21 @@ describe('a missed tick', () => {
     ['latest', 45, [10, 40, 50]],
     ['all', 45, [10, 20, 30, 40, 50]],
     ['skip', 45, [10, 40, 50]],
-  ] as const)('follows the rule %s after all instances were down', async (missed, backAt, expected) => {
-    const { ticks, start, passTo } = schedule(new Deployment(), { missed })
-    const instances = [start(), start()]
-    await passTo(15)
-    for (const instance of instances) instance.kill()
-    await passTo(backAt)
-    start()
-    await passTo(55)
-    expect(ticks).toEqual(expected)
-  })
+  ] as const)(
+    'a schedule with missed: %s applies that policy to the ticks missed while all instances were down',
+    async (missed, backAt, expected) => {
+      const { ticks, start, passTo } = schedule(new Deployment(), { missed })
+      const instances = [start(), start()]
+      await passTo(15)
+      for (const instance of instances) instance.kill()
+      await passTo(backAt)
+      start()
+      await passTo(55)
+      expect(ticks).toEqual(expected)
+    },
+  )
 
-  it('is dropped by the rule skip when it is over a minute late', async () => {
+  it('a schedule with missed: skip drops a tick that is over a minute late', async () => {
     const { ticks, start, passTo } = schedule(new Deployment(undefined, 1), { missed: 'skip', ttlMs: 30_000 })
     const first = start('*/2 * * * *')
     await passTo(130)
@@ -130,7 +133,7 @@ describe('a missed tick', () => {
 })
 
 describe('a wrong clock', () => {
-  it.each([2, 3])('fires nothing early among %i instances, even if it starts first', async (count) => {
+  it.each([2, 3])('a fast clock on the first of %i instances fires no tick early', async (count) => {
     const { ticks, lateMs, start, passTo } = schedule(new Deployment())
     start(undefined, 3_600_000)
     await passTo(4)
@@ -140,7 +143,7 @@ describe('a wrong clock', () => {
     expect(Math.min(...lateMs)).toBeGreaterThanOrEqual(0)
   })
 
-  it('delays nothing if it is slow and outvoted', async () => {
+  it('a slow clock on one of three instances delays no tick', async () => {
     const { ticks, lateMs, start, passTo } = schedule(new Deployment())
     for (const errorMs of [0, 0]) start(undefined, errorMs)
     await passTo(4)
@@ -150,7 +153,7 @@ describe('a wrong clock', () => {
     expect(Math.max(...lateMs)).toBeLessThan(500)
   })
 
-  it('does not stall the schedule after running alone, a year ahead', async () => {
+  it('a schedule does not stall after an instance ran it alone with a clock one year ahead', async () => {
     const { ticks, start, passTo } = schedule(new Deployment())
     const wrong = start(undefined, 365 * 86_400_000)
     await passTo(12)
@@ -160,7 +163,7 @@ describe('a wrong clock', () => {
     expect(ticks.slice(1)).toEqual([20, 30])
   })
 
-  it('does not hold back the jobs that it adds', async () => {
+  it('a job added by an instance with a fast clock is not delayed', async () => {
     const site = new Deployment()
     const done: unknown[] = []
     site
@@ -193,15 +196,15 @@ describe('a change of daylight saving time in New York', () => {
     return ticks
   }
 
-  it('runs 02:30 once on the day that skips that time', async () => {
+  it('a 02:30 schedule runs once on the day when daylight saving time skips 02:30', async () => {
     expect(await run('2027-03-14T06:20:00Z', '30 2 * * *', 140, 45)).toEqual(['07:00'])
   })
 
-  it('runs 01:30 once on the day that repeats it, even after a restart in the repeated hour', async () => {
+  it('a 01:30 schedule runs once on the day that repeats 01:30, even after a restart in the repeated hour', async () => {
     expect(await run('2027-11-07T05:20:00Z', '30 1 * * *', 80, 50)).toEqual(['05:30'])
   })
 
-  it('does not pause a schedule of every 15 minutes', async () => {
+  it('a 15-minute schedule does not pause when daylight saving time starts or ends', async () => {
     expect(await run('2027-11-07T05:40:00Z', '*/15 * * * *', 85)).toEqual(['05:45', '06:00', '06:15', '06:30', '06:45', '07:00'])
     expect(await run('2027-03-14T06:40:00Z', '*/15 * * * *', 40)).toEqual(['06:45', '07:00', '07:15'])
   })
@@ -230,7 +233,7 @@ describe('a deploy', () => {
     return { ...first, runs, atMs: site.world.nowMs }
   }
 
-  it('waits for the grace period, then aborts handlers and hands their jobs back without using an attempt', async () => {
+  it('closing a worker waits for the grace period, then aborts and requeues its jobs without using an attempt', async () => {
     const site = new Deployment()
     const { worker, queue, runs, atMs } = await startLong(site)
     await site.done(worker.close({ graceMs: 3000 }))
@@ -244,7 +247,7 @@ describe('a deploy', () => {
     expect(await site.done(queue.get(runs[2]?.job.id ?? ''))).toMatchObject({ state: 'running', failures: 0, crashes: 0 })
   })
 
-  it('hands jobs back when the store closes', async () => {
+  it('closing the store requeues its running jobs', async () => {
     const site = new Deployment()
     const { instance, worker, runs, atMs } = await startLong(site)
     await site.done(instance.store.close())
@@ -261,7 +264,7 @@ describe('a deploy', () => {
     expect(site.world.nowMs - atMs).toBeLessThan(5000 + 1000 + 500)
   })
 
-  it('switches to the pattern of the newest instance, and back on a rollback', async () => {
+  it('a schedule switches to the cron pattern of the newest instance, and back when that instance closes', async () => {
     const site = new Deployment()
     const { ticks, start, passTo } = schedule(site)
     start()
@@ -336,7 +339,7 @@ it.each([
   { cancelled: 1, when: 'after', crashes: 1 },
   { cancelled: 0, when: 'before', crashes: 0 },
 ])(
-  'charges a crash to the job that ran, if job $cancelled of its group is cancelled $when recovery',
+  'counts a crash against the job that ran, if job $cancelled of its group is cancelled $when recovery',
   async ({ cancelled, when, crashes }) => {
     const site = new Deployment(undefined, 1)
     const queue = site.start().store.queue<number>('q')
@@ -375,7 +378,7 @@ it('runs a group one job at a time in commit order despite retries, without dela
   const site = new Deployment()
   const started: string[] = []
   const running = new Set<string | null>()
-  // Their clocks disagree, so the order cannot come from the ids.
+  // The instances' clocks disagree, so the commit order cannot be derived from the job IDs.
   const instances = [site.start(0), site.start(-5000), site.start(5000)]
   const queues = instances.map((instance) => instance.store.queue<string>('q', { backoffMs: 500, attempts: Infinity }))
   await site.pass(3000)
@@ -433,7 +436,7 @@ it('aborts a handler before its lease can expire', async () => {
   expect(signals[0]?.reason).toMatchObject({ code: 'LEASE_LOST' })
 })
 
-it('claims its jobs after it has lost its lease while recovering those of a dead worker', async () => {
+it("a worker still claims jobs after losing its own lease while recovering a dead worker's jobs", async () => {
   const site = new Deployment()
   const dead = site.start()
   dead.store.queue('q').work(() => dead.kill(), FAST)
@@ -443,7 +446,7 @@ it('claims its jobs after it has lost its lease while recovering those of a dead
   const instance = site.start()
   const queue = instance.store.queue<string>('q')
   await site.done(queue.add('waiting'))
-  // The worker's first transaction moves the orphan back.
+  // Freeze the worker during its first transaction, which requeues the dead worker's job.
   const transaction = instance.store.transaction.bind(instance.store)
   vi.spyOn(instance.store, 'transaction').mockImplementationOnce((...args) => {
     instance.freeze(FAST.ttlMs)

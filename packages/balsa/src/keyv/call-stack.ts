@@ -1,9 +1,9 @@
 /**
- * Keyv does not tell an adapter which instance is calling. Keyv 6 can wrap an adapter in a bridge, which adds the namespace to each key,
- * but a bridged key looks like a plain one. So a shared adapter looks for the bridge on the call stack.
+ * Inspects the call stack, because Keyv does not tell a shared adapter which instance is calling. Keyv 6 can wrap the adapter in a bridge
+ * class that adds the namespace to each key. Such a key looks like a plain key, so the adapter looks for the bridge among its callers.
  */
 
-/** Enough for the adapter's own frames, a subclass and a tracing wrapper. */
+/** The number of stack frames to capture: enough for the adapter's own frames, a subclass and a tracing wrapper. */
 const MAX_FRAMES = 10
 
 function synchronousFrames(): NodeJS.CallSite[] {

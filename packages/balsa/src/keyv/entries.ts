@@ -14,7 +14,7 @@ export async function inBatches<Item, Result>(items: readonly Item[], call: (ite
 const accepts = (area: Area, key: string): boolean => area.accepts?.(key) ?? true
 const newer = (a: KeyValue | null, b: KeyValue | null): KeyValue | null => ((b?.modRevision ?? 0) > (a?.modRevision ?? 0) ? b : a)
 
-/** The entries of one Keyv namespace. If a key has a copy in more than one area, the latest write counts. */
+/** The entries of one Keyv namespace. If a key exists in several storage areas, the latest write wins. */
 export class Entries {
   readonly #store: Namespace
   readonly #areas: readonly Area[]
@@ -31,7 +31,7 @@ export class Entries {
     return places.map(({ length }) => found.slice(end, (end += length)).reduce(newer, null))
   }
 
-  /** Also deletes older copies, which would reappear when the new entry expires. */
+  /** Writes an entry and deletes its copies in other areas, which would otherwise reappear when the new entry expires. */
   async put(key: string, value: string, options: PutOptions): Promise<void> {
     const [place = '', ...others] = this.#placesOf(key)
     const [, copies] = await Promise.all([this.#store.put(place, value, options), this.#read(others)])
@@ -55,7 +55,7 @@ export class Entries {
     }
   }
 
-  /** The areas of older layouts come first. They are usually empty, so few keys need a second read or have to be remembered. */
+  /** Lists each entry once. Areas of older layouts come first: they are usually empty, so few keys need a second read or de-duplication. */
   async *list(): AsyncGenerator<[string, string], void> {
     const listed = new Set<string>()
     for (const area of this.#ownAreas.toReversed()) {
@@ -74,7 +74,7 @@ export class Entries {
   }
 
   #placesOf(key: string): string[] {
-    // Keyv passes on numeric keys.
+    // Keyv may pass a number as the key, so convert it to a string.
     return this.#areas.filter((area) => accepts(area, String(key))).map(({ prefix }) => prefix + key)
   }
 

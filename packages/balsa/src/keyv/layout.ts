@@ -10,12 +10,12 @@
  *     %%/NS       not an entry: it records that NS has keys of the form NS/KEY (misplaced.ts)
  */
 
-/** An entry is stored at `prefix + key`. */
+/** A key prefix under which entries are stored, each at `prefix + key`. */
 export interface Area {
   readonly prefix: string
   /** Which keys can be in this area. Default: all. */
   readonly accepts?: (key: string) => boolean
-  /** Its entries may belong to another namespace, so they are only accessed by key, and never listed or cleared. */
+  /** Whether entries in this area may belong to another namespace. If so, they are only accessed by key, never listed or cleared. */
   readonly isAmbiguous?: boolean
 }
 
@@ -29,7 +29,7 @@ const WITHOUT_NAMESPACE: readonly Area[] = [
 
 export const folderOf = (namespace: string): string => `${encodeURIComponent(namespace)}/`
 
-/** A key is written to the first area that accepts it. Keyv 5 adds `NS:` to its keys itself. */
+/** Returns a namespace's areas. A key is written to the first area that accepts it. Keyv 5 adds `NS:` to its keys itself. */
 export function areasOf(namespace: string, major: 5 | 6): readonly Area[] {
   if (namespace === '') return WITHOUT_NAMESPACE
   const folder = folderOf(namespace)
@@ -41,7 +41,7 @@ export function areasOf(namespace: string, major: 5 | 6): readonly Area[] {
   ]
 }
 
-/** For Keyv 5 instances that share an adapter. Each of their namespaces may have been the last one when an entry was written. */
+/** Returns the areas of Keyv 5 instances that share an adapter. An entry may be in any of their folders, as each may have attached last. */
 export const sharedAreasOf = (last: string, all: Iterable<string>): readonly Area[] => [
   ...areasOf(last, 5),
   ...[...all].filter((other) => other !== last).flatMap((other) => areasOf(other, 5).map((area) => ({ ...area, isAmbiguous: true }))),

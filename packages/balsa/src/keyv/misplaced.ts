@@ -1,17 +1,17 @@
 /**
- * Keyv 5 instances that share an adapter store all entries in the last instance's folder, as `LAST/NS:KEY`. Once an instance has its own
- * adapter, they are moved to `NS/NS:KEY`.
+ * Moves misplaced entries. Keyv 5 instances that share an adapter store all entries in the last instance's folder, as `LAST/NS:KEY`. Once
+ * an instance has its own adapter, its entries are moved to `NS/NS:KEY`.
  *
- * `LAST/NS:KEY` could also be the key `NS:KEY` of an instance with `useKeyPrefix: false`. So entries leave only a folder that also holds
- * a `LAST/LAST:` key, which shows that its owner adds the prefix. Such a key can also come from an upgrade to Keyv 6, or from the
- * application's own choice of keys, so an adapter that knows better marks its folder before it writes there.
+ * `LAST/NS:KEY` could also be the key `NS:KEY` of an instance with `useKeyPrefix: false`. So entries are moved only out of a folder that
+ * also has a `LAST/LAST:` key, which shows that its owner adds the prefix. An upgrade to Keyv 6, or the application itself, can also create
+ * such a key, so an adapter whose keys have no prefix marks its folder before it writes there.
  */
 import type { KeyValue, Namespace, Selection } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { inBatches } from './entries.js'
 import { folderOf } from './layout.js'
 
-/** Each folder costs one read before an adapter's first call, and an application may have a namespace for each tenant. */
+/** The most folders to search. Each costs one read before an adapter's first call, and an application may have one per tenant. */
 const MAX_FOLDERS = 32
 const PAGE = 256
 
@@ -49,12 +49,12 @@ async function ownerAddsPrefix(store: Namespace, folder: string): Promise<boolea
   return (await store.get(markOf(folder))) === null
 }
 
-/** Records that the keys in the folder of `namespace` are its own, whatever they start with. */
+/** Records that all keys in the folder of `namespace` belong to it, whatever they start with. */
 export async function markUnprefixed(store: Namespace, namespace: string): Promise<void> {
   await store.put(markOf(folderOf(namespace)), '').catch(ignoreDenied)
 }
 
-/** For Keyv 6, whose first entry would otherwise make those of Keyv 5 with `useKeyPrefix: false` look misplaced. */
+/** Marks the folder if it holds only unprefixed keys (Keyv 5, `useKeyPrefix: false`). A Keyv 6 write would make them look misplaced. */
 export async function markIfUnprefixed(store: Namespace, namespace: string): Promise<void> {
   const folder = folderOf(namespace)
   const mark = async (): Promise<void> => {
@@ -64,7 +64,7 @@ export async function markIfUnprefixed(store: Namespace, namespace: string): Pro
   await mark().catch(ignoreDenied)
 }
 
-/** Keeps the entry's TTL, and keeps a later write at either place. */
+/** Moves an entry to `target` with its TTL. Never overwrites or deletes a later write to either key. */
 async function move(store: Namespace, entry: KeyValue, target: string): Promise<void> {
   const put = { type: 'put', key: target, value: entry.value, lease: entry.lease } as const
   await store.transaction({
@@ -86,7 +86,7 @@ async function moveAll(store: Namespace, selection: Selection, targetOf: (place:
   await flush()
 }
 
-/** A user whose role covers only one namespace leaves the entries where they are. */
+/** Ignores PERMISSION_DENIED: if the user's role covers only one namespace, the entries stay where they are. */
 function ignoreDenied(error: unknown): void {
   if (!(error instanceof BalsaError && error.code === 'PERMISSION_DENIED')) throw error
 }
@@ -97,7 +97,7 @@ export async function collectMisplaced(store: Namespace, namespace: string): Pro
   const collect = async (folder: string): Promise<void> => {
     const selection = { prefix: `${folder}${namespace}:` }
     if (folder === ownFolder || (await firstKey(store, selection)) === undefined || !(await ownerAddsPrefix(store, folder))) return
-    // The keys of the namespace "a:b" also start with "a:".
+    // Skip the folder owner's own keys: if its namespace is "a:b", they also start with "a:".
     const own = `${folder}${namespaceOf(folder)}:`
     await moveAll(store, selection, (place) => (place.startsWith(own) ? null : ownFolder + place.slice(folder.length)))
   }
@@ -106,7 +106,7 @@ export async function collectMisplaced(store: Namespace, namespace: string): Pro
     .catch(ignoreDenied)
 }
 
-/** Moves other namespaces' entries out of the folder of `namespace`, before that is cleared. */
+/** Moves other namespaces' entries out of the folder of `namespace`, so that clearing the folder does not delete them. */
 export async function evictMisplaced(store: Namespace, namespace: string): Promise<void> {
   const folder = folderOf(namespace)
   if ((await ownerAddsPrefix(store, folder).catch(ignoreDenied)) !== true) return

@@ -1,6 +1,6 @@
 /**
- * A custom state machine has no replicated cluster version, so an existing cluster keeps its version until the program raises it. A new
- * one has no earlier release to return to, and takes the version that all its members support, as a store does.
+ * Raises a new cluster's version to the highest that all its members support, as a store does: a new cluster has no release to roll back
+ * to. An existing cluster keeps its version until the program raises it, because a custom state machine has no replicated version.
  */
 import type { Replica } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'

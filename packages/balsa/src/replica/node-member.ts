@@ -33,7 +33,7 @@ export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptio
   readonly kind: StateKind
   /** Null for a single node. */
   readonly cluster: Cluster | null
-  /** Whether `settings` returns a new state machine each time. */
+  /** Whether the member can be reopened for a repair, which requires that `settings` returns a new state machine each time. */
   readonly reopens: boolean
   /** The default time limit of membership calls. */
   readonly deadlineMs: number
@@ -42,7 +42,7 @@ export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptio
 
 type AnyOptions = Omit<NodeMemberOptions<unknown, unknown, unknown>, 'settings'>
 
-/** `replicate` and `Replica.open` resolve without a majority. They first wait this long for peers that start at the same time. */
+/** How long to wait for peers that start at the same time. After that, `replicate` and `Replica.open` resolve without a majority. */
 const ALONE_AFTER_MS = 1000
 
 export async function openNodeMember<Result, Query, Answer>(options: NodeMemberOptions<Result, Query, Answer>): Promise<SupervisedReplica> {
@@ -62,10 +62,10 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
 async function placeOf(options: AnyOptions, directory: string, warn: (text: string) => void): Promise<Place> {
   const { call, kind, cluster, logger, join = false, signal = new AbortController().signal } = options
   const opening = new Opening(call, { signal, logger, warn }, options.openTimeoutMs ?? DEFAULT_OPEN_TIMEOUT_MS)
-  // The first member of every new cluster bootstraps alone, which deserves no process warning.
+  // Warn only through a logger: the first member of every new cluster bootstraps alone, which is not worth a process warning.
   const search = { kind, directory, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS, mayRejoin: true }
   const place = await findPlace(cluster && { ...cluster, joins: cluster.joins || join }, search)
-  // After `balsactl recover`, `members` still lists the lost members. Programs add their successors themselves.
+  // Do not grow a cluster after `balsactl recover`: `members` still lists the lost members, and the program adds their replacements.
   const stored = await findIdentity(nodePorts(directory).fileSystem, directory, crc32)
   const isRecovered = stored !== null && stored.home > 0 && stored.memberId === cluster?.own.id
   return isRecovered ? { ...place, growth: undefined } : place
@@ -129,8 +129,8 @@ function networkOf(
   ports: Pick<MemberPorts, 'identity' | 'clock' | 'random'> & { readonly logger: Logger },
 ): MemberNetwork {
   const { own, listen, founding, token } = cluster
-  // Up to 0.2.0, `members` could not change, so programs moved a member with `listen` and a membership update. Do not advertise the stale
-  // address from `members` over that update.
+  // Do not advertise the address in `members` if it may be stale. Up to 0.2.0, `members` could not change, so programs moved a member with
+  // `listen` and a membership update, which advertising would undo.
   const mayBeStale = !cluster.joins && ports.identity.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
   return {
     advertise: mayBeStale ? undefined : { peer: own.address },
@@ -150,7 +150,7 @@ function networkOf(
   }
 }
 
-/** Checks `clusterToken` against the member IDs that derive from it. Skipped after a removal or a restore, when no such ID may remain. */
+/** Throws unless some member ID was derived from `token`. The check is skipped after a removal or restore, when no such ID may remain. */
 function requireToken(directory: string, token: string, { members, removed }: Configuration, { home }: StoredIdentity): void {
   if (home > 0 || removed.length > 0 || members.length === 0) return
   if (members.some(({ id, name }) => id === memberIdOf(token, name) || id === soleMember().memberId)) return

@@ -13,13 +13,13 @@ export interface OperatingOptions {
   readonly dataDir: string
   /** How long to wait while another process still holds `dataDir`, in ms, before failing with LOCKED. May be Infinity. Default 0. */
   readonly waitForDataDirMs?: number
-  /** With an empty directory, wait until a running cluster lists this member, and never bootstrap a new one. Default false. */
+  /** If true, a member with an empty directory waits until a running cluster lists it, and never bootstraps a new one. Default false. */
   readonly join?: boolean
-  /** How long an empty directory waits for a cluster to join, in ms. May be Infinity. Default 30,000. */
+  /** How long a member with an empty directory waits for a cluster to join, in ms. May be Infinity. Default 30,000. */
   readonly openTimeoutMs?: number
-  /** Cancels the opening (ABORTED). It has no effect on an open member. */
+  /** Aborting it makes the open call fail with ABORTED. It has no effect once the member is open. */
   readonly signal?: AbortSignal
-  /** Receives the member's log; a pino or Fastify logger fits. Default: errors and repairs become process warnings. */
+  /** Receives the member's log. A pino or Fastify logger works. Default: errors and repairs become process warnings. */
   readonly logger?: Logger
   /** Timeouts and sizes of the consensus protocol. */
   readonly core?: Tuning['core']
@@ -50,21 +50,21 @@ export const OPERATING_OPTIONS: OptionKinds<OperatingOptions> = {
 const OVERHEAD_BYTES = 1024 * 1024
 const MAX_SENDABLE_BYTES = DEFAULT_LIMITS.maxFrameBytes - OVERHEAD_BYTES
 
-/** Throws CONFIG, DATA_DIRECTORY or ABORTED. */
+/** Validates the options before a member opens. Throws CONFIG, DATA_DIRECTORY or ABORTED. */
 export function checkOperatingOptions(call: string, { dataDir, core, limits, logger, signal, openTimeoutMs = 1 }: OperatingOptions): void {
   const sizes = {
     'limits.maxCommandBytes': limits?.maxCommandBytes,
     'core.maxMessageBytes': core?.maxMessageBytes,
     'core.snapshotChunkBytes': core?.snapshotChunkBytes,
   }
-  // A larger message could never be sent, and nothing after it could be committed.
+  // Reject sizes above the peer message limit: such a message could never be sent, and nothing after it could be committed.
   for (const [name, bytes = 0] of Object.entries(sizes)) {
     if (bytes > MAX_SENDABLE_BYTES)
       throw configError(`${name} must be at most ${MAX_SENDABLE_BYTES}, not ${bytes}: that is the limit of a peer message`)
   }
   if (openTimeoutMs <= 0) throw configError(`openTimeoutMs must be greater than 0, not ${openTimeoutMs}`)
   requireLogger(call, logger, 'CONFIG')
-  // An empty path would be the working directory.
+  // Reject an empty path too, which would mean the working directory.
   if (!dataDir)
     throw new BalsaError('DATA_DIRECTORY', 'no data directory is given', { hint: "Set a data directory, for example dataDir: './data'." })
   if (signal?.aborted === true) throw new BalsaError('ABORTED', `${call} was aborted before it began`, { cause: signal.reason })

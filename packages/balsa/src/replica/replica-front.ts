@@ -50,7 +50,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     const untilMs = this.#ports.clock.now() + timeoutMs
     await replica.waitFor('caught-up', { untilMs })
     const identified = changes.map((change) => this.#withId(change))
-    // A learner that lags is refused with UNAVAILABLE too. That can last, so the caller is told at once.
+    // Do not retry UNAVAILABLE for a promotion: it also means that the learner lags, which can last a long time.
     const promotes = changes.some(({ type }) => type === 'promote')
     const shouldRetry = ({ code }: BalsaError): boolean => TRANSIENT.has(code) && !(promotes && code === 'UNAVAILABLE')
     const leaves = changes.some((change) => change.type === 'remove' && change.id === replica.id)
@@ -68,14 +68,14 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     await this.#refresh(untilMs)
   }
 
-  /** Catches up, so that the next `status` shows the change. The change has succeeded even if this fails. */
+  /** Waits until this member has caught up, so that the next `status` shows the change. Ignores errors: the change has succeeded. */
   #refresh(untilMs: number): Promise<void> {
     return this.replica.waitFor('caught-up', { untilMs }).catch(() => undefined)
   }
 
   /**
-   * Whether this member learns of its own removal by `untilMs`. The leader disconnects it before responding, but peers report only a
-   * committed removal, so that proves success.
+   * Whether this member learns by `untilMs` that it was removed. The leader disconnects a removed member before responding to it. Peers
+   * report only a committed removal, so their report proves that the change succeeded.
    */
   #isRemovedBy(untilMs: number): Promise<boolean> {
     const { clock } = this.#ports
@@ -88,7 +88,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     })
   }
 
-  /** A new name gets the id that `joinAs` and `Replica.idOf` expect. A name that comes back gets a random one: ids are never reused. */
+  /** Assigns an added member's ID. A new name gets the ID that `Replica.idOf` derives. A reused name gets a random ID: IDs are unique. */
   #withId(change: MembershipChange): MembershipChange {
     if ((change.type !== 'add' && change.type !== 'replace') || change.member.id !== 0) return change
     const derived = memberIdOf(this.#ports.token, change.member.name)

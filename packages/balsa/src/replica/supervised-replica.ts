@@ -1,4 +1,4 @@
-/** One `Replica` for the application, in front of the replicas that the lifecycle opens one after another. */
+/** Gives the application one stable `Replica`, which delegates to the current replica as the lifecycle reopens it. */
 import type { DataDirectory } from '@balsa/host'
 import {
   BalsaError,
@@ -29,7 +29,7 @@ interface Parts {
 const POLL_MS = 50
 
 export class SupervisedReplica {
-  /** During a repair its calls fail with NO_LEADER, which callers retry. Listeners and peer call handlers stay registered. */
+  /** The application's replica. During a repair its calls fail with the retryable NO_LEADER. Listeners and handlers stay registered. */
   readonly replica: Replica & OperatingCalls
   readonly membership: MembershipCalls
   readonly #parts: Parts
@@ -45,7 +45,7 @@ export class SupervisedReplica {
     this.membership = membershipCalls(parts, (request) => this.#guard(manageMembership(lifecycle.front, request)))
     const closed = lifecycle.stopped.then(async (error) => {
       this.#fatal = error
-      // `closed` never rejects, and the next start removes a stale lock.
+      // Ignore a failure to unlock: `closed` must never reject, and the next startup removes a stale lock.
       await lock.close().catch(() => undefined)
       return error
     })
@@ -63,8 +63,8 @@ export class SupervisedReplica {
   }
 
   /**
-   * Takes a snapshot if it can. That only shortens the next start, so it ignores failures and gives up when disk space or file descriptors
-   * run out.
+   * Tries to take a snapshot. A snapshot only speeds up the next startup, so this ignores failures, and gives up if disk space or file
+   * descriptors run out.
    */
   async trySnapshot(): Promise<void> {
     const { space, descriptors } = this.#parts.lifecycle.health
@@ -97,7 +97,7 @@ export class SupervisedReplica {
   }
 
   async #close(options?: CloseOptions): Promise<void> {
-    // The replica refuses new calls at once, and does the leadership transfer itself.
+    // Close the replica directly too: it then rejects new calls at once, and transfers leadership itself.
     try {
       await Promise.all([this.#current.close(options), this.#parts.lifecycle.close({})])
     } finally {
@@ -158,7 +158,7 @@ export class SupervisedReplica {
 
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, POLL_MS))
 
-/** An object with `own`, whose other methods and getters are those of the current replica. */
+/** Returns an object that has the properties of `own`, and forwards all other methods and getters to the current replica. */
 function delegate<Own extends object>(current: () => Replica, own: Own): Replica & Own {
   const prototype = Object.create(Replica.prototype) as object
   for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(Replica.prototype))) {

@@ -3,7 +3,7 @@ import { simulate } from './simulation/simulate.js'
 
 type State = { n: number }
 
-/** At cluster version 2, `add` makes each member add its own step. */
+/** Creates a cluster at version 2, where every member runs commands itself, and makes it diverge: `add` adds `stepOf` on each member. */
 async function diverged(stepOf: (member: number, leader: number) => number, seed = 1) {
   let [isHeldBack, leader] = [true, 0]
   const simulation = await simulate<State>(
@@ -18,7 +18,7 @@ async function diverged(stepOf: (member: number, leader: number) => number, seed
 }
 
 describe('the switch to replicating changes', () => {
-  it("takes the majority's state against the leader's, which is kept aside", async () => {
+  it("the switch to replicating changes adopts the majority's state, and sets the leader's differing state aside", async () => {
     const { switched, states, keptAside, errors, leader } = await diverged((member, leading) => (member === leading ? 7 : 1))
     await switched()
     expect(await states()).toEqual([{ n: 1 }, { n: 1 }, { n: 1 }])
@@ -26,14 +26,14 @@ describe('the switch to replicating changes', () => {
     expect(errors).toEqual([expect.stringContaining('members have diverged')])
   })
 
-  it("takes the leader's state if there is no majority", async () => {
+  it("the switch to replicating changes adopts the leader's state if no state has a majority", async () => {
     const { switched, states, keptAside, leader: n } = await diverged((member) => member)
     await switched()
     expect(await states()).toEqual([{ n }, { n }, { n }])
     expect(keptAside).toHaveLength(2)
   })
 
-  it('waits for a slow member whose vote decides', async () => {
+  it('the switch to replicating changes waits for a slow member whose state decides the majority', async () => {
     const { cluster, instance, follower, leader, switched, states } = await diverged((member, leading) => (member === leading ? 7 : 1))
     const slow = await follower()
     await cluster.until(() => instance(leader).machine.data.mode === 'frozen')
@@ -44,7 +44,7 @@ describe('the switch to replicating changes', () => {
     expect(await states()).toEqual([{ n: 1 }, { n: 1 }, { n: 1 }])
   })
 
-  it('waits for an absent member that may still run the old release', async () => {
+  it('the switch to replicating changes waits for a crashed member that may still run the old release', async () => {
     const { cluster, follower, instance, leader, switched } = await diverged(() => 1)
     const absent = await follower()
     cluster.crash(absent)
@@ -54,19 +54,22 @@ describe('the switch to replicating changes', () => {
     await switched()
   })
 
-  it.each([1, 2, 3, 4, 5, 6])('survives a crash after which the replay gives yet another state (seed %i)', async (seed) => {
-    let draws = 0
-    const { cluster, instance, leader, restart, call, states } = await diverged(() => ++draws, seed)
-    await cluster.until(() => instance(leader).machine.data.mode === 'frozen')
-    await cluster.advance(2 ** seed - 2)
-    await restart(leader)
-    const n = await call(leader, 'add')
-    for (const member of cluster.members) await restart(member)
-    expect(await states()).toEqual([{ n }, { n }, { n }])
-  })
+  it.each([1, 2, 3, 4, 5, 6])(
+    'members converge if the leader crashes during the switch and replays to another state (seed %i)',
+    async (seed) => {
+      let draws = 0
+      const { cluster, instance, leader, restart, call, states } = await diverged(() => ++draws, seed)
+      await cluster.until(() => instance(leader).machine.data.mode === 'frozen')
+      await cluster.advance(2 ** seed - 2)
+      await restart(leader)
+      const n = await call(leader, 'add')
+      for (const member of cluster.members) await restart(member)
+      expect(await states()).toEqual([{ n }, { n }, { n }])
+    },
+  )
 })
 
-it.each(['leader', 'follower'])('the periodic check repairs a %s whose memory was changed', async (role) => {
+it.each(['leader', 'follower'])('the periodic state check repairs a %s whose in-memory state was modified', async (role) => {
   const { cluster, follower, instance, leader, switched, states, keptAside } = await diverged(() => 1)
   await switched()
   const member = role === 'leader' ? leader : await follower()

@@ -47,7 +47,7 @@ const REMEDIES = {
   corrupt: 'it lasts until the member is replaced: balsactl member replace MEMBER',
 } as const
 
-/** An operator can raise an alarm with member ID 0. */
+/** Formats the alarm's member. An alarm that an operator raised may have member ID 0, which means no member. */
 const memberOf = ({ member }: AlarmDetail): string => (member === 0n ? 'no member' : formatId(member))
 const raisedBy = ({ byHand }: AlarmDetail): string => (byHand ? 'operator' : 'member')
 const meaning = ({ kind, byHand }: AlarmDetail): string =>

@@ -11,7 +11,7 @@ export interface CheckHistoryFlags extends CommonFlags {
   readonly maxSteps?: string
 }
 
-/** A search that reached its step limit does not count as a pass. */
+/** The exit code for each verdict. `undecided` (the search reached its step limit) is not a success. */
 const EXIT_CODES: Readonly<Record<Verdict, ExitCode>> = { linearizable: EXIT.ok, 'not linearizable': EXIT.failed, undecided: EXIT.unknown }
 
 export async function checkHistory(file: string, flags: CheckHistoryFlags, io: Io): Promise<ExitCode> {
@@ -35,7 +35,7 @@ function stepsOf(given: string): number {
   return steps
 }
 
-/** Turns a JSON array of events into one event per line. Line numbers in errors then count events. */
+/** Converts a JSON array of events to one event per line, so a line number in an error is the event's position in the array. */
 function asLines(history: string, file: string): string {
   if (!history.trimStart().startsWith('[')) return history
   try {

@@ -57,7 +57,7 @@ describe('get and del of ranges', () => {
 })
 
 describe('an empty value', () => {
-  it('is printed as an empty string by get, watch, txn and put --prev', async () => {
+  it('get, watch, txn and put --prev print an empty value as an empty string', async () => {
     const first = (await parsed('put', 'empty', ''))['revision']
     expect((await balsactl('get', '--prefix', 'empty')).out).toBe('empty\t\n')
     expect((await balsactl('watch', 'empty', '--rev', String(first), '--limit', '1')).out).toBe(`${first}\tput\tempty\t\n`)
@@ -67,7 +67,7 @@ describe('an empty value', () => {
 })
 
 describe('leases', () => {
-  it('can be granted, listed, kept alive and revoked, which deletes their keys', async () => {
+  it('grants, lists, renews and revokes a lease, and revoking deletes its keys', async () => {
     const lease = (await balsactl('lease', 'grant', '60s')).out.trim()
     expect(lease).toMatch(/^[0-9a-f]{16}$/)
     expect(await balsactl('put', '--lease', lease, 'leased', 'x', '--prev')).toMatchObject({ code: 0, out: 'OK\n' })
@@ -94,7 +94,7 @@ describe('leases', () => {
 })
 
 describe('a revision that cannot be read', () => {
-  it('is rejected with the newest revision and a hint', async () => {
+  it('get of a compacted or future revision fails with the newest revision and a hint', async () => {
     const { revision = 0 } = (await parsed('put', 'old', '1')) as { readonly revision?: number }
     await balsactl('put', 'old', '2')
     await balsactl('compact', String(revision + 1))
@@ -113,7 +113,7 @@ describe('txn', () => {
     expect(ran).toMatchObject({ code: 2, err: expect.stringContaining('not UTF-8') })
   })
 
-  it('reads lines or JSON from a file or standard input, and reports the branch in its exit code', async () => {
+  it('txn reads text or JSON from a file or standard input, and its exit code says which branch ran', async () => {
     const text = 'if\ncreated t = 0\nthen\nput t 1\nget --prefix t\nelse\nget t\ndel t'
     expect(await ctl(['txn'], { stdin: text })).toMatchObject({ code: 0, out: 'SUCCESS\nOK\nt\t1\n' })
     const file = join(directory, 'txn.txt')
@@ -137,7 +137,7 @@ describe('txn', () => {
 })
 
 describe('watch', () => {
-  it('prints one change per line, optionally with the previous value or as JSON', async () => {
+  it('watch prints one change per line, optionally with the previous value or as JSON', async () => {
     const first = (await parsed('put', 'w/a', '1'))['revision'] as number
     await balsactl('put', 'w/a', '2')
     await balsactl('put', 'w/b', '3')
@@ -169,7 +169,7 @@ describe('watch', () => {
     expect(none).toMatchObject({ code: 127, err: 'balsactl watch: /no/such/program: no such program\n' })
   })
 
-  it('passes a value that is too large for the environment on standard input only', async () => {
+  it('watch passes a value that is too large for an environment variable only on standard input', async () => {
     const { revision } = JSON.parse((await ctl(['put', 'large', '-', '-o', 'json'], { stdin: new Uint8Array(200_000) })).out)
     const script = 'assert(!process.env.BALSA_WATCH_VALUE && fs.readFileSync(0).length === 200000)'
     const environment = { PATH: process.env['PATH'] ?? '', BALSA_WATCH_VALUE: 'of an outer watch' }
@@ -181,7 +181,7 @@ describe('watch', () => {
 })
 
 describe('compact', () => {
-  it('makes older revisions unreadable', async () => {
+  it('compact makes older revisions unreadable', async () => {
     const { revision } = await parsed('put', 'c', '1')
     await balsactl('put', 'c', '2')
     expect((await balsactl('compact', String(Number(revision) + 1))).out).toBe(`compacted to revision ${Number(revision) + 1}\n`)

@@ -28,13 +28,13 @@ interface DevCluster {
   readonly signal: AbortSignal
 }
 
-/** `balsactl dev`: three `balsad` processes on a temporary directory, until a signal arrives or a member fails. */
+/** `balsactl dev`: runs three `balsad` processes in a temporary directory until a signal arrives or a member fails. */
 export async function dev(flags: CommonFlags & { readonly port?: string }, io: Io): Promise<number> {
   const { output } = commonOptions(flags, { ...io, environment: {} })
   const members = await assignPorts(flags.port ?? '2379')
   const stopping = new AbortController()
   const stop = (): void => stopping.abort()
-  // Not `once`: under npx one Ctrl-C arrives twice, and the second must not interrupt the cleanup.
+  // Use `on`, not `once`: under npx, one Ctrl-C delivers two signals, and the second must not interrupt the cleanup.
   for (const name of STOP_SIGNALS) process.on(name, stop)
   const cluster = { members, dataDir: await mkdtemp(join(tmpdir(), 'balsa-dev-')), signal: stopping.signal }
   const starting = new Set(members)
@@ -67,14 +67,14 @@ function isFree(port: number): Promise<boolean> {
   })
 }
 
-/** Keeps one member running until the cluster stops. Resolves with false when the member failed by itself. */
+/** Runs one member, and restarts it if it is killed, until the cluster stops. Resolves with false if it exits with an error. */
 async function supervise(cluster: DevCluster, member: DevMember, io: Io, onReady: (member: DevMember) => void): Promise<boolean> {
   const { signal } = cluster
   const balsad = join(dirname(realpathSync(process.argv[1] ?? '.')), 'balsad.js')
-  // Settings that are meant for a real cluster must not reach this one.
+  // Drop the BALSA_* and ETCD_* variables, which are meant for a real cluster.
   const env = Object.fromEntries(Object.entries(io.environment).filter(([name]) => !/^(BALSA|ETCD)_/.test(name)))
   while (!signal.aborted) {
-    // The data is about to be deleted, so there is nothing to shut down gracefully.
+    // Stop the member with SIGKILL: its data is about to be deleted, so a graceful shutdown is pointless.
     const child = spawn(process.execPath, [balsad, ...flagsOf(cluster, member)], { env, signal, killSignal: 'SIGKILL' })
     member.process = child
     let log = ''

@@ -35,7 +35,7 @@ describe('doctor on a stopped directory', () => {
     ['nothing', 0, /^ok .*all files are intact/],
     ['.seg', 1, /^problem .*CORRUPT.*\.seg is damaged.*\n +Next: Start the member: it repairs this from its own files/],
     ['.wal', 1, /^problem .*CORRUPT.*wal-.*\n +Next: Start the member: it repairs this/],
-  ])('with damage to %s gives advice and changes no file', async (ending, code, expected) => {
+  ])('reports the state of a directory and changes no file (corrupted: %s)', async (ending, code, expected) => {
     const directory = mkdtempSync(join(tmpdir(), 'balsa-doctor-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
     cpSync(source.dataDir, directory, { recursive: true })
@@ -61,7 +61,7 @@ describe('doctor on a stopped directory', () => {
 })
 
 describe('doctor on a running cluster', () => {
-  it('finds damage that no client has read, then reports the repair, and a member that is down', async () => {
+  it('finds corruption that no client has read, and later reports the repair and a stopped member', async () => {
     const { cluster, balsactl, dataDir } = await started(3)
     onTestFinished(() => cluster.close())
     const healthy = () =>
@@ -84,7 +84,7 @@ describe('doctor on a running cluster', () => {
     expect(await balsactl('doctor')).toMatchObject({ code: 1, out: expect.stringMatching(/problem .*unreachable/) })
   })
 
-  it('reports alarms, and verifies only for the root role', async () => {
+  it('reports alarms, and verifies data files only for a user with the root role', async () => {
     const { cluster, balsactl } = await started(1)
     onTestFinished(() => cluster.close())
     const post = async (path: string, body: object) =>

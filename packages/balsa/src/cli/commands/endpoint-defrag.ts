@@ -18,11 +18,11 @@ interface Defragmented {
 }
 
 const { methods } = MaintenanceService
-/** Defragmentation reads and writes all data once, which can take hours. */
+/** The deadline of a Defragment call, which reads and writes all data once and can take hours. */
 const DEFRAG_TIMEOUT_MS = 6 * 3_600_000
 const MEGABYTE = 1e6
 
-/** Fails at once if the endpoint is down. A gRPC call would retry until its deadline. */
+/** Throws at once if the endpoint is down, whereas a gRPC call would retry until its deadline. */
 async function requireListener(endpoint: string, options: CommonOptions): Promise<void> {
   const tls = memberTls(options)
   try {
@@ -32,7 +32,7 @@ async function requireListener(endpoint: string, options: CommonOptions): Promis
   }
 }
 
-/** Adds the hint again, because gRPC errors do not carry the member's own. */
+/** Adds the hint about disk space to a failed defragmentation, because gRPC errors do not carry the member's hint. */
 function withHint(error: BalsaError): BalsaError {
   if (!error.message.includes('the data file was not copied')) return error
   const hint = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'

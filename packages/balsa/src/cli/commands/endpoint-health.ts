@@ -13,7 +13,7 @@ interface Health {
   readonly reason: string
 }
 
-/** Makes the member run a linearizable read. Alarms are excluded: `balsactl alarm list` reports them. */
+/** Requesting this page makes the member run a linearizable read. It ignores alarms, which `balsactl alarm list` reports. */
 const HEALTH_PAGE = '/health?exclude=NOSPACE&exclude=CORRUPT'
 
 async function probe(endpoint: string, options: CommonOptions): Promise<Health> {
@@ -26,7 +26,7 @@ async function probe(endpoint: string, options: CommonOptions): Promise<Health> 
     reason,
   })
   try {
-    // Fails at once where nothing listens, and says why a member is not ready.
+    // Request /readyz first: it fails at once if nothing is listening, and says why a member is not ready.
     for (const page of ['/readyz', HEALTH_PAGE]) {
       const { code, body } = await httpGet(endpoint, page, options.timeoutMs, tls)
       if (code !== 200) return health(false, reasonIn(body))

@@ -37,7 +37,7 @@ describe('--etcd', () => {
     expect(await balsactl('del', '--etcd', 'a')).toMatchObject({ code: 0, out: '1\n' })
   })
 
-  it('is rejected by commands that etcd does not support', async () => {
+  it('--etcd is rejected by commands that do not work over the etcd API', async () => {
     expect(await balsactl('member', 'list', '--etcd')).toMatchObject({ code: 2 })
   })
 })

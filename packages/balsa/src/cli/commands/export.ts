@@ -41,7 +41,7 @@ export async function exportKeys(key: string | undefined, flags: CommonFlags & E
 
 async function linesOf(store: KeyValueStore, entries: readonly KeyValue[], encoding: Encoding): Promise<string> {
   const leases = [...new Set(entries.map(({ lease }) => lease))].filter((lease) => lease !== 0n)
-  // A lease that has ended since the exported revision gets the shortest TTL.
+  // If a lease has expired since the exported revision, export its keys with the minimum TTL of 1 ms.
   const ttlOf = async (lease: bigint) => [lease, Math.max(1, Math.ceil((await store.leaseInfo(lease))?.remainingMs ?? 0))] as const
   const ttls = new Map(await Promise.all(leases.map(ttlOf)))
   return entries.map((entry) => jsonLine({ ...entryJson(entry, encoding), ttlMs: ttls.get(entry.lease) })).join('')

@@ -34,8 +34,8 @@ interface Work {
 }
 
 /**
- * The grace period before SIGKILL, as a fraction of the TTL. The holder's signal aborts a tenth of the TTL before the lease can expire, so
- * the command is dead before the next holder starts.
+ * The time between SIGTERM and SIGKILL, as a fraction of the TTL. The lock's abort signal fires a tenth of the TTL before the lease can
+ * expire, so the command is dead before the next holder starts.
  */
 const KILL_SHARE = 1 / 20
 const DEFAULT_TTL = '10s'
@@ -64,8 +64,8 @@ function holdOptions(flags: HoldFlags, signal: AbortSignal): HoldOptions {
 }
 
 /**
- * Fails if the cluster is unreachable, because the wait that follows may have no deadline. Reads a key under the lock's own prefix, since
- * the user may have no permission for others.
+ * Throws if the cluster is unreachable. This is checked first because waiting for the lock may have no deadline. It reads a key under the
+ * lock's prefix, since the user may have no permission for other keys.
  */
 async function requireReachable(store: KeyValueStore, name: string, signal: AbortSignal): Promise<void> {
   await store.get(`${name}/`, { signal })
@@ -91,7 +91,7 @@ async function hold(work: Work, flags: HoldFlags, io: Io): Promise<number> {
   }
 }
 
-/** Returns null if --wait expires, after printing the current holder. */
+/** Acquires the lock or leadership. If --wait expires, prints the current holder and returns null. */
 async function acquired(store: KeyValueStore, options: HoldOptions, { subcommand, name, acquire }: Work, io: Io): Promise<Held | null> {
   try {
     return await acquire(store, options)

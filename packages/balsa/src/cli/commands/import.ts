@@ -11,7 +11,7 @@ import { withStatusLine } from '../status-line.js'
 import { overEtcd, withStore } from '../store.js'
 import { UsageError } from '../text.js'
 
-/** Enough for the largest value with every byte escaped. */
+/** The line limit fits the largest value with every byte escaped. */
 const MAX_LINE_LENGTH = 64 * 1024 * 1024
 const BATCH_BYTES = 512 * 1024
 
@@ -21,7 +21,7 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
   const imported = await withStatusLine(io, 'importing', async (_io, report) => {
     let total = 0
     let oversized: ImportRecord | undefined
-    // A regular file is checked first, so that a bad line leaves the store untouched. A pipe can be read only once.
+    // Validate a regular file before writing, so that a bad line leaves the store untouched. A pipe cannot be read twice.
     if (file !== '-' && !file.startsWith('/dev/') && statSync(file, { throwIfNoEntry: false })?.isFile() === true)
       for await (const batch of batchesOf(file, io)) {
         for (const record of batch)
@@ -39,7 +39,7 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
         return writer.written
       } catch (cause) {
         if (writer.written === 0) throw cause
-        // The exit code of the cause would claim that nothing was changed.
+        // Report OUTCOME_UNKNOWN, because the original error's exit code would imply that nothing was written.
         throw new BalsaError('OUTCOME_UNKNOWN', `stopped after importing ${writer.written} keys: ${messageOf(cause)}`, { cause })
       }
     })
@@ -50,7 +50,7 @@ export async function importKeys(file: string, flags: CommonFlags, io: Io): Prom
 
 const sizeOf = ({ key, value }: ImportRecord): number => key.length + value.length
 
-/** Tests the cluster's request limit with a put in the branch of a transaction that is never taken. */
+/** Throws if the record exceeds the cluster's request limit. Sends it in a transaction branch that never runs, so nothing is written. */
 async function requireAccepted({ key, value }: ImportRecord, options: CommonOptions): Promise<void> {
   try {
     const failure = [{ type: 'put', key, value }] as const
@@ -63,7 +63,7 @@ async function requireAccepted({ key, value }: ImportRecord, options: CommonOpti
   }
 }
 
-/** Each batch fits one transaction, which may not write a key twice. */
+/** Yields the records in batches that each fit one transaction. A repeated key starts a new batch: a transaction cannot write it twice. */
 async function* batchesOf(file: string, io: Io): AsyncGenerator<ImportRecord[]> {
   const batch = new Map<string, ImportRecord>()
   let [number, bytes] = [0, 0]
@@ -109,17 +109,17 @@ class BatchWriter {
     const success = await Promise.all(records.map(putOf))
     const only = success.length === 1 ? success[0] : undefined
     try {
-      // The largest values leave no room for a transaction around them.
+      // Send a single record without a lease as a plain put: the largest values do not fit in a transaction.
       const send = (store: KeyValueStore): Promise<unknown> =>
         only?.lease === 0n ? store.put(only.key, only.value) : store.transaction({ success })
       await (records.some((record) => sizeOf(record) > MAX_REQUEST_BYTES) ? withStore(overEtcd(this.#options), send) : send(this.#store))
       this.written += records.length
     } catch (error) {
       const code = error instanceof BalsaError ? error.code : null
-      // A lease may expire before its last key is imported, and a server may have lower limits than the default.
+      // Retry in halves if a lease expired during the import, or if the server's limits are lower than the default.
       const mayFitInHalves = only === undefined && (code === 'TOO_MANY_OPERATIONS' || code === 'TOO_LARGE')
       if (code !== 'LEASE_NOT_FOUND' && !mayFitInHalves) throw error
-      // Halving finds the expired lease. The other leases of the batch are live, and their keys must stay together.
+      // Replace a lease only once halving has isolated its record. The batch's other leases are live, and their keys must keep them.
       if (only !== undefined) this.#leases.forget(records[0] as ImportRecord)
       const half = Math.ceil(records.length / 2)
       for (const part of [records.slice(0, half), records.slice(half)]) if (part.length > 0) await this.write(part)

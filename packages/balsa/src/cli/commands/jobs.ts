@@ -30,7 +30,7 @@ function withQueue<T>(name: string, flags: JobFlags, options: CommonOptions, wor
   return withTransact(options, (transact) => work(new QueueManager(transact, new Layout(name, namespaceOf(flags)), Date.now)))
 }
 
-/** A queue exists only while it has keys, so a mistyped name looks like a queue without jobs or workers. */
+/** Whether the queue has no jobs, workers or schedule. A queue exists only while it has keys, so this suggests a mistyped name. */
 async function isUnknown(queue: QueueManager): Promise<boolean> {
   const { waiting, running, dead, workers, schedule } = await queue.summary()
   return waiting + running + dead + workers === 0 && schedule === null
@@ -89,7 +89,7 @@ export function retry(name: string, ids: readonly string[], flags: JobFlags, io:
 export const cancel = (name: string, ids: readonly string[], flags: JobFlags, io: Io): Promise<ExitCode> =>
   change('cancel', name, ids, flags, io)
 
-/** `ids` is null for all dead letters. */
+/** Retries or cancels the jobs in `ids`, or all dead letters if `ids` is null. */
 async function change(action: 'retry' | 'cancel', name: string, ids: readonly string[] | null, flags: JobFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   const [done, missing]: [string[], string[]] = [[], []]

@@ -73,7 +73,7 @@ function isTransient(error: unknown): boolean {
   return code === EXIT.unreachable || code === EXIT.unknown
 }
 
-/** Resolves with false if interrupted. Avoids a plain setTimeout, which fires at once for delays over 24 days. */
+/** Sleeps for `ms`, and resolves with false if interrupted. A plain setTimeout would fire at once for delays over 24 days. */
 function pause(ms: number, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
     const onAbort = (): void => {

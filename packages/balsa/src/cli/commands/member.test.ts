@@ -49,7 +49,7 @@ async function addresses(): Promise<{ readonly peer: string; readonly client: st
   return { peer: `127.0.0.1:${peer}`, client: `127.0.0.1:${client}` }
 }
 
-/** Until the test ends, connections to this host hang without leaving the machine. */
+/** Makes connections to `host` hang, without sending any packet, until the test ends. */
 function blackhole(host: string): void {
   const connect = Reflect.get(Socket.prototype, 'connect')
   const spy = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, ...args: unknown[]) {
@@ -59,7 +59,7 @@ function blackhole(host: string): void {
 }
 
 describe('member commands', () => {
-  it('add prints a command that starts a future voter, and remove stops that member', async () => {
+  it('add prints the command that starts the new member, which becomes a voter, and remove stops it', async () => {
     const { peer, client } = await addresses()
     const added = await balsactl('member', 'add', 'n4', `http://${peer}`, '--client', client, '--no-wait')
     expect(added).toMatchObject({
@@ -102,7 +102,7 @@ describe('member commands', () => {
     expect(usualClientAddress('10.0.0.4:2382', others)).toBe('10.0.0.4:2381')
   })
 
-  it('replace swaps in a new member after the cluster rejects one with a wiped disk', async () => {
+  it('replace swaps in a new member for one that the cluster rejects because its disk was wiped', async () => {
     const [, , third] = cluster.members
     const config = cluster.configs[2]
     if (third === undefined || config === undefined) throw new Error('no third member')
@@ -128,7 +128,7 @@ describe('member commands', () => {
     expect((await listed()).members).toHaveLength(3)
   })
 
-  it('repeating add --learner prints the command again, but fails without --learner', async () => {
+  it('repeating add for a learner prints the start command again with --learner, and fails without it', async () => {
     const { peer } = await addresses()
     const first = await balsactl('member', 'add', 'copy', peer, '--learner', '--no-wait')
     expect(await balsactl('member', 'add', 'copy', peer, '--learner', '--no-wait')).toMatchObject({ code: 0, out: first.out })
@@ -147,7 +147,7 @@ describe('member commands', () => {
     expect(asLearner).toMatchObject({ code: 1, err: expect.stringContaining('MEMBER_EXISTS') })
   })
 
-  it('repeating replace resumes it, and a different address is refused until the first replacement is cancelled', async () => {
+  it('repeating replace resumes the replacement, and a different address is refused while it is pending', async () => {
     const first = await balsactl('member', 'replace', 'n3', '--no-wait', '--force')
     const again = await balsactl('member', 'replace', 'n3', '--no-wait')
     expect(again).toMatchObject({
@@ -185,7 +185,7 @@ describe('member commands', () => {
     expect(await balsactl('member', 'promote', name)).toMatchObject({ code: 0, out: `${name} is a voter now\n` })
   })
 
-  it('rejects an invalid change before announcing it', async () => {
+  it('rejects an invalid membership change before printing its plan', async () => {
     const { leaderId, members } = await listed()
     const { name, id } = members.find((member) => member['id'] !== leaderId) ?? {}
     const refusal = (command: string, reason: string): object => ({
@@ -211,7 +211,7 @@ describe('member commands', () => {
     const { peer } = await addresses()
     expect(await balsactl('member', 'add', 'late', peer, '--learner', '--no-wait')).toMatchObject({ code: 0 })
     const promote = () => run(['--endpoints', endpoints, '--timeout', '1s', 'member', 'promote', 'late', '--no-wait'])
-    // If the timeout expires with a request in flight, the outcome is unknown, so poll for the other case.
+    // Retry until the timeout expires between requests. If it expires during a request, the error is an unknown outcome instead.
     await expect
       .poll(promote, { timeout: 20_000 })
       .toMatchObject({ code: 4, err: expect.stringMatching(/DEADLINE: late (?:is not responding|is catching up)/) })
@@ -231,7 +231,7 @@ describe('member commands', () => {
     expect(await balsactl('member', 'update', String(own?.['id']), '--peer', String(own?.['address']))).toMatchObject({ code: 0 })
   })
 
-  it('subtracts unreachable voters from the failures that the summary line says are tolerated', () => {
+  it('the summary line subtracts unreachable voters from the number of tolerated failures', () => {
     const words = [quorumText(3), quorumText(3, 1), quorumText(5, 1), quorumText(5, 3)].map((text) => text.replace(/.*quorum \d, /, ''))
     expect(words).toEqual([
       '1 may fail',

@@ -124,7 +124,7 @@ function waitOf({ wait }: ChangeFlags): number {
   return readDuration(typeof wait === 'string' ? wait : DEFAULT_WAIT, '--wait')
 }
 
-/** Adds a hint with the command to run next to errors that have one. */
+/** Adds a hint that names the command to run next, for the errors that have such a remedy. */
 function withAdvice(error: unknown, path: string, endpoints: readonly string[]): unknown {
   if (!(error instanceof BalsaError)) return error
   const list = `balsactl --endpoints ${endpoints.join(',')} member list`
@@ -173,7 +173,7 @@ function rowOf(member: MemberDetail, view: MembersView): readonly string[] {
   return [name, formatId(id), roleText(member, view), healthText(member), String(lag), address, clientAddress]
 }
 
-/** Marks the leader with a star, as `status` does. Unlike colour, it survives a pipe and suits colour-blind users. */
+/** Formats the role. The leader gets a star, as in `status`: unlike colour, a star survives a pipe and suits colour-blind users. */
 function roleText({ id, role, stage, replaces, rounds }: MemberDetail, view: MembersView): string {
   if (id === view.leaderId) return 'leader *'
   if (stage === 'settled') return role
@@ -217,7 +217,7 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
     const { id, index } = waiting === undefined ? await beginAdding(change, member, flags) : resumeAdding(change, waiting)
     const command = joinCommand(change, member, view)
     const introduction = `${describe({ name, id })} was added. Start it on its machine, with an empty data directory:`
-    // A voter has already been started, and must not be started again on an empty directory.
+    // Print no start command for a member that already votes: it has been started, and must not restart on an empty directory.
     if (waiting === undefined || waiting.stage === 'joining' || waiting.role === 'learner')
       await printCommand(change, command, introduction)
     const done = flags.learner === true ? (seen: MembersView) => learnerProgress(seen, id) : (seen: MembersView) => progressOf(seen, id)
@@ -310,7 +310,7 @@ async function requireStopped({ client, io, options, forced }: Change, { id, nam
   })
 }
 
-/** Resumes an earlier `member replace`. Throws MEMBERSHIP_PENDING if that one has another name or address. */
+/** Resumes an earlier `member replace`. Throws MEMBERSHIP_PENDING if the pending replacement has a different name or address. */
 function resumeReplacing(change: Change, old: MemberDetail, member: Member, pending: MemberDetail): AddedMember {
   const undo = `balsactl member remove ${formatId(pending.id)}`
   const description = `${describe(pending)} at ${pending.address} is already replacing ${describe(old)}`
@@ -320,7 +320,7 @@ function resumeReplacing(change: Change, old: MemberDetail, member: Member, pend
   return { id: pending.id, index: change.view.commitIndex }
 }
 
-/** Rejects a change that the cluster would refuse, before it is announced. */
+/** Throws INVALID unless `condition` holds. This rejects a change that the cluster would refuse before its plan is printed. */
 function requireValid(condition: boolean, reason: string): void {
   if (!condition) throw new BalsaError('INVALID', reason, { hint: 'balsactl member list shows who votes.' })
 }
@@ -365,7 +365,7 @@ async function promoteWhenReady(change: Change, member: MemberDetail): Promise<M
     } catch (error) {
       const behind = error instanceof BalsaError && (error.code === 'UNAVAILABLE' || error.code === 'DEADLINE')
       if (!behind) throw error
-      // The last error may come from another endpoint and say nothing about the learner.
+      // Ask for the learner's progress, because the last error may come from another endpoint and say nothing about the learner.
       const view = await change.client.admin.members().catch(() => null)
       const missing = (view === null ? null : learnerProgress(view, member.id)) ?? error.message
       if (performance.now() >= untilMs) throw new BalsaError(error.code, missing, { cause: error })
@@ -430,7 +430,7 @@ function checkName(name: string): void {
   if (fault !== null) throw new UsageError(`the name must be ${fault}`)
 }
 
-/** The `balsad` command that starts `member` and joins `others`. */
+/** Returns the `balsad` command that starts `member` and makes it join the cluster of `others`. */
 const joinCommand = ({ options }: Change, member: Member, others: MembersView): string =>
   startCommand(member, { secure: options.secure, others: joinFlag(others, options.endpoints, member.address) })
 

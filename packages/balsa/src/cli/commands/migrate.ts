@@ -31,7 +31,7 @@ export interface MigrateFlags extends CommonFlags {
   readonly allowLowerRevisions?: boolean
 }
 
-/** etcd's default limit of operations per transaction, minus one for the migration's progress record. */
+/** The largest --batch: etcd's default limit of operations per transaction, minus one for the migration's progress record. */
 const MAX_BATCH = 127
 /** The default timeout per call. It is long because one call may carry many keys. */
 const CALL_MS = 15_000
@@ -43,7 +43,7 @@ const NO_AUTHENTICATION =
   'Warning: the source has authentication, but the target has none: any client that reaches it can read and write all keys. ' +
   'Users and roles are not copied.\n'
 
-/** Returns null if the cluster cannot tell, as with etcd 3.4. */
+/** Whether the cluster has authentication enabled. Returns null if the cluster cannot report this, as with etcd 3.4. */
 async function hasAuthentication(client: EtcdClient): Promise<boolean | null> {
   try {
     return (await client.call(AuthService.methods.AuthStatus, {})).enabled

@@ -9,11 +9,11 @@ import { type CommonFlags, commonOptions } from '../options.js'
 import { UsageError } from '../text.js'
 
 const HOST = '127.0.0.1'
-/** A fixed port lets a shared link work on another machine. */
+/** The default port is fixed, so that a shared playground link also works on another machine. */
 const DEFAULT_PORT = 7238
 const MAX_PORT = 65_535
 
-/** `balsactl playground`: serves or saves the page that the build puts beside the bundled program. */
+/** `balsactl playground`: serves or saves playground.html, which the build puts in the same directory as the bundled program. */
 export async function playground(flags: CommonFlags & { readonly port?: string; readonly save?: string }, io: Io): Promise<number> {
   const isJson = commonOptions(flags, { ...io, environment: {} }).output === 'json'
   const { port, save: file } = flags

@@ -16,7 +16,7 @@ const NEXT = `Do this for every member, then start all of them as before. They e
 The cluster continues from the newest copy. Writes after that copy are lost.
 `
 
-/** The caller has locked the directories. It deletes no data, so it asks for no confirmation. */
+/** Accepts the rollback in directories that the caller has locked. This deletes no data, so it asks for no confirmation. */
 export async function recoverRollback(directories: readonly string[], flags: RecoverFlags, io: Io): Promise<ExitCode> {
   if (flags.force === true || flags.bumpRevision !== undefined || flags.markCompacted === true)
     throw new UsageError('--accept-rollback keeps the cluster, and cannot be combined with --force, --bump-revision or --mark-compacted')

@@ -12,7 +12,7 @@ let directory: string
 let clusterText: string
 const opened: Member[] = []
 
-/** Leaves three stopped members. The tests work on copies of their directories. */
+/** Creates a three-member cluster and stops it. The tests work on copies of its data directories. */
 beforeAll(async () => {
   cluster = await LocalCluster.start(3)
   directory = await temporaryDirectory()

@@ -42,7 +42,7 @@ const fileSystem = new NodeFileSystem()
 export async function salvage(path: string, flags: SalvageFlags, io: Io): Promise<ExitCode> {
   const { output } = commonOptions(flags, io)
   const { dataDir = '' } = flags
-  // Never overwrite the file: it could be the last good backup.
+  // Never overwrite an existing file: it could be the last good backup.
   if (existsSync(path)) throw new UsageError(`${path} exists; choose another path`)
   const lock = await openDataDirectory(dataDir, { inspectOnly: true })
   try {
@@ -78,7 +78,7 @@ async function save(found: Salvage, directory: string, path: string): Promise<Sa
   }
 }
 
-/** Applies the writes that had not reached the data files. Returns warnings. */
+/** Replays the log entries that had not been flushed to the data files. Returns warnings for the user. */
 async function replay(found: Salvage, directory: string, machine: KvStateMachine, backend: Backend): Promise<string[]> {
   const warnings: string[] = []
   const before = machine.revision

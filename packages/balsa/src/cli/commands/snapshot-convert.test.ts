@@ -72,7 +72,7 @@ it('keeps every readable revision of a random history', async () => {
   await fc.assert(property, { seed: 1, numRuns: 12, examples: [[[]]], endOnFailure: true })
 }, 120_000)
 
-it('starts over after a conversion was killed', async () => {
+it('discards the temporary files of a killed conversion and converts again', async () => {
   writeFileSync(at('in'), gunzipSync(GZIPPED))
   writeFileSync(at('out.part'), 'half')
   for (const scratch of ['out.part-0.tmp', 'out.part-1.tmp', 'out.part-import.tmp']) {
@@ -83,14 +83,14 @@ it('starts over after a conversion was killed', async () => {
   expect(readdirSync(directory).sort()).toEqual(['in', 'out'])
 })
 
-it('keeps a backup that has the name of the temporary file', async () => {
+it('refuses a source file that has the name of the temporary output file, and does not delete it', async () => {
   writeFileSync(at('out.part'), gunzipSync(GZIPPED))
   const ran = await run(['snapshot', 'convert', at('out.part'), at('out')])
   expect(readdirSync(directory)).toEqual(['out.part'])
   expect(ran).toMatchObject({ code: 2, err: expect.stringContaining('temporary file') })
 })
 
-it('says that only a store can move to etcd', async () => {
+it('rejects a backup of replicate(), because only a store can move to etcd', async () => {
   const value = await replicate({ dataDir: at('value'), initial: { n: 0 }, commands: { add: (state) => ++state.n } })
   await value.backup(at('in'))
   await value.close()
@@ -125,7 +125,7 @@ it('writes the same records as etcd', async () => {
   expect(ours).toEqual(theirs)
 })
 
-it('names the users whose passwords etcd cannot check, and sets those that it is given', async () => {
+it('lists the users whose password hashes etcd cannot verify, and sets the passwords given with --passwords', async () => {
   const passwordHash = new Uint8Array(50).fill(1)
   await backUp(['ann', 'bob'].map((user) => () => ({ type: 'auth', change: { type: 'addUser', user, passwordHash }, user: '' })))
   expect((await convert('\nsecret')).err).toContain('line 2: expected NAME:PASSWORD')
@@ -141,7 +141,7 @@ it('names the users whose passwords etcd cannot check, and sets those that it is
   await passwords.close()
 }, 60_000)
 
-it('recognizes a compressed file, and skips a wrong checksum only on request', async () => {
+it('reports a gzipped snapshot as compressed, and ignores a wrong checksum only on request', async () => {
   writeFileSync(at('in'), GZIPPED)
   await expect(readSaved(at('in'))).rejects.toThrow('is compressed with gzip')
   writeFileSync(at('in'), Buffer.concat([gunzipSync(GZIPPED).subarray(0, -32), Buffer.alloc(32)]))

@@ -1,4 +1,4 @@
-/** `balsactl snapshot convert`: a backup in etcd's format, for `etcdutl snapshot restore`. */
+/** `balsactl snapshot convert`: converts a backup to etcd's format, for `etcdutl snapshot restore`. */
 import { lstat, open, realpath, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
@@ -72,7 +72,7 @@ export async function convert(source: string, target: string, flags: ConvertFlag
   return EXIT.ok
 }
 
-/** Resolves to the users and roles that were written. */
+/** Writes the snapshot in etcd's format. Resolves to the users and roles that it contains. */
 function write(
   { saved, hashes, signal, onProgress }: Conversion,
   scratch: string,
@@ -101,7 +101,7 @@ function write(
   })
 }
 
-/** Hashes the `NAME:PASSWORD` lines of a file. Errors never quote a line. */
+/** Reads a file of `NAME:PASSWORD` lines and hashes the passwords. Error messages never quote a line. */
 async function readPasswords(file: string, io: Io): Promise<ReadonlyMap<string, Uint8Array>> {
   const hashes = new Map<string, Uint8Array>()
   const passwords = new Passwords()

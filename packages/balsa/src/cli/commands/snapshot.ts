@@ -49,7 +49,7 @@ export async function save(path: string, flags: CommonFlags, io: Io): Promise<Ex
   }
 }
 
-/** Tries the endpoints in turn, so that a backup succeeds even if one of them is down or a witness. */
+/** Fetches the snapshot from the first endpoint that can serve it. Some may be down or be witnesses. */
 async function fetchFromAny(path: string, options: CommonOptions, io: Io, signal: AbortSignal): Promise<void> {
   const candidates = await Promise.all(
     options.endpoints.map(async (endpoint) => ({ endpoint, behind: await whyBehind(endpoint, options) })),
@@ -89,7 +89,7 @@ const fetchFrom = (path: string, options: CommonOptions, signal: AbortSignal): P
     }
   })
 
-/** Refuses anything but a regular file, because the final rename replaces the path. As root it could even replace /dev/stdout. */
+/** Throws if `path` exists and is not a regular file. The final rename replaces the path, and as root could even replace /dev/stdout. */
 async function requireReplaceable(path: string): Promise<void> {
   const present = await lstat(path).catch(() => null)
   if (present !== null && !present.isFile()) throw new UsageError(`${path} exists and is not a regular file; choose another path`)
@@ -104,8 +104,8 @@ export async function status(path: string, flags: RestoreFlags, io: Io): Promise
 }
 
 /**
- * The files that an interrupted restore leaves, and that the next one may overwrite. `identity` is not among them: it marks a finished
- * restore.
+ * Matches the files that an interrupted restore leaves behind, which the next restore may overwrite. `identity` does not match, because it
+ * marks a finished restore.
  */
 const LEFT_BY_A_RESTORE = /^(?:store-1|etcd-import\.tmp|identity\.tmp|lock|lock-.*\.sock)$/
 
@@ -123,7 +123,7 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
   const present = await readdir(config.dataDir).catch(() => [])
   if (!present.every((name) => LEFT_BY_A_RESTORE.test(name) || isVolumeEntry(name)))
     throw new BalsaError('DATA_DIRECTORY', `${config.dataDir} is not empty`, { hint: 'Restore into a new or empty directory.' })
-  // The member moves its log there when it first starts.
+  // --wal-dir must be empty, because the member moves its log into it on first startup.
   if (flags.walDir && !(await readdir(flags.walDir).catch(() => [])).every(isVolumeEntry))
     throw new BalsaError('DATA_DIRECTORY', `${flags.walDir} is not empty`, { hint: 'Give --wal-dir a new or empty directory.' })
   const directory = await openDataDirectory(config.dataDir)
@@ -153,7 +153,7 @@ export async function restore(path: string, flags: RestoreFlags, io: Io): Promis
 
 const HTTPS = /\bhttps:\/\//gi
 
-/** Interprets the flags as `balsad` does. The default token gives the new cluster a different ID from the old one. */
+/** Parses the flags as `balsad` does. The default cluster token gives the new cluster a different ID than the original cluster. */
 function configOf(flags: RestoreFlags, { sha256 }: SavedSnapshot): ServerConfig {
   const { name, dataDir = `${name ?? 'default'}.balsa`, initialClusterToken = `restored-${sha256.slice(0, 16)}` } = flags
   // Certificates matter only when the member runs, so https:// URLs are parsed as http://.

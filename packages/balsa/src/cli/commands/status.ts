@@ -6,7 +6,7 @@ import { type CommonFlags, commonOptions } from '../options.js'
 import { type Column, json, table, tabbed } from '../output.js'
 import { memberTls } from '../tls.js'
 
-/** The table omits the `detail` columns, so that a healthy cluster fits in 80 characters. */
+/** The table format omits the columns marked `detail`, so that the status of a healthy cluster fits in 80 characters. */
 const COLUMNS: readonly (Column & { readonly detail?: true })[] = [
   { title: 'ENDPOINT' },
   { title: 'NAME' },
@@ -81,7 +81,7 @@ function painter(reports: readonly EndpointReport[], io: Io): (text: string, row
   }
 }
 
-/** The cluster version, and the members that keep it from rising. A 0.1.0 member reports no version and counts as 1. */
+/** Describes the cluster version, and names the members that block its upgrade. A 0.1.0 member reports no version and counts as 1. */
 function versionSummary(reports: readonly EndpointReport[]): { readonly text: string; readonly isUpgrading: boolean } | null {
   const members = reports.flatMap(({ status }) => status ?? [])
   if (new Set(members.map(({ clusterId }) => clusterId)).size !== 1) return null

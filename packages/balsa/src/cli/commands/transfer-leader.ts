@@ -5,7 +5,6 @@ import { type CommonFlags, commonOptions } from '../options.js'
 import { json } from '../output.js'
 import { withClient } from '../store.js'
 
-/** Makes another member the leader. */
 export function transferLeader(which: string | null, flags: CommonFlags, io: Io): Promise<ExitCode> {
   const options = commonOptions(flags, io)
   return withClient(options, async (client) => {

@@ -43,7 +43,7 @@ export const disable = (flags: CommonFlags, io: Io): Promise<ExitCode> =>
   change(flags, io, 'disabled', (client) => client.call(methods.AuthDisable, {}))
 
 export async function addUser(name: string, flags: NewUserFlags, io: Io): Promise<ExitCode> {
-  // etcdctl accepts NAME:PASSWORD here. A name with a colon could not log in, because --user splits at the first colon.
+  // Reject NAME:PASSWORD, which etcdctl accepts here. A name with a colon could not log in: --user splits at the first colon.
   if (name.includes(':')) throw new UsageError('a user name cannot contain a colon; enter the password at the prompt or on standard input')
   const noPassword = flags.password === false
   const password = noPassword ? '' : await newPassword(io, name)

@@ -20,7 +20,7 @@ export interface WatchFlags extends CommonFlags, EncodingFlags, SelectionFlags {
   readonly limit?: string
 }
 
-/** Linux refuses to start a program with an environment variable of 128 KiB or more. */
+/** The largest value to pass in the environment. Linux refuses to start a program with a variable of 128 KiB or more. */
 const MAX_VARIABLE_BYTES = 64 * 1024
 
 type Change = Exclude<WatchEvent, { readonly type: 'progress' }>

@@ -123,7 +123,7 @@ async function deleteInBatches(store: KeyValueStore, selection: Selection, progr
   for (let count = 0; ; ) {
     const { isLast, result } = await deleteBatch(store, selection).catch((cause: unknown) => {
       if (count === 0) throw cause
-      // The exit code of the cause would claim that nothing was changed.
+      // Report OUTCOME_UNKNOWN, because the original error's exit code would imply that nothing was deleted.
       throw new BalsaError('OUTCOME_UNKNOWN', `${count} keys are deleted; run it again for the rest: ${messageOf(cause)}`, { cause })
     })
     count += result.count

@@ -13,7 +13,7 @@ const NOT_AVAILABLE: Partial<Record<BalsaError['code'], string>> = {
   UNAUTHENTICATED: AS_ROOT,
   PERMISSION_DENIED: AS_ROOT,
 }
-/** A verifying member reports progress twice a second. */
+/** The minimum time to wait for a progress message. A member that is verifying its data file sends two per second. */
 const MIN_SILENCE_MS = 10_000
 
 /** Checks every member that the endpoints know of. Data files are verified one at a time, to limit the load. */

@@ -42,7 +42,7 @@ interface Place {
   readonly directory: string
 }
 
-/** The caller holds the lock. */
+/** Verifies the files of a data directory. The caller must hold the directory's lock. */
 export async function checkFiles(subject: string, place: Place, report: Report): Promise<Finding> {
   const { fileSystem, directory } = place
   if (!(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`)) && (await fileSystem.exists(`${directory}/tables/MANIFEST`)))

@@ -1,7 +1,7 @@
 export interface Finding {
-  /** A check that could not run is a warning, never ok. */
+  /** A check that could not run is never reported as `ok`. */
   readonly level: 'ok' | 'warning' | 'problem'
-  /** A member, a directory or "cluster". */
+  /** What the finding is about: a member name, a directory path or "cluster". */
   readonly subject: string
   readonly text: string
   readonly next?: string
