@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events'
 import { expect, it } from 'vitest'
 import { offAbort, onAbort } from './abort-listeners.js'
 
-it('notifies every remaining callback through one listener, and removes it with the last callback', () => {
+it('one abort listener calls every registered callback, and is removed with the last callback', () => {
   const controller = new AbortController()
   const { signal } = controller
   const called: number[] = []

@@ -10,7 +10,6 @@ export class Fifo<Item extends object> {
     return this.#items.length - this.#head
   }
 
-  /** The oldest item. */
   get first(): Item | undefined {
     return this.#items[this.#head]
   }

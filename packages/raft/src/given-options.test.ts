@@ -9,7 +9,7 @@ const KINDS: OptionKinds<{ name: string; deadlineMs?: number; signal?: AbortSign
 }
 
 describe('checkOptions', () => {
-  it.each([{}, { name: 'a', deadlineMs: undefined, value: null }, { signal: AbortSignal.abort() }])('takes %o', (given) =>
+  it.each([{}, { name: 'a', deadlineMs: undefined, value: null }, { signal: AbortSignal.abort() }])('accepts %o', (given) =>
     expect(() => checkOptions('open', given, KINDS)).not.toThrow(),
   )
 

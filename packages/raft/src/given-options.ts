@@ -18,7 +18,6 @@ export function checkOptions(call: string, given: unknown, kinds: Kinds, code: E
   if (refusal !== null) throw refusal
 }
 
-/** Returns the error that {@link checkOptions} would throw, or null. */
 export function optionsRefusal(call: string, given: unknown, kinds: Kinds, code: ErrorCode = 'INVALID'): BalsaError | null {
   const refuse = (reason: string): BalsaError =>
     new BalsaError(code, `${call}: ${reason}`, { hint: `Its options are ${Object.keys(kinds).join(', ')}.` })
@@ -48,5 +47,5 @@ export function checkAgainst(defaults: object, what: string, given: object | und
 const isSignal = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && 'aborted' in value && 'addEventListener' in value
 
-/** Names only the type, because the value may be a password. */
+/** Describes a value for an error message. It gives only the type, because the value may be a password. */
 const typeName = (value: unknown): string => (value === null || Number.isNaN(value) ? String(value) : typeof value)

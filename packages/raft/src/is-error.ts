@@ -1,4 +1,4 @@
-/** Also true for an error from another realm, such as Node.js's own errors under Jest. */
+/** Whether the value is an Error, including one from another realm, such as Node.js's own errors under Jest. */
 const isError = (value: unknown): value is Error => value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 
 /** For `Symbol.hasInstance`: recognizes an error from another copy of Balsa by its name and one of its fields. */

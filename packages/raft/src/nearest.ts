@@ -1,4 +1,4 @@
-/** Edits (insert, delete, replace, swap of neighbours) that turn one word into the other. */
+/** Counts the edits (insert, delete, replace, swap neighbours) that turn one word into the other. */
 function distance(a: string, b: string): number {
   let beforeLast: number[] = []
   let last = Array.from({ length: b.length + 1 }, (_, column) => column)
@@ -17,7 +17,7 @@ function distance(a: string, b: string): number {
   return last[b.length] ?? 0
 }
 
-/** Longer input is not a typo, and comparing it would only cost time. */
+/** The longest word to look up. Longer input is not a typo, and comparing it would only cost time. */
 const LONGEST_WORD = 64
 
 /** The known word that was probably meant, or null when none is close. */

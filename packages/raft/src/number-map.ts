@@ -37,7 +37,6 @@ export class NumberMap<Value> {
     if (this.#size * 2 > this.#keys.length) this.#resize(this.#keys.length * 2)
   }
 
-  /** Returns false if the key was absent. */
   delete(key: number): boolean {
     const slot = this.#slotOf(key)
     if (this.#keys[slot] !== key) return false

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { fromPublicId, toPublicId } from './public-id.js'
 import { formatId } from './types.js'
 
-it('widens new ids, keeps released ones, and loses none', () => {
+it('shows ids from 2^48 on with 16 digits and smaller ids unchanged, and round-trips 64-bit ids', () => {
   expect([1, 2 ** 48 - 1, 2 ** 48, 2 ** 52 - 1].map(formatId)).toEqual([
     '000000000001',
     'ffffffffffff',

@@ -1,5 +1,5 @@
 /**
- * Ids are numbers of up to 52 bits, but etcdctl pads an id to 16 hexadecimal digits with spaces, which breaks scripts that cut it out of
+ * Ids have up to 52 bits, but etcdctl pads an id to 16 hexadecimal digits with spaces, which breaks scripts that parse the output of
  * `member add`. So a member that is added through etcd's API gets an id of 13 digits, and users see it with three zeros appended.
  */
 
@@ -12,7 +12,7 @@ const isWide = (id: bigint): boolean => id >= FIRST_WIDE_ID && id < 16 * FIRST_W
 export function toPublicId(given: number | bigint): bigint {
   const id = BigInt(given)
   if (isWide(id)) return id << 12n
-  // The two ranges swap places, so that any 64-bit value survives the round trip: an alarm may name a member that does not exist.
+  // Map widened ids back, so that any 64-bit value survives the round trip: an alarm may name a member that does not exist.
   return id % 4096n === 0n && isWide(id >> 12n) ? id >> 12n : id
 }
 

@@ -1,6 +1,6 @@
 /**
  * The rules that depend on the cluster version, each with the first version that has it. The numbers of released rules never change.
- * A rule of the peer link is checked against the version that a peer announces, any other against the replicated cluster version.
+ * Rules marked "Peer link" are checked against the version that a peer announces, and the others against the replicated cluster version.
  */
 export const RULE_VERSIONS = {
   // Versions 1 to 4 are releases 0.1.0 to 0.4.0.
@@ -23,7 +23,7 @@ export const RULE_VERSIONS = {
   writeBudgets: 2,
   /** A limit on the transaction responses that sessions keep. */
   boundedSessionResponses: 2,
-  /** A lease and all its keys end in one step, and the lease exists until then. */
+  /** A lease and all its keys are deleted in one step, and the lease exists until then. */
   atomicLeaseExpiry: 2,
   /** The leader records cluster time periodically while leases exist. */
   leaseCheckpoints: 2,
@@ -42,7 +42,7 @@ export const RULE_VERSIONS = {
   engineFiles: 3,
   /** Snapshot files end in `.snapshot`, because Jest deletes unknown files that end in `.snap`. */
   snapshotExtension: 3,
-  /** Peer link: members that `Replica.open` runs take part in rollback detection. */
+  /** Peer link: members started by `Replica.open` take part in rollback detection. */
   replicaRollbackDetection: 3,
   /** `replicate` runs a command on one member, and the log holds its changes and result. */
   replicatedChanges: 3,
@@ -53,15 +53,15 @@ export const RULE_VERSIONS = {
   /** The `acquire` command. */
   lockCommand: 3,
 
-  /** Log segments have an extension that clean-up jobs do not match. Peer link: a member tells its peers that it uses it. */
+  /** Log segments get a file extension that clean-up jobs do not match. Peer link: a member announces that it uses the extension. */
   logExtension: 4,
-  /** `replicate` runs a call only on a member whose program fits both the state and the caller. */
+  /** `replicate` runs a call only on a member whose program is compatible with both the state and the caller. */
   guardedCommands: 4,
-  /** The auth change `raiseRevision`, by which a password change ends JWTs that have no fingerprint. */
+  /** The auth change `raiseRevision`, with which a password change invalidates JWTs that have no fingerprint. */
   raisedAuthRevision: 4,
-  /** A session's write can ask to be refused until the one before it has been applied. */
+  /** A session's write can ask to be refused until the session's previous write has been applied. */
   orderedWrites: 4,
-  /** The ranges of a transaction that writes skip expired keys. */
+  /** Range reads in a writing transaction skip expired keys. */
   hiddenExpiredKeys: 4,
   /** Native protocol: every member reports a watch's position on request. */
   watchProgressRequests: 4,

@@ -8,7 +8,7 @@ export interface FileSystemFixture {
   readonly fileSystem: FileSystem
   /** An empty directory that exists. */
   readonly directory: string
-  /** Discards everything that was not synced, as a power loss does. Without it, the cases that need it are left out. */
+  /** Discards everything that was not synced, as a power loss does. If it is missing, the suite skips the power-loss cases. */
   readonly losePower?: () => void
   /** Releases everything, also after a failed case. */
   dispose(): Promise<void>
@@ -24,7 +24,6 @@ type Check = (fixture: FileSystemFixture) => Promise<void>
 
 const bytesOf = (...values: readonly number[]): Uint8Array => Uint8Array.from(values)
 
-/** Returns `length` bytes whose values depend on their offset. */
 function pattern(length: number, seed = 1): Uint8Array {
   const bytes = new Uint8Array(length)
   for (let at = 0; at < length; at++) bytes[at] = (at * 7 + seed * 31 + (at >>> 8)) & 0xff

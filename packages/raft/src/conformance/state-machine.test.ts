@@ -26,8 +26,8 @@ async function failed(create: () => Words, as = (command: Uint8Array): Uint8Arra
   return names
 }
 
-describe('the suite catches', () => {
-  it('a machine that keeps its state when it restores an empty snapshot', async () => {
+describe('the state machine conformance suite', () => {
+  it('catches a machine that keeps its state when it restores an empty snapshot', async () => {
     class Sticky extends WordList {
       override async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
         const before = this.words
@@ -38,7 +38,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Sticky())).toContain('an empty snapshot resets')
   })
 
-  it('a machine that adds a snapshot to its state instead of replacing it', async () => {
+  it('catches a machine that adds a snapshot to its state instead of replacing the state', async () => {
     class Adding extends WordList {
       override async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
         const before = this.words
@@ -49,7 +49,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Adding())).toContain('restore replaces the whole state')
   })
 
-  it('a snapshot that changes while it is read', async () => {
+  it('catches a snapshot that changes while it is read', async () => {
     class Moving extends WordList {
       override async *snapshot(): AsyncGenerator<Uint8Array> {
         for (let at = 0; at < this.words.length; at++) yield bytesOf(`${this.words[at]} `)
@@ -58,7 +58,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Moving())).toContain('a snapshot is point-in-time, even if commands are applied while it is read')
   })
 
-  it('a machine whose results depend on input from outside the log', async () => {
+  it('catches a machine whose results depend on input from outside the log', async () => {
     let calls = 0
     class Random extends WordList {
       override apply(batch: readonly AppliedCommand[]): readonly number[] {
@@ -68,7 +68,7 @@ describe('the suite catches', () => {
     expect(await failed(() => new Random())).toContain('equal commands give equal results and equal state')
   })
 
-  it('a machine that depends on batches, swallows errors, or reads chunks as records', async () => {
+  it('catches a machine that depends on batch or chunk boundaries, or swallows errors', async () => {
     class Careless extends WordList {
       override apply(batch: readonly AppliedCommand[]): readonly number[] {
         this.words.push(`batch of ${batch.length}`)
@@ -94,7 +94,7 @@ describe('the suite catches', () => {
     expect(names).toContain('restore fails when its input fails')
   })
 
-  it('a machine that modifies its commands, even if they are Buffers', async () => {
+  it('catches a machine that modifies its commands, even if they are Buffers', async () => {
     class MutatesCommands extends WordList {
       override apply(batch: readonly AppliedCommand[]): readonly number[] {
         return batch.map(({ command }) => this.words.push(textOf(command.fill(87, 0, 1))))

@@ -21,10 +21,9 @@ const SMALLEST_COMMANDS = 20
 const COMMANDS_PER_TERM = 7
 const MS_PER_COMMAND = 250
 
-/** Copies into a plain Uint8Array, as a replica passes it. `slice` on a Buffer would return a Buffer that shares its memory. */
+/** Copies bytes into a plain Uint8Array, as a replica passes them. `slice` on a Buffer would share the Buffer's memory. */
 const copyOf = (bytes: ArrayLike<number>): Uint8Array => new Uint8Array(bytes)
 
-/** Applies, snapshots and compares the machines of one fixture, and tracks them for disposal. */
 class Bench<Result, Query, Answer> {
   readonly fixture: StateMachineFixture<Result, Query, Answer>
   readonly commands: readonly AppliedCommand[]
@@ -52,7 +51,6 @@ class Bench<Result, Query, Answer> {
     return machine
   }
 
-  /** Applies commands from..to-1 in batches of at most `batch`. */
   async apply(machine: StateMachine<Result, Query, Answer>, from: number, to: number, batch = 8): Promise<readonly Result[]> {
     const results: Result[] = []
     for (let at = from; at < to; at += batch) {
@@ -64,7 +62,7 @@ class Bench<Result, Query, Answer> {
     return results
   }
 
-  /** A machine that holds the first `count` commands. */
+  /** Returns a machine that has applied the first `count` commands. */
   async at(count: number): Promise<StateMachine<Result, Query, Answer>> {
     const machine = await this.machine()
     await this.apply(machine, 0, count)

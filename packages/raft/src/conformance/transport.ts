@@ -10,7 +10,7 @@ export interface TransportFixture {
   readonly deadAddress: string
   /** Bytes that one lane to one peer may queue. At least 64 KiB and at most 4 MiB, so that the suite can fill it. */
   readonly maxQueuedBytes: number
-  /** Lets time pass until the condition holds. Rejects, naming `what`, when it does not within reasonable time. */
+  /** Lets time pass until the condition holds. If that takes too long, rejects with an error that names `what`. */
   until(condition: () => boolean, what: string): Promise<void>
   /** The number of timers, sockets and other handles that this fixture's transports have open. */
   leftRunning(): number
@@ -34,7 +34,6 @@ function inbox(): Inbox {
   return { messages, handlers: { onMessage: (from, bytes) => messages.push({ from, bytes }) } }
 }
 
-/** Builds a message of `length` bytes whose content depends on `number`. */
 function numbered(number: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length)
   for (let at = 0; at < length; at++) bytes[at] = (number * 31 + at * 7) & 0xff
@@ -44,7 +43,6 @@ function numbered(number: number, length: number): Uint8Array {
 
 const numberOf = (bytes: Uint8Array): number => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getUint32(0, true)
 
-/** Starts members 1 and 2 as peers of each other. */
 async function pair(fixture: TransportFixture) {
   const first = inbox()
   const second = inbox()

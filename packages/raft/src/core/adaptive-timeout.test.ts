@@ -6,7 +6,7 @@ import { AdaptiveTimeout } from './adaptive-timeout.js'
 const TIMEOUT_MS = 250
 
 describe('AdaptiveTimeout', () => {
-  it('is twice the longest gap of the last minute, and at least one election timeout', () => {
+  it('is twice the longest gap between messages in the last minute, and at least one election timeout', () => {
     const timeout = new AdaptiveTimeout(TIMEOUT_MS)
     timeout.recordGap(TIMEOUT_MS / 2, 0)
     expect(timeout.ms(0)).toBe(TIMEOUT_MS)
@@ -29,7 +29,7 @@ describe('AdaptiveTimeout', () => {
 })
 
 describe('with a round trip longer than the election timeout', () => {
-  it('a leader waits for the first responses, and tolerates similar gaps later', () => {
+  it('a new leader waits longer for its first responses, and tolerates equally long gaps later', () => {
     const node = new IsolatedCore().lead()
     const respondedMs = 600
     for (let ms = 0; ms < respondedMs; ms += 50) node.tick(50)
@@ -43,7 +43,7 @@ describe('with a round trip longer than the election timeout', () => {
 })
 
 describe('a leadership transfer', () => {
-  it('gets two round trips when latency is high', () => {
+  it('a transfer times out only after two round trips when latency is high', () => {
     const node = new IsolatedCore().lead()
     node.tick(300)
     for (const id of [2, 3]) node.receive(ackFrom(id, 1, 1))
@@ -66,7 +66,7 @@ describe('with packet loss', () => {
     return node
   }
 
-  it('a follower that has seen a long gap waits longer before it campaigns', () => {
+  it('a follower that has seen a long gap between heartbeats waits longer before it campaigns', () => {
     const node = follower()
     node.tick(899)
     expect(node.core.role).toBe('follower')
@@ -74,7 +74,7 @@ describe('with packet loss', () => {
     expect(node.core.role).toBe('preCandidate')
   })
 
-  it('a follower still grants pre-votes after the normal timeout', () => {
+  it('a follower with a lengthened timeout still grants pre-votes after the normal timeout', () => {
     const node = follower()
     node.nowMs += TIMEOUT_MS
     node.outbox()
@@ -91,7 +91,7 @@ describe('with packet loss', () => {
     expect(node.core.role).toBe('preCandidate')
   })
 
-  it('a pause of a leader does not lengthen its timeout as a follower', () => {
+  it('a paused leader does not count its own pause as a network gap after it steps down', () => {
     const node = new IsolatedCore().lead()
     node.nowMs += 900
     node.receive(heartbeatAnswer(2, 1))

@@ -1,4 +1,4 @@
-/** The limit, in election timeouts. A longer gap means that the peer was down, and says nothing about the network. */
+/** The longest adaptive timeout, in election timeouts. A longer gap between messages means that the peer was down, not slow. */
 const MAX_TIMEOUTS = 4
 const REMEMBERED_MS = 60_000
 
@@ -24,7 +24,7 @@ export class AdaptiveTimeout {
     this.#expiresAtMs = nowMs + REMEMBERED_MS
   }
 
-  /** At least one election timeout, because leader stickiness and leases last that long. */
+  /** Returns the current timeout. It is at least one election timeout, because leader stickiness and leases last that long. */
   ms(nowMs: number): number {
     return nowMs < this.#expiresAtMs ? Math.min(2 * this.#silenceMs, this.maxMs) : this.#minMs
   }

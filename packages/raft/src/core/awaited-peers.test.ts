@@ -39,7 +39,7 @@ function missOneAck(node: IsolatedCore): void {
 }
 
 describe('a leader sends entries immediately only to the peers that it needs for a quorum', () => {
-  it('includes a follower that forwarded a write, until that follower knows of the commit', () => {
+  it('a follower that forwarded a write gets entries immediately, until it learns of the commit', () => {
     const node = leading([1, 2, 3], [2])
     node.step({ type: 'propose', proposals: [{ ref: 99, type: EntryType.command, payload: Uint8Array.of(1), origin: asMemberId(3) }] })
     expect(fed(node)).toEqual({ 2: 1, 3: 1 })
@@ -48,7 +48,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(commitBy(node, [2])).toEqual({ 2: 1 })
   })
 
-  it('sends the other peers one delayed batch, with the commit index', () => {
+  it('peers that the quorum does not need get one delayed batch, with the commit index', () => {
     const node = leading([1, 2, 3], [2])
     for (let at = 0; at < 3; at++) {
       expect(commitBy(node, [2])).toEqual({ 2: 1 })
@@ -59,7 +59,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(append).toMatchObject({ type: 'appendEntries', prevLogIndex: 1, leaderCommit: 4, entries: [{}, {}, {}] })
   })
 
-  it('chooses two peers in a cluster of five', () => {
+  it('only two peers get entries immediately in a cluster of five', () => {
     const node = leading([1, 2, 3, 4, 5], [3, 5])
     node.propose('x')
     expect(fed(node)).toEqual({ 3: 1, 5: 1 })
@@ -67,7 +67,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(fed(node)).toEqual({ 2: 1, 4: 1 })
   })
 
-  it('replaces a peer that does not respond', () => {
+  it('the leader stops preferring a peer that does not respond, and prefers another', () => {
     const node = leading([1, 2, 3], [2])
     node.propose('x')
     expect(fed(node)).toEqual({ 2: 1 })
@@ -79,7 +79,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(commitBy(node, [3])).toEqual({ 3: 1 })
   })
 
-  it('sends to both a late peer and its replacement, and keeps the faster one', () => {
+  it('the leader sends entries to both a late peer and its substitute, then prefers the faster peer', () => {
     const node = leading([1, 2, 3], [2])
     missOneAck(node)
     expect(commitBy(node, [2, 3])).toEqual({ 2: 1, 3: 1 })
@@ -87,7 +87,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(commitBy(node, [2])).toEqual({ 2: 1 })
   })
 
-  it('gives a peer that returns from an outage the same chance', () => {
+  it('a peer that returns from an outage gets entries immediately, and keeps getting them if it is faster', () => {
     const node = leading([1, 2, 3], [2])
     commitBy(node, [2])
     node.tick(NOTIFY_MS)
@@ -99,13 +99,13 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(commitBy(node, [3])).toEqual({ 3: 1 })
   })
 
-  it('sends to every peer after a membership change', () => {
+  it('every peer gets entries immediately after a membership change', () => {
     const node = leading([1, 2, 3], [2])
     node.step({ type: 'change', ref: 1, changes: [{ type: 'remove', id: asMemberId(2) }], force: false })
     expect(fed(node)).toEqual({ 2: 1, 3: 1 })
   })
 
-  it('keeps to one peer if its own disk is only slightly slower than both', () => {
+  it("only one peer gets entries immediately if the leader's disk is just slightly slower than both peers", () => {
     const node = leading([1, 2, 3], [2])
     missOneAck(node)
     node.diskHeld = true
@@ -119,7 +119,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(node.core.commitIndex).toBe(4)
   })
 
-  it('sends to every peer if its own disk stalls', () => {
+  it("every peer gets entries immediately if the leader's disk stalls", () => {
     const node = leading([1, 2, 3], [2])
     node.diskHeld = true
     node.propose('x')
@@ -132,7 +132,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(fed(node)).toEqual({ 2: 1, 3: 1 })
   })
 
-  it('switches to a peer that is consistently faster, but not to one that is faster by chance', () => {
+  it('the leader switches to a peer that is consistently faster, but not to a peer that is faster by chance', () => {
     const node = leading([1, 2, 3], [2])
     /** Both peers get one entry together and acknowledge it in `order`. Returns whether member 3 gets the next entry immediately. */
     const race = (order: readonly number[]): boolean => {
@@ -148,7 +148,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(orders.map(race)).toEqual(orders.map((_, at) => at === orders.length - 1))
   })
 
-  it('includes a follower that serves reads', () => {
+  it('a follower that serves reads gets entries immediately', () => {
     const node = leading([1, 2, 3], [2])
     node.propose('x')
     expect(fed(node)).toEqual({ 2: 1 })
@@ -159,7 +159,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(commitBy(node, [2])).toEqual({ 2: 1 })
   })
 
-  it('includes the target of a leadership transfer', () => {
+  it('the target of a leadership transfer gets entries immediately', () => {
     const node = leading([1, 2, 3], [2])
     node.propose('x')
     node.outbox()
@@ -168,7 +168,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
   })
 })
 
-describe('with spareDelayMs, a peer that is not needed for the quorum', () => {
+describe('a spare peer, which the quorum does not need', () => {
   const SPARE_MS = 20
 
   /** Writes one entry per millisecond, which member 2 acknowledges. Returns the time and size of each batch sent to member 3. */
@@ -183,7 +183,7 @@ describe('with spareDelayMs, a peer that is not needed for the quorum', () => {
       return [at + 1, entries] as const
     }).filter(([, entries]) => entries !== undefined)
 
-  it('gets one batch per delay', () => {
+  it('a spare peer gets one batch every spareDelayMs', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     expect(fedWhileWriting(node, 61)).toEqual([
       [SPARE_MS, SPARE_MS],
@@ -192,14 +192,14 @@ describe('with spareDelayMs, a peer that is not needed for the quorum', () => {
     ])
   })
 
-  it('gets its first batch sooner after an idle period', () => {
+  it('a spare peer gets its first batch sooner after an idle period', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     node.tick(SPARE_MS)
     node.outbox()
     expect(fedWhileWriting(node, NOTIFY_MS)).toEqual([[NOTIFY_MS, NOTIFY_MS]])
   })
 
-  it('gets an entry early if that entry does not commit promptly', () => {
+  it('a spare peer gets an entry early if that entry does not commit promptly', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     node.propose('x')
     expect(fed(node)).toEqual({ 2: 1 })
@@ -207,7 +207,7 @@ describe('with spareDelayMs, a peer that is not needed for the quorum', () => {
     expect(fed(node)).toEqual({ 3: 1 })
   })
 
-  it('gets entries immediately if it serves reads', () => {
+  it('a spare peer gets entries immediately if it serves reads', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     node.receive({ type: 'readIndexRequest', from: asMemberId(3), to: asMemberId(1), term: asTerm(1), request: 1 })
     node.outbox()

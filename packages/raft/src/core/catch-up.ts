@@ -2,16 +2,15 @@ import type { LogIndex } from '../types.js'
 
 /** A follower's catch-up rounds (thesis, section 4.2.1). A round ends when the follower has every entry that existed at its start. */
 export class CatchUp {
-  /** The number of completed rounds. */
   rounds = 0
-  /** After a snapshot transfer, compaction keeps the entries that the follower lacks until this time. */
+  /** Until this time, compaction keeps the entries that the follower lacks. It is set by a snapshot transfer. */
   keepLogUntilMs = -Infinity
   #lastRoundMs = Infinity
   /** The index that ends the current round, or 0 between rounds. */
   #target = 0
   #startMs = 0
 
-  /** Called for each append. Does nothing during a round. */
+  /** Starts a round unless one is in progress. Called for each append. */
   startRound(lastIndex: LogIndex, nowMs: number): void {
     if (this.#target > 0) return
     this.#target = lastIndex

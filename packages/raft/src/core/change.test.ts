@@ -45,7 +45,7 @@ it('leadership is never transferred to a member that a pending change removes', 
 })
 
 describe('thesis 4.2.1 a joining learner', () => {
-  it('is not promoted while every catch-up round takes longer than an election timeout', () => {
+  it('a learner is not promoted while every catch-up round takes longer than an election timeout', () => {
     const node = settled()
     change(node, add(4))
     acknowledge(node, [2, 3])
@@ -69,7 +69,7 @@ describe('thesis 4.2.1 a joining learner', () => {
     expect(node.core.configuration).toMatchObject({ voters: [1, 2, 3, 4], votersOutgoing: [1, 2, 3] })
   })
 
-  it('is not promoted while it is unresponsive, even if it was up to date', () => {
+  it('a learner is not promoted while it is unresponsive, even if it was up to date', () => {
     const node = settled()
     change(node, add(4))
     node.receive(ackFrom(4, 1, node.core.lastIndex))
@@ -85,7 +85,7 @@ describe('thesis 4.2.1 a joining learner', () => {
 })
 
 describe('a new leader', () => {
-  it('does not count a peer as down before that peer has had time to respond', () => {
+  it('a new leader does not count a peer as down before the peer has had time to respond', () => {
     const node = settled()
     const outcomes = () => {
       node.core.step({ type: 'change', ref: 2, changes: [{ type: 'remove', id: asMemberId(2) }], force: false }, node.nowMs)
@@ -104,7 +104,7 @@ describe('a new leader', () => {
 })
 
 describe('thesis 4.2.2 a demoted leader', () => {
-  it('leads until the change commits, then transfers leadership and never campaigns', () => {
+  it('a demoted leader leads until the change commits, then transfers leadership and never campaigns', () => {
     const node = settled([1, 2, 3, 4])
     change(node, { type: 'demote', id: asMemberId(1) })
     expect(node.core.configuration).toMatchObject({ voters: [2, 3, 4], votersOutgoing: [1, 2, 3, 4], learners: [1] })

@@ -28,7 +28,7 @@ function busyRefusal(state: CoreState, leadership: Leadership): ChangeRefusal | 
   if (leadership.transfer !== null || leadership.retiresAtMs !== null) {
     return { refused: 'TRANSFER_IN_PROGRESS', reason: 'leadership is being transferred' }
   }
-  // Otherwise changes by two successive leaders could both take effect, with quorums that do not overlap.
+  // Commit an entry of this term first. Otherwise two successive leaders' changes could both take effect, with disjoint quorums.
   if (state.log.termAt(state.commitIndex) !== state.term) {
     return { refused: 'UNAVAILABLE', reason: 'the new leader has not committed an entry of its term yet' }
   }
@@ -63,7 +63,7 @@ function checkAvailability(state: CoreState, leadership: Leadership, next: NextC
   }
 }
 
-/** Whether the member responded within an election timeout, and can catch up with the log within another. */
+/** Whether the member has responded within the last election timeout, and can catch up with the log within one election timeout. */
 function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolean {
   if (id === state.id) return true
   const progress = leadership.progress.get(id)
@@ -80,7 +80,7 @@ export function promoteJoining(state: CoreState, leadership: Leadership): void {
   const { joining } = state.configuration
   if (joining.length === 0 || busyRefusal(state, leadership) !== null) return
   const ready = joining.filter(({ id }) => keepsUp(state, leadership, id))
-  // Try all of them together, then each alone.
+  // Try to promote all ready learners together, then each learner alone.
   for (const group of [ready, ...ready.map((one) => [one])]) {
     const changes = group.map(({ id }) => ({ type: 'promote' as const, id }))
     const next = checkAvailability(state, leadership, nextConfiguration(state.configuration, changes), false)
@@ -113,7 +113,7 @@ export function abandonChange(state: CoreState, leadership: Leadership): void {
 export function retire(state: CoreState, leadership: Leadership): void {
   if (leadership.retiresAtMs === null) {
     leadership.retiresAtMs = state.nowMs + state.options.electionTimeoutMs
-    // The followers learn from the commit index that the leader was removed.
+    // Send the commit index, from which the followers learn that the leader was removed.
     sendHeartbeats(state, leadership)
   }
   const successor = bestSuccessor(state, leadership)

@@ -16,7 +16,7 @@ const replay = (seed: number): string =>
   `replay: BALSA_SEED=${seed} BALSA_STEPS=${steps} npx vitest run packages/raft/src/core/core-fuzz.test.ts`
 
 describe('random runs of the core', () => {
-  it(`keep every property: seeds ${first} to ${first + seeds - 1}`, { timeout: 3_600_000 }, () => {
+  it(`satisfy Raft's safety properties: seeds ${first} to ${first + seeds - 1}`, { timeout: 3_600_000 }, () => {
     const counts = new Map<string, number>()
     const failures: string[] = []
     for (let seed = first; seed < first + seeds; seed++) {
@@ -30,7 +30,7 @@ describe('random runs of the core', () => {
     if (process.env['BALSA_COUNTS'] !== undefined) console.log(Object.fromEntries(counts))
     if (failures.length > 0) throw new Error(failures.join('\n\n'))
     if (only !== undefined) return
-    // Guards against runs that exercise nothing.
+    // Check that each kind of event occurred, so that the runs really tested it.
     for (const what of [
       'crash',
       'election',

@@ -42,8 +42,8 @@ export class Invariants {
   }
 
   /**
-   * After every step of a member. `configuration` was in force before the step: a commit is decided under it. `ledTerm` is the term that
-   * the member led before the step, or null.
+   * Checks a member after each of its steps. `configuration` is the one in force before the step, under which any commit was decided.
+   * `ledTerm` is the term that the member led before the step, or null.
    */
   afterStep(member: Observed, all: readonly Observed[], configuration: Configuration, ledTerm: number | null): void {
     const { core, id } = member
@@ -78,7 +78,7 @@ export class Invariants {
     }
   }
 
-  /** A committed entry is of the leader's term, and durable on a quorum of the configuration in force. */
+  /** Checks that a newly committed entry has the leader's term, and is durable on a quorum of `configuration`. */
   #leaderCommits(core: RaftCore, all: readonly Observed[], configuration: Configuration): void {
     const index = core.commitIndex
     const term = core.termAt(index)
@@ -126,7 +126,7 @@ export class Invariants {
     for (const message of effects.messages) this.#checkMessage(member, message)
   }
 
-  /** A leader changes the configuration only when the one before, and an entry of its own term, are committed (thesis, section 4.1). */
+  /** Checks that a leader changes the configuration only after committing the last change and an entry of its term (thesis, 4.1). */
   #checkConfigurations(core: RaftCore, disk: TestDisk, written: readonly Entry[]): void {
     for (const change of written) {
       if (change.type !== EntryType.configuration || change.term !== core.term) continue
@@ -141,7 +141,7 @@ export class Invariants {
     }
   }
 
-  /** After a commit, a removed member never returns, and no member changes to or from a witness. */
+  /** Checks that no removed member returns, and that no member becomes or stops being a witness. */
   #checkMembers(next: Configuration): void {
     for (const { id } of next.members) {
       if (this.#removed.has(id)) this.fail(`member ${id} was removed and added again`)
@@ -224,14 +224,14 @@ export class Invariants {
     const { disk, core, id } = member
     if (index <= (disk.snapshot?.index ?? 0) || index < disk.log.firstIndex) return
     const durable = disk.log.termAt(index)
-    // In a later term the log in memory may already differ from the disk.
+    // Compare the disk with the log in memory only in the message's term: in a later term they may already differ.
     const expected = core !== null && core.term === message.term ? core.termAt(asIndexOf(index)) : null
     if (durable === null || (expected !== null && durable !== expected)) {
       this.fail(`${id} sent ${message.type} for entry ${index} (term ${expected}) while its disk holds term ${durable} there`)
     }
   }
 
-  /** After every completed write and every crash: terms on a disk never go back, and it holds one vote per term. */
+  /** Checks, after each write and crash, that the term on disk never decreases and that the member votes once per term. */
   afterDisk(member: Observed): void {
     const { hardState } = member.disk
     const before = this.#diskTerms.get(member.id) ?? 0
@@ -240,7 +240,7 @@ export class Invariants {
     if (hardState.votedFor !== null) this.#vote(member.id, hardState.term, hardState.votedFor)
   }
 
-  /** A restarted member may have lost its commit index, but not a term that it has sent. */
+  /** Checks that a restarted member's term is at least the highest term that it has sent. Its commit index may be lost. */
   afterRestart(member: Observed): void {
     const { core, id } = member
     if (core === null) return

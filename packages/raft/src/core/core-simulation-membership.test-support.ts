@@ -3,7 +3,7 @@ import type { Configuration, Member, MemberId } from '../types.js'
 import { asMemberId } from '../types.js'
 import type { MembershipChange } from './membership-change.js'
 
-/** The limit on members in one run, including removed ones. */
+/** The most members that one run creates, including removed members. */
 const MAX_MEMBERS = 11
 const MAX_CLUSTER_SIZE = 7
 

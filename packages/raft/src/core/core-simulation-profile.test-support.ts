@@ -1,7 +1,7 @@
 import type { SeededRandom } from '../memory/seeded-random.js'
 import type { CoreOptions } from './options.js'
 
-/** Small enough that the snapshots of these runs need several chunks. */
+/** The snapshot chunk size. It is small so that simulated snapshots need several chunks. */
 export const SNAPSHOT_CHUNK_BYTES = 8
 
 /** The parameters of one seed's run. */
@@ -12,7 +12,7 @@ export interface Profile {
   readonly spares: number
   readonly options: Partial<CoreOptions>
   readonly changesConfiguration: boolean
-  /** True: uses the `change` input, which never reuses an id. False: proposes configurations directly, so members can leave and return. */
+  /** Whether to use the `change` input, which never reuses an id. Otherwise the run proposes configurations, and members can rejoin. */
   readonly changesMembership: boolean
   readonly loss: number
   readonly duplication: number

@@ -57,7 +57,7 @@ export class Simulation {
   #snapshots = 0
   /** True once fault injection has ended. */
   #healed = false
-  /** Event counts, with which the test checks the coverage of the runs. */
+  /** How often each kind of event occurred. The test uses the counts to check coverage. */
   readonly counts = new Map<string, number>()
 
   constructor(seed: number) {
@@ -364,7 +364,7 @@ export class Simulation {
     this.#step(node, { type: 'change', ref, changes, force: this.random.bool(0.3) })
   }
 
-  /** Returns a configuration with other learners, with one voter added or removed, or a joint one with arbitrary new voters. */
+  /** Returns a random next configuration: different learners, one voter added or removed, or joint with arbitrary new voters. */
   #nextConfiguration(now: Configuration): Configuration {
     const { random } = this
     const all = random.shuffle(this.nodes.map(({ id }) => asMemberId(id)))
@@ -482,7 +482,7 @@ export class Simulation {
   }
 
   #reinject(): void {
-    // Delayed responses are most dangerous to a leader, including a deposed one.
+    // Half of the time, pick a message for a leader (possibly a deposed one), because delayed responses endanger leaders most.
     const leader = this.random.bool() ? this.#leader() : undefined
     const candidates = leader === undefined ? this.#late : this.#late.filter(({ to }) => to === leader.id)
     if (candidates.length > 0) this.#receive(this.random.pick(candidates))
@@ -503,7 +503,7 @@ export class Simulation {
       if (this.#nowMs - began > limitMs) this.invariants.fail(`no agreement ${limitMs} ms after all faults ended: ${this.describe()}`)
       const current = this.nodes.find(({ core }) => core?.role === 'leader' && (core.term > term || core.lastTerm !== core.term))
       if (current !== undefined && current.core !== null && this.random.bool(0.5)) {
-        // Without a no-op, entries of older terms commit only with a new proposal. A pending transfer may refuse it.
+        // Propose an entry: without a no-op, entries of older terms commit only with a new one. A pending transfer may refuse it.
         this.#propose(current)
         if (term < current.core.term) for (const node of this.nodes) this.#read(node)
         term = current.core.term

@@ -4,7 +4,7 @@ import { IsolatedCore } from './isolated-core.test-support.js'
 import { configurationOf, TestCluster } from './test-cluster.test-support.js'
 
 describe('a cluster of cores', () => {
-  it('elects, replicates and commits', () => {
+  it('elects a leader, which replicates and commits an entry', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.propose(1, 'x')
@@ -23,7 +23,7 @@ describe('a cluster of cores', () => {
     expect(cluster.core(1).term).toBe(1)
   })
 
-  it('a cluster of one commits when its own disk has completed, not before', () => {
+  it('a single member commits an entry only after its own disk has written it', () => {
     const cluster = new TestCluster(1)
     cluster.advance(1)
     cluster.settle()
@@ -56,7 +56,7 @@ describe('a cluster of cores', () => {
     expect(cluster.core(3).lastIndex).toBe(12)
   })
 
-  it('confirms any number of waiting reads with one round', () => {
+  it('confirms any number of waiting reads with one heartbeat round', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.settle()
@@ -74,7 +74,7 @@ describe('a cluster of cores', () => {
     for (const read of cluster.member(1).reads) expect(read).toMatchObject({ index: asIndex(1) })
   })
 
-  it('a follower reads through the leader', () => {
+  it('a follower gets its read index from the leader', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.step(3, { type: 'read', ref: 7 })

@@ -42,7 +42,7 @@ export class RaftCore {
   constructor(options: CoreOptions, recovered: RecoveredState, nowMs: number) {
     this.#state = new CoreState(resolveCoreOptions(options), recovered, nowMs)
     requireData(this.#state)
-    // A sole voter needs no election timeout. It waits only in case its configuration is outdated.
+    // A sole voter needs no election timeout. It waits only `aloneAfterMs`, in case its configuration is outdated.
     if (this.#isOnlyVoter) this.#state.electionDeadlineMs = nowMs + this.#state.options.aloneAfterMs
     else resetElectionTimer(this.#state)
   }
@@ -95,15 +95,15 @@ export class RaftCore {
     for (let own = this.#state.takeSelfMessage(); own !== undefined; own = this.#state.takeSelfMessage()) receive(this.#state, own)
   }
 
-  /** Cached entries, up to about `maxBytes` of payload but at least one. Null if `from` must be read from storage. */
+  /** Returns cached entries: at least one, and up to about `maxBytes` of payload. Returns null if `from` must be read from storage. */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | null {
     if (from < this.#state.log.firstIndex) return null
     return this.#state.log.slice(from, to, maxBytes, Infinity)
   }
 
   /**
-   * The latest time, on the clock of `nowMs`, at which a state applied up to `applied` is known to have held every committed entry.
-   * -Infinity if unknown.
+   * Returns the latest time at which a state applied up to `applied` is known to have been current, which means that it held every
+   * committed entry. The time is on the clock of `nowMs`, and is -Infinity if unknown.
    */
   freshAsOfMs(applied: LogIndex, nowMs: number): number {
     return freshAsOfMs(this.#state, applied, nowMs)
@@ -114,7 +114,7 @@ export class RaftCore {
     this.#state.health = health
   }
 
-  /** While its disk is stalled, a follower reports itself as slow, and a leader transfers leadership if the others can do without it. */
+  /** Sets whether the disk is stalled. A stalled follower reports itself as slow. A stalled leader transfers leadership if it can. */
   reportStall(isStalled: boolean): void {
     this.#state.isDiskStalled = isStalled
   }
@@ -217,7 +217,7 @@ function receive(state: CoreState, message: Message): void {
   const { to, type, term } = message
   if (to !== state.id) invariant(false, 'a message is addressed to this member', { to, id: state.id })
   if (type === 'requestVote' && term > state.term && isSticky(state, message)) {
-    // A real vote request is ignored, because adopting its term would depose a live leader (thesis, section 4.2.3).
+    // Refuse a pre-vote, and ignore a real vote request: adopting its term would depose a live leader (thesis, section 4.2.3).
     if (message.preVote) refuseVote(state, message)
     return
   }
@@ -235,12 +235,12 @@ function receive(state: CoreState, message: Message): void {
 }
 
 /**
- * A damaged member asks for a new term (repair/fence.ts); ordinary responses to an outdated leader report no health. There is no rival, so
- * the leader campaigns at once instead of leaving the cluster idle for an election timeout. A campaign is safe at any time.
+ * Whether a corrupt member is requesting a new term (repair/fence.ts). Ordinary responses to an outdated leader report no health. The
+ * leader has no rival, so it campaigns at once, which is always safe, instead of leaving the cluster idle for an election timeout.
  */
 const isResetRequest = (message: Message): boolean => message.type === 'heartbeatResponse' && message.health === 'slow'
 
-/** A pre-vote request and its grant carry a future term, which the receiver must not adopt. */
+/** Whether the message is a pre-vote request or grant. Both carry a future term, which the receiver must not adopt. */
 function isPreVoteTraffic(message: Message): boolean {
   return (
     (message.type === 'requestVote' && message.preVote) || (message.type === 'requestVoteResponse' && message.preVote && message.granted)

@@ -13,15 +13,15 @@ import { resolveTransfer } from './transfer.js'
 /** Roles, terms and votes: paper, section 5.2 and 5.4.1; pre-vote and stickiness: thesis, sections 9.6 and 4.2.3. */
 
 /**
- * Called only when this member grants a vote, hears from the current leader, starts an election or steps down as leader. Any other reset
- * would let a candidate that cannot win suppress those that can.
+ * Restarts the election timer. Call it only when this member grants a vote, hears from the leader, starts an election or steps down as
+ * leader. Any other reset would let a candidate that cannot win suppress candidates that can.
  */
 export function resetElectionTimer(state: CoreState): void {
   const timeoutMs = state.leaderId === null ? leaderlessTimeoutMs(state) : state.timeout.ms(state.nowMs)
   state.electionDeadlineMs = state.nowMs + timeoutMs + state.random.next() * timeoutMs
 }
 
-/** Caps the timeout below. A slower write suggests a suspended machine, or a disk too slow for any election. */
+/** Caps `leaderlessTimeoutMs`, in election timeouts. A slower fsync suggests a suspended machine, or a disk too slow for any election. */
 const MAX_TIMEOUTS = 10
 
 /**
@@ -32,7 +32,7 @@ function leaderlessTimeoutMs({ options: { electionTimeoutMs }, hardStateWriteMs 
   return Math.max(electionTimeoutMs, Math.min(2 * hardStateWriteMs, MAX_TIMEOUTS * electionTimeoutMs))
 }
 
-/** Called for each message from the current leader. */
+/** Follows `leaderId` and restarts the election timer. Called for each message from the current leader. */
 export function followLeader(state: CoreState, leaderId: MemberId): void {
   invariant(state.role !== 'leader' || leaderId === state.id, 'one leader per term', { term: state.term, other: leaderId })
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
@@ -44,9 +44,9 @@ export function followLeader(state: CoreState, leaderId: MemberId): void {
 }
 
 /**
- * Called when the connections to `peer` have closed. If it is the leader, it has probably crashed. The follower gives it one to two
- * heartbeat intervals to reconnect, then starts a pre-vote, and grants others' pre-votes from now on. That cannot depose a live leader
- * unless a majority has lost it too. With lease reads, the follower must still wait until its promise to the leader expires.
+ * Called when the connections to `peer` have closed. If the peer is the leader, it has probably crashed, so this follower grants pre-votes
+ * from now on, and starts its own pre-vote after one to two heartbeat intervals. A live leader is deposed only if a majority has lost it
+ * too. With lease reads, the follower must still wait until its promise not to vote expires.
  */
 export function handleLeaderDisconnect(state: CoreState, peer: MemberId): void {
   const { preVote, checkQuorum, leaseReads, heartbeatIntervalMs } = state.options
@@ -82,7 +82,6 @@ function refuseForwardedReads(state: CoreState): void {
   for (const ref of state.reads.clearForwarded()) state.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
 }
 
-/** Starts an election, with a pre-vote if that is enabled. */
 export function campaign(state: CoreState, reason: string): void {
   if (!state.promotable) return
   resetElectionTimer(state)
@@ -101,7 +100,7 @@ export function handleCandidateTimeout(state: CoreState): void {
     return
   }
   resetElectionTimer(state)
-  // The first requests are still held back until the candidate's own vote is durable.
+  // Resend only if the candidate's own vote is durable. Until then, the first requests have not been sent.
   if (state.votes.has(state.id)) resendVoteRequests(state)
   else state.voteRetryAtMs = Infinity
 }
@@ -133,7 +132,7 @@ function requestVotes(state: CoreState, preVote: boolean, transfer: number | nul
 /** Repeats the vote request, in the same term, to the voters that have not responded. */
 export function resendVoteRequests(state: CoreState): void {
   state.voteRetryAtMs = nextRetryMs(state.options.retryMs, ++state.voteRetries, state.nowMs)
-  // Only the first request of a leadership transfer may bypass leader stickiness.
+  // Resend without the transfer flag: only the first request of a leadership transfer may bypass leader stickiness.
   sendVoteRequests(state, state.role === 'preCandidate', null)
 }
 
@@ -167,8 +166,8 @@ export function isSticky(state: CoreState, message: RequestVote): boolean {
 }
 
 /**
- * Whether a transfer by the leader of `leaderTerm` is still valid. A round above `untilRound` shows that the leader has aborted it. A
- * member that has just restarted may have seen such a round before its restart.
+ * Whether a transfer by the leader of `leaderTerm` is still valid. A round above `untilRound` shows that the leader has aborted it. With
+ * leases, a member that has just restarted permits no transfer, because it may have seen such a round before its restart.
  */
 export function permitsTransfer(state: CoreState, leaderTerm: number, untilRound: number): boolean {
   const { leaseReads, electionTimeoutMs } = state.options
@@ -184,8 +183,8 @@ function isUpToDate(state: CoreState, message: RequestVote): boolean {
 }
 
 /**
- * Called after refusing a pre-vote for an outdated log. If this follower has lost the leader too, it is the better candidate and campaigns
- * early. The delay is random because other followers may do the same.
+ * Shortens the election timer after this follower has refused a pre-vote from a member with an outdated log. If this follower has lost the
+ * leader too, it is the better candidate. The delay is random because other followers may do the same.
  */
 function campaignEarly(state: CoreState): void {
   const { heartbeatIntervalMs } = state.options
@@ -193,7 +192,7 @@ function campaignEarly(state: CoreState): void {
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, state.nowMs + state.random.next() * heartbeatIntervalMs)
 }
 
-/** A vote request of this member's own term, or a pre-vote request for a later one. */
+/** Handles a vote request for this member's current term, or a pre-vote request for a later term. */
 export function handleRequestVote(state: CoreState, message: RequestVote): void {
   const mayVote = message.preVote
     ? message.term > state.term
@@ -216,7 +215,7 @@ export function handleRequestVote(state: CoreState, message: RequestVote): void 
   state.sendAfterPersist({ type: 'requestVoteResponse', from: state.id, to: message.from, term: state.term, preVote: false, granted: true })
 }
 
-/** The refusal carries the current term, so that an outdated candidate catches up. */
+/** Sends a refusal with the current term, so that an outdated candidate catches up. */
 export function refuseVote(state: CoreState, message: RequestVote): void {
   state.send({ type: 'requestVoteResponse', from: state.id, to: message.from, term: state.term, preVote: message.preVote, granted: false })
 }
@@ -231,7 +230,7 @@ export function handleVoteResponse(state: CoreState, message: RequestVoteRespons
   countVotes(state)
 }
 
-/** A witness is left out: if its log is the longest, it votes for no member that could lead. */
+/** Whether all voters have granted their votes. Witnesses are exempt: a witness with the longest log would refuse every candidate. */
 function hasEveryVote({ configuration: { voters, votersOutgoing, witnesses }, votes }: CoreState): boolean {
   return [...voters, ...votersOutgoing].every((id) => votes.get(id) === true || witnesses.includes(id))
 }

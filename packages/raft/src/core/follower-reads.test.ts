@@ -3,7 +3,7 @@ import { asMemberId, asTerm, type Configuration } from '../types.js'
 import { ackFrom, IsolatedCore } from './isolated-core.test-support.js'
 import { configurationOf } from './test-cluster.test-support.js'
 
-/** Member 1 leads, and every peer has acknowledged and committed its first entry. */
+/** Returns a leader whose first entry is committed, and acknowledged by every peer. */
 function leader(configuration: Configuration = configurationOf([1, 2, 3]), term = 1): IsolatedCore {
   const node = new IsolatedCore({ configuration, term: term - 1, commitNotifyMs: 5 }).lead()
   for (const { id } of configuration.members.slice(1)) node.receive(ackFrom(id, term, 1))
@@ -19,23 +19,23 @@ function ask(node: IsolatedCore, from: number, term = 1) {
 }
 
 describe('a ReadIndex request', () => {
-  it('is answered without a round if its sender and the leader are a quorum', () => {
+  it('is answered without a heartbeat round if its sender and the leader form a quorum', () => {
     expect(ask(leader(), 3)).toMatchObject([{ type: 'readIndexResponse', to: 3, request: 7, index: 1 }])
   })
 
   it.each([
     ['one of four voters', configurationOf([1, 2, 3, 4])],
     ['a learner', configurationOf([1, 2, 3], [4])],
-  ])('from %s needs a round', (_, configuration) => {
+  ])('needs a heartbeat round if its sender is %s', (_, configuration) => {
     expect(ask(leader(configuration), 4).map(({ type }) => type)).toEqual(['heartbeat', 'heartbeat', 'heartbeat'])
   })
 
-  it('waits until the leader has committed an entry of its term', () => {
+  it('is not answered until the leader has committed an entry of its term', () => {
     const node = new IsolatedCore().lead()
     expect(ask(node, 3)).toEqual([])
   })
 
-  it('from an earlier term is refused', () => {
+  it('is refused if it comes from an earlier term', () => {
     expect(ask(leader(undefined, 2), 3, 1)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
@@ -43,7 +43,7 @@ describe('a ReadIndex request', () => {
     expect(ask(new IsolatedCore({ term: 1 }), 3)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
-  it('does not confirm the pending reads of other members', () => {
+  it('from a voter does not confirm the pending reads of other members', () => {
     const node = leader(configurationOf([1, 2, 3], [4]))
     ask(node, 4)
     expect(ask(node, 3)).toMatchObject([{ type: 'readIndexResponse', to: 3 }])

@@ -25,7 +25,7 @@ function recordLeaderContact(state: CoreState, { from, term, round, fresh, keepF
   if (fresh !== null) state.freshness.heard(fresh, state.appliedIndex)
 }
 
-/** Timestamps for bounded stale reads. A quarter of a heartbeat interval is precise enough. */
+/** Returns the timestamp for bounded stale reads. A quarter of a heartbeat interval is precise enough. */
 const stampOf = (state: CoreState): number => state.freshness.stamp(state.nowMs, state.options.heartbeatIntervalMs / 4)
 
 export function handleAppend(state: CoreState, message: AppendEntries): void {
@@ -46,11 +46,11 @@ export function handleAppend(state: CoreState, message: AppendEntries): void {
   respond(state, message, lastNew, null)
 }
 
-/** A majority has elected a leader that lacks a committed entry, which takes rolled-back disks. This member's history has ended. */
+/** The error for a leader that lacks an entry that this member has committed. That can happen only after disks were rolled back. */
 const contradiction = (index: LogIndex, own: number, leaders: number): LostLogError =>
   new LostLogError(`this member has diverged: its committed entry ${index} has term ${own}, but the leader's has term ${leaders}`, 'peer')
 
-/** The position of the first entry that the log lacks, or null. Skipping the others keeps a delayed message from truncating the log. */
+/** Returns the position of the first entry that the log lacks, or null. Matching entries are skipped, so a late message cannot truncate. */
 function firstDifference(state: CoreState, { prevLogIndex, entries }: AppendEntries): number | null {
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i]
@@ -87,7 +87,7 @@ function replaceFrom(state: CoreState, entries: readonly Entry[]): void {
   requireData(state)
 }
 
-/** The hint for fast log backup by whole terms (paper, end of section 5.3). It stays above the commit index, where the logs match. */
+/** Builds a rejection whose hint lets the leader skip a whole term (paper, end of section 5.3). The hint is above the commit index. */
 function rejection(state: CoreState, prevLogIndex: LogIndex): AppendRejection {
   const { lastIndex } = state.log
   const term = state.log.termAt(prevLogIndex)
@@ -114,10 +114,10 @@ function respond(state: CoreState, message: AppendEntries, matchIndex: LogIndex,
   else state.send(response)
 }
 
-/** By log matching, a log that has a committed entry is committed up to it. A leader finds that out by itself. */
+/** Commits up to an entry that a peer knows is committed, if this log has it (log matching). A leader ignores the hint. */
 export function handleCommitHint(state: CoreState, { index, term, senderTerm }: Extract<Input, { type: 'commitHint' }>): void {
   if (state.role === 'leader' || index <= state.commitIndex || state.log.termAt(index) !== term) return
-  // A leader of an earlier term may lack the entry.
+  // Adopt the sender's term first, because a leader of an earlier term may lack the entry.
   if (senderTerm > state.term) becomeFollower(state, senderTerm, null, `a peer is in term ${senderTerm}`)
   state.commitTo(index)
 }

@@ -69,7 +69,7 @@ describe('eviction of entries from memory', () => {
     expect([1, COUNT].map((index) => inMemory(node, index))).toEqual([false, true])
   })
 
-  it('keeps unapplied entries below that limit, even without a cache', () => {
+  it('keeps unapplied entries within maxUncommittedBytes, even if logCacheBytes is 0', () => {
     const node = leading({ logCacheBytes: 0 })
     node.receive(ackFrom(2, 1, 11))
     node.receive(ackFrom(3, 1, 11))
@@ -88,7 +88,7 @@ describe('eviction of entries from memory', () => {
 })
 
 describe('entries that are not yet durable locally', () => {
-  it('stay in memory even when committed, so a leader with a stalled disk refuses proposals at its limit', () => {
+  it('unwritten entries stay in memory even when committed, so a leader with a stalled disk refuses proposals at its memory limit', () => {
     const node = new IsolatedCore({ logCacheBytes: 100 * 1024, maxUncommittedBytes: 100 * 1024 }).lead()
     node.diskHeld = true
     for (let index = 2; index < 30; index++) {

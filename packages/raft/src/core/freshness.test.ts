@@ -3,7 +3,7 @@ import { asIndex } from '../types.js'
 import { FreshnessLog } from './freshness.js'
 
 describe('FreshnessLog', () => {
-  it('dates the state by the newest confirmed timestamp whose index is applied', () => {
+  it('asOfMs returns the time of the newest proof whose index is applied', () => {
     const log = new FreshnessLog(1000)
     const first = log.stamp(10, 5)
     expect(log.stamp(14, 5), 'one timestamp is reused for a while').toBe(first)

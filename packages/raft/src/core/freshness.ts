@@ -22,7 +22,7 @@ const MAX_PROOFS = 128
 export class FreshnessLog {
   #last: number
   #issued: { readonly stamp: number; readonly atMs: number }[] = []
-  /** Ascending in both: with everything up to `index` applied, the state holds all that was committed at `atMs`. */
+  /** The proofs, ascending by time and by index. A state applied up to `index` holds every entry that was committed at `atMs`. */
   #proofs: { readonly atMs: number; readonly index: LogIndex }[] = []
 
   constructor(firstStamp: number) {
@@ -48,7 +48,7 @@ export class FreshnessLog {
     this.prove(issued.atMs, index, applied)
   }
 
-  /** With everything up to `index` applied, the state holds all that was committed anywhere at `atMs`. */
+  /** Records a proof: a state applied up to `index` holds every entry that was committed on any member at `atMs`. */
   prove(atMs: number, index: LogIndex, applied: LogIndex): void {
     const proofs = this.#proofs
     // The common case: the proof is the latest and its index is applied, so it supersedes all others.
@@ -68,7 +68,7 @@ export class FreshnessLog {
     this.#proofs = kept.length > MAX_PROOFS ? kept.filter((_, at) => at % 2 === 0) : kept
   }
 
-  /** The latest time at which a state applied up to `applied` is known to have held every committed entry, or -Infinity. */
+  /** The latest time at which a state applied up to `applied` is known to have been current, or -Infinity. */
   asOfMs(applied: LogIndex): number {
     for (let at = this.#proofs.length - 1; at >= 0; at--) {
       const proof = this.#proofs[at]

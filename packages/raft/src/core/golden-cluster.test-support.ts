@@ -14,7 +14,7 @@ interface GoldenMember {
   readonly id: number
   readonly disk: TestDisk
   core: RaftCore | null
-  /** Writes complete only when the script says so. */
+  /** Whether writes wait until the script completes them. */
   diskHeld: boolean
   /** The index that the state machine has applied. */
   applied: number

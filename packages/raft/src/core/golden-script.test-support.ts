@@ -52,7 +52,7 @@ const filterOf = ({ options }: Command): Filter => ({
   type: options.get('type'),
 })
 
-/** `1>2`, `*>3`, `heartbeat`, joined by commas. */
+/** Parses a comma-separated list of message filters, such as `1>2,*>3,heartbeat`. */
 function filtersOf(text: string | undefined): readonly Filter[] {
   if (text === undefined) return []
   return text.split(',').map((part) => {

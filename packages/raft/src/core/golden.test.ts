@@ -14,9 +14,9 @@ const names = readdirSync(folder)
   .sort()
 
 describe('golden scripts', () => {
-  it('exist', () => expect(names.length).toBeGreaterThan(20))
+  it('testdata holds more than 20 scripts', () => expect(names.length).toBeGreaterThan(20))
 
-  it.each(names)('%s', (name) => {
+  it.each(names)('%s produces its recorded trace', (name) => {
     const path = `${folder}${name}`
     const script = readFileSync(path, 'utf8')
     const actual = runScript(script)

@@ -12,7 +12,7 @@ export interface IsolatedCoreOptions extends Partial<CoreOptions> {
   /** Term on the disk. */
   readonly term?: number
   readonly votedFor?: number
-  /** Terms of the entries 1, 2, ... */
+  /** The terms of the log's entries, starting at index 1. */
   readonly log?: readonly number[]
   readonly configuration?: Configuration
 }
@@ -145,7 +145,7 @@ export class IsolatedCore {
 interface VoteRequestFields {
   readonly last?: readonly [index: number, term: number]
   readonly preVote?: boolean
-  /** The last round of the leader in which the transfer is valid. */
+  /** For a leadership transfer: the leader's last heartbeat round in which the transfer is valid. */
   readonly transfer?: number | null
 }
 

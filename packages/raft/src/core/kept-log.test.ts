@@ -18,7 +18,7 @@ const taken = (isLogCostly = false) =>
   ({ type: 'snapshotTaken', meta: snapshotOf(5, 2), firstIndexToKeep: asIndex(6), isLogCostly }) as const
 
 describe('7 after a snapshot, the log keeps what a peer lacks', () => {
-  it('until the peer has been silent for absenceMs', () => {
+  it('compaction keeps the entries that a peer lacks until the peer has been silent for absenceMs', () => {
     const node = leading(2)
     node.tick(4999)
     node.step(taken())
@@ -30,7 +30,7 @@ describe('7 after a snapshot, the log keeps what a peer lacks', () => {
     expect(node.core.firstIndex).toBe(6)
   })
 
-  it('even if this leader has not heard from the peer, which may be restarting', () => {
+  it('compaction keeps entries for a peer that this leader has not heard from, which may be restarting', () => {
     const node = leading(null)
     node.tick(4999)
     node.step(taken())
@@ -39,13 +39,13 @@ describe('7 after a snapshot, the log keeps what a peer lacks', () => {
     expect(node.core.firstIndex).toBe(6)
   })
 
-  it('unless sending the log costs more than sending the state', () => {
+  it('compaction keeps no entries for a peer if sending the log costs more than sending the state', () => {
     const node = leading(2)
     node.step(taken(true))
     expect(node.core.firstIndex).toBe(6)
   })
 
-  it('while a snapshot transfer to the peer makes progress', () => {
+  it('compaction keeps entries for a peer while a snapshot transfer to that peer makes progress', () => {
     const node = leading(null)
     node.step({ ...taken(true), meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
     node.receive(heartbeatAnswer(3, 2))
@@ -65,7 +65,7 @@ describe('7 after a snapshot, the log keeps what a peer lacks', () => {
     expect(node.core.firstIndex).toBe(6)
   })
 
-  it('on followers too, for as long as the leader keeps it', () => {
+  it('a follower keeps old entries for as long as the leader keeps them', () => {
     const node = new IsolatedCore({ log: [1, 1, 1, 1, 1] })
     node.receive({ ...heartbeatFrom(2, 2, 5), keepFrom: asIndex(3) })
     node.step(taken())
@@ -74,7 +74,7 @@ describe('7 after a snapshot, the log keeps what a peer lacks', () => {
     expect(node.core.firstIndex).toBe(6)
   })
 
-  it('but not on a follower whose log costs more than its state', () => {
+  it('a follower keeps no old entries if its log costs more than its state', () => {
     const node = new IsolatedCore({ log: [1, 1, 1, 1, 1] })
     node.receive({ ...heartbeatFrom(2, 2, 5), keepFrom: asIndex(3) })
     node.step(taken(true))

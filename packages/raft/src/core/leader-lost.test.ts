@@ -8,7 +8,7 @@ const lost = (peer: number) => ({ type: 'peerLost', peer: asMemberId(peer) }) as
 const leases = { leaseReads: { maxClockDrift: 0.25 } }
 
 describe('a lost connection to the leader', () => {
-  it('leads to a new leader within three heartbeats if both followers notice it', () => {
+  it('a new leader is elected within three heartbeats if both followers lose the connection', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.advance(50)
@@ -23,7 +23,7 @@ describe('a lost connection to the leader', () => {
     expect(cluster.core(2).term).toBe(2)
   })
 
-  it('changes neither leader nor term if only one follower notices it', () => {
+  it('the leader and term stay the same if only one follower loses the connection', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     for (let round = 0; round < 20; round++) {
@@ -45,7 +45,7 @@ describe('a lost connection to the leader', () => {
     expect(cluster.core(2).leaderId).toBe(1)
   })
 
-  it('is forgotten when a heartbeat arrives', () => {
+  it('a heartbeat cancels the early pre-vote after a lost connection', () => {
     const node = new IsolatedCore({ term: 1 })
     node.receive(heartbeatFrom(2, 1))
     node.step(lost(2))
@@ -58,7 +58,7 @@ describe('a lost connection to the leader', () => {
     expect(node.sentTypes(), 'its promise holds again').toEqual([])
   })
 
-  it('causes no vote and no campaign until the lease has expired', () => {
+  it('with leases, a follower that loses the connection neither votes nor campaigns until the lease expires', () => {
     const node = new IsolatedCore({ term: 1, ...leases })
     node.nowMs = 300
     node.receive(heartbeatFrom(2, 1))
@@ -71,7 +71,7 @@ describe('a lost connection to the leader', () => {
     expect(node.sentTypes()).toEqual(['requestVote', 'requestVote'])
   })
 
-  it.each([{ preVote: false }, { checkQuorum: false }])('is ignored with %j, where a false alarm would depose a live leader', (options) => {
+  it.each([{ preVote: false }, { checkQuorum: false }])('a follower ignores a lost connection with %j', (options) => {
     const node = new IsolatedCore({ term: 1, ...options })
     node.receive(heartbeatFrom(2, 1))
     node.step(lost(2))
@@ -80,7 +80,7 @@ describe('a lost connection to the leader', () => {
     expect(node.sentTypes()).toEqual([])
   })
 
-  it('is not assumed when the connection to another peer breaks', () => {
+  it('a lost connection to another follower triggers no pre-vote', () => {
     const node = new IsolatedCore({ term: 1 })
     node.receive(heartbeatFrom(2, 1))
     node.step(lost(3))
@@ -100,7 +100,7 @@ describe('after a pre-vote request from a member that lacks entries', () => {
   }
   const lacking = voteRequest(3, 2, { preVote: true, last: [1, 1] })
 
-  it('a member that has the entries campaigns within a heartbeat interval', () => {
+  it("a follower campaigns within a heartbeat interval after it refuses an outdated candidate's pre-vote", () => {
     const node = follower()
     node.nowMs += 260
     node.receive(lacking)
@@ -117,7 +117,7 @@ describe('after a pre-vote request from a member that lacks entries', () => {
     expect(node.core.deadlineMs()).toBe(375)
   })
 
-  it('a member does not campaign early if the candidate is up to date after all', () => {
+  it('a follower does not campaign early after a pre-vote request from an up-to-date candidate', () => {
     const node = follower()
     node.nowMs += 260
     node.receive(voteRequest(3, 2, { preVote: true, last: [2, 1] }))

@@ -73,12 +73,11 @@ function syncProgress(state: CoreState, leadership: Leadership): void {
   leadership.peers = [...leadership.progress.values()]
 }
 
-/** Cluster time: never decreasing along the log, moved only by the leader's monotonic clock. */
+/** Returns the cluster time. It never decreases along the log, and only the leader's monotonic clock advances it. */
 function clusterTimeMs(state: CoreState, leadership: Leadership): number {
   return Math.max(state.timeMs, leadership.timeBaseMs + Math.floor(state.nowMs - leadership.electedAtMs))
 }
 
-/** Appends to the leader's log and returns the index of the first new entry. */
 function append(
   state: CoreState,
   leadership: Leadership,
@@ -115,9 +114,9 @@ export function configurationChanged(state: CoreState): void {
   if (leadership === null) return
   leadership.quorumUntilMs = -Infinity
   syncProgress(state, leadership)
-  // The fastest quorum of the new configuration is not known yet.
+  // Send entries to every peer without delay, because the fastest quorum of the new configuration is not known yet.
   for (const progress of leadership.peers) progress.pacing.isAwaited = true
-  // The responses so far may already be a quorum of the new configuration, and no peer confirms a round twice.
+  // Recheck reads now: the responses so far may be a quorum of the new configuration, and no peer confirms a round twice.
   confirmReads(state, leadership)
 }
 
@@ -129,14 +128,14 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   const { logCacheBytes, maxUncommittedBytes } = state.options
   const accepted: Proposal[] = []
   let bytes = leadership.uncommittedBytes
-  // Followers can commit without the leader's disk, but unwritten entries stay in memory. Written ones take at most half of this limit.
+  // Bound the unwritten entries, which stay in memory while followers commit without this disk. Written entries use at most half.
   const isDiskBehind = state.log.cacheBytes > 2 * (logCacheBytes + maxUncommittedBytes)
   for (const proposal of proposals) {
     if (full !== null && !(full === 'NO_SPACE' && isAdmittedWhenFull(state, proposal))) {
       state.proposalOutcome({ ref: proposal.ref, refused: full, leaderId: state.id })
       continue
     }
-    // A proposal above the limit is accepted if nothing else is uncommitted. Otherwise it could never be appended.
+    // A proposal larger than `maxUncommittedBytes` is accepted if nothing else is uncommitted. Otherwise it could never be appended.
     const overloaded = isDiskBehind || (bytes > 0 && bytes + proposal.payload.length > maxUncommittedBytes)
     const refused = overloaded
       ? 'OVERLOADED'
@@ -161,7 +160,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   broadcast(state, leadership, false)
 }
 
-/** One change at a time, and only after an entry of this term is committed. Otherwise two leaders' changes could both take effect. */
+/** Allows one change at a time, and only after an entry of this term is committed. Otherwise two leaders' changes could both commit. */
 function configurationRefusal(state: CoreState, accepted: readonly Proposal[], proposal: Proposal): 'INVALID' | null {
   if (proposal.type !== EntryType.configuration) return null
   const pending = state.membership.activeIndex > state.commitIndex || accepted.some(({ type }) => type === EntryType.configuration)
@@ -169,7 +168,6 @@ function configurationRefusal(state: CoreState, accepted: readonly Proposal[], p
   return pending || !settled || !mayFollow(state.configuration, decodeConfiguration(proposal.payload)) ? 'INVALID' : null
 }
 
-/** Appends a configuration that the caller has checked, and sends it. */
 export function appendConfiguration(state: CoreState, leadership: Leadership, configuration: Configuration): void {
   invariant(mayFollow(state.configuration, configuration), 'a configuration follows one that its quorums overlap with')
   append(state, leadership, [{ type: EntryType.configuration, payload: encodeConfiguration(configuration) }])
@@ -205,9 +203,9 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
 }
 
 /**
- * Chooses the followers that get entries without delay: those that acknowledged this commit. Another follower joins them only if the commit
- * was so late that the delayed entries were sent on its account. The late followers and their substitutes then race for the next commit, so
- * that one slow fsync does not leave a slower follower in the quorum for good.
+ * Chooses the followers that get entries without delay: those that acknowledged this commit. A spare follower joins them only if the commit
+ * took at least `commitNotifyMs`. The late followers and their substitutes then race for the next commit, so that one slow fsync does not
+ * permanently put a slower follower in the quorum.
  */
 function chooseAwaited(state: CoreState, leadership: Leadership, index: LogIndex): void {
   const waitedMs = state.nowMs - (leadership.uncommitted[0]?.atMs ?? -Infinity)
@@ -226,8 +224,8 @@ export function handleLeaderPersisted(state: CoreState, leadership: Leadership):
 }
 
 /**
- * The followers committed just before the leader's fsync ended. That would keep happening while all of them write at once, although one of
- * them is not needed once the leader counts. So delay the entries for one of them.
+ * Delays the entries for one more follower. Called when the followers committed an entry just before the leader's fsync ended. Once the
+ * leader's disk counts, the quorum needs one follower fewer, but the followers would keep winning while all of them write at once.
  */
 function awaitOneLess(state: CoreState, leadership: Leadership): void {
   const { configuration, id } = state
@@ -284,7 +282,6 @@ export function sendHeartbeat(state: CoreState, progress: Progress): void {
   })
 }
 
-/** Runs the leader's timers. */
 export function tickLeader(state: CoreState, leadership: Leadership): void {
   if (state.nowMs >= checkQuorumDeadlineMs(state, leadership)) {
     becomeFollower(state, state.term, null, 'no contact with a majority for an election timeout')

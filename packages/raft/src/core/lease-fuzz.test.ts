@@ -12,7 +12,7 @@ const first = only === undefined ? setting('BALSA_FIRST_SEED', 1) : Number(only)
 const seeds = only === undefined ? setting('BALSA_SEEDS', 60) : 1
 const steps = setting('BALSA_STEPS', 2000)
 
-it(`no lease read is stale, and no member underestimates the age of its state: seeds ${first} to ${first + seeds - 1}`, {
+it(`no lease read is stale, and no member underestimates its state's age: seeds ${first} to ${first + seeds - 1}`, {
   timeout: 3_600_000,
 }, () => {
   const counts = new Map<string, number>()

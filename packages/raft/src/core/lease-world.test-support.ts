@@ -192,7 +192,7 @@ export class LeaseWorld {
     if (full) for (const other of this.#nodes) if (!this.#random.bool(0.15)) this.#block(leader, other.id)
     if (!full || this.#random.bool(0.3)) return
     this.#count('cut off')
-    // Adds what could elect another leader during the lease: late transfer messages, and restarts that erase the voters' promises.
+    // Inject events that could elect another leader during the lease: late transfer messages, and restarts that erase voters' promises.
     this.#network = this.#network.map((packet) => {
       const { type } = packet.message
       return type === 'timeoutNow' || type === 'requestVote' ? { ...packet, atMs: this.#nowMs + this.#random.int(40) } : packet

@@ -4,7 +4,7 @@ import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, voteFrom, voteRe
 import { configurationOf } from './test-cluster.test-support.js'
 
 const leases = { leaseReads: { maxClockDrift: 0.25 }, commitNotifyMs: 0 }
-/** 250 ms / 1.25 */
+/** The length of the lease: the election timeout of 250 ms, divided by 1 + maxClockDrift. */
 const LEASE_MS = 200
 
 let refs = 5000
@@ -29,7 +29,7 @@ const beat = (node: IsolatedCore, ms = 50): number => {
 }
 
 describe('lease reads (thesis, section 6.4.1)', () => {
-  it('are answered immediately while the lease lasts, counted from the start of the confirmed round', () => {
+  it('a lease read is answered immediately until the lease ends, counted from the start of the confirmed round', () => {
     const node = leader()
     expect(isLeased(node), 'nothing is confirmed yet').toBe(false)
     const round = beat(node)
@@ -43,7 +43,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(isLeased(node)).toBe(false)
   })
 
-  it('are off by default, and require check-quorum', () => {
+  it('lease reads are off by default, and require check-quorum', () => {
     const node = leader({ commitNotifyMs: 0 })
     node.receive(heartbeatAnswer(2, 1, beat(node)))
     expect(isLeased(node)).toBe(false)
@@ -52,7 +52,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(() => new IsolatedCore({ leaseReads: { maxClockDrift: -1 } })).toThrowError(refused)
   })
 
-  it('wait until an entry of the own term is committed', () => {
+  it('lease reads begin only when the leader has committed an entry of its own term', () => {
     const node = new IsolatedCore(leases).lead()
     node.receive(heartbeatAnswer(2, 1, beat(node)))
     expect(isLeased(node)).toBe(false)
@@ -60,7 +60,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(isLeased(node)).toBe(true)
   })
 
-  it('stop during a transfer, and resume only with a round that began after it failed', () => {
+  it('lease reads stop during a transfer, and resume only with a round that began after the transfer failed', () => {
     const node = leader()
     const early = beat(node)
     node.receive(heartbeatAnswer(2, 1, early))
@@ -86,7 +86,7 @@ describe('lease reads (thesis, section 6.4.1)', () => {
     expect(isLeased(node)).toBe(true)
   })
 
-  it('need both halves of a joint configuration', () => {
+  it('a lease needs a majority of both halves of a joint configuration', () => {
     const configuration = {
       ...configurationOf([1, 2, 3, 4, 5]),
       voters: [1, 4, 5].map(asMemberId),
@@ -103,10 +103,10 @@ describe('lease reads (thesis, section 6.4.1)', () => {
 })
 
 describe('a ReadIndex request from a follower', () => {
-  it('is answered from the lease, and an overloaded leader refuses it with OVERLOADED', () => {
+  it("a leader answers a follower's ReadIndex request from its lease, and refuses it with OVERLOADED if too many reads wait", () => {
     const readRequest = (request: number) =>
       ({ type: 'readIndexRequest', from: asMemberId(4), to: asMemberId(1), term: asTerm(1), request }) as const
-    // From a learner, whose request confirms nothing.
+    // The requests come from a learner, because a voter's request would itself confirm the leadership.
     const node = leader({ ...leases, maxPendingReads: 1, configuration: configurationOf([1, 2, 3], [4]) })
     node.receive(readRequest(1))
     node.receive(readRequest(2))
@@ -124,7 +124,7 @@ describe('a ReadIndex request from a follower', () => {
 })
 
 describe('concurrent reads', () => {
-  it('share one round, and never wait for a disk', () => {
+  it('concurrent reads share one heartbeat round, and never wait for a disk', () => {
     const node = leader({ commitNotifyMs: 0 })
     node.outbox()
     node.diskHeld = true
@@ -191,7 +191,7 @@ describe('the voting rules that make leases safe', () => {
 })
 
 describe('the age of a leader’s state', () => {
-  it('is that of the newest confirmed round', () => {
+  it("a leader's state counts as current as of the start of its newest confirmed round", () => {
     const node = leader({ commitNotifyMs: 0 })
     expect(node.core.freshAsOfMs(asIndex(1), node.nowMs)).toBe(-Infinity)
     const round = beat(node)
@@ -202,7 +202,7 @@ describe('the age of a leader’s state', () => {
     expect(node.core.freshAsOfMs(asIndex(0), node.nowMs)).toBe(-Infinity)
   })
 
-  it('reaches a follower with a timestamp that the follower sent before the round began', () => {
+  it('a follower gets a freshness proof only for a timestamp that it sent before the round began', () => {
     const node = leader({ commitNotifyMs: 0 })
     node.receive(heartbeatAnswer(2, 1, beat(node), 77))
     expect(node.last('heartbeat').fresh).toBeNull()

@@ -21,7 +21,6 @@ import type { CoreState, Leadership } from './state.js'
  * All members need the same `electionTimeoutMs`, check-quorum and `leaseReads`.
  */
 
-/** The leader's record of one heartbeat round. */
 export interface RoundRecord {
   readonly number: number
   readonly startedMs: number
@@ -31,7 +30,7 @@ export interface RoundRecord {
   readonly stamps: readonly { readonly id: MemberId; readonly stamp: number }[]
 }
 
-/** With this many unconfirmed rounds, the leader starts no more periodic ones. */
+/** The leader starts no more periodic rounds while this many are unconfirmed. */
 const MAX_ROUNDS = 64
 
 /** Called before sending to a peer. Starts a round if the last one is half a heartbeat interval old. Causes no extra message. */
@@ -44,7 +43,6 @@ export function startRoundIfDue(state: CoreState): void {
   recordRound(state, leadership)
 }
 
-/** Records the round that has just started. */
 export function recordRound(state: CoreState, leadership: Leadership): void {
   const stamps: { readonly id: MemberId; readonly stamp: number }[] = []
   for (const { id, reads } of leadership.peers) if (reads.stamp !== 0) stamps.push({ id, stamp: reads.stamp })
@@ -86,7 +84,7 @@ export function leaseHolds(state: CoreState, leadership: Leadership, nowMs: numb
   return nowMs < record.startedMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift)
 }
 
-/** The latest time at which a state applied up to `applied` is known to have held every committed entry, or -Infinity. */
+/** The latest time at which a state applied up to `applied` is known to have been current, or -Infinity. */
 export function freshAsOfMs(state: CoreState, applied: LogIndex, nowMs: number): number {
   const { leadership } = state
   if (leadership !== null && applied >= state.commitIndex) {

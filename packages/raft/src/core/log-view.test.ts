@@ -195,7 +195,7 @@ describe('LogView', () => {
     )
   })
 
-  it('does not count a completed write for entries that were truncated since', () => {
+  it('a completed write does not advance stableIndex over entries that were truncated meanwhile', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1, 1]))
     view.takeUnpersisted(1)
@@ -207,7 +207,7 @@ describe('LogView', () => {
     expect(view.stableIndex).toBe(3)
   })
 
-  it('does not count it after the same index was overwritten twice', () => {
+  it('a completed write does not advance stableIndex over an entry that was overwritten twice meanwhile', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1]))
     view.takeUnpersisted(1)
@@ -242,7 +242,7 @@ describe('LogView', () => {
     expect(() => emptyView().append(entriesFrom(1, [2, 1]))).toThrow(/never decrease/)
   })
 
-  it('does not compact what is not durable', () => {
+  it('refuses to compact entries that are not durable', () => {
     const view = emptyView()
     view.append(entriesFrom(1, [1, 1]))
     expect(() => view.compactBelow(asIndex(2))).toThrow(/only durable entries/)

@@ -23,7 +23,7 @@ export class LogView {
   /** Term of the entry at firstIndex - 1. */
   #previousTerm: Term
   #runs: TermRun[]
-  /** Entries cacheFirst..lastIndex. */
+  /** The cached entries, from `#cacheFirst` to `#lastIndex`. */
   #cache: Entry[]
   #cacheFirst: number
   #cacheBytes = 0
@@ -71,26 +71,25 @@ export class LogView {
     return this.#runs[this.#runs.length - 1]?.term ?? this.#previousTerm
   }
 
-  /** Payload bytes of the entries in memory. */
   get cacheBytes(): number {
     return this.#cacheBytes
   }
 
-  /** The term at `index`; null when the log does not reach it, or has compacted it away. firstIndex - 1 is still known. */
+  /** The term at `index`, or null if that entry is beyond the log or compacted. The term at firstIndex - 1 is still known. */
   termAt(index: LogIndex): Term | null {
     if (index > this.#lastIndex || index < this.#firstIndex - 1) return null
     if (index === this.#firstIndex - 1) return this.#previousTerm
     return this.#runs[this.#runAt(index)]?.term ?? null
   }
 
-  /** First index, still in the log, of the run of equal terms that covers `index`. */
+  /** The first uncompacted index that has the same term as the entry at `index`. */
   firstIndexOfRun(index: LogIndex): LogIndex {
     const run = this.#runs[this.#runAt(index)]
     invariant(run !== undefined, 'the index lies in the log', { index })
     return run.firstIndex
   }
 
-  /** Last index with exactly this term, counting the entry at firstIndex - 1, whose term is still known; null when there is none. */
+  /** The last index that has this term, or null. The entry at firstIndex - 1 counts too, because its term is still known. */
   lastIndexOfTerm(term: Term): LogIndex | null {
     for (let i = this.#runs.length - 1; i >= 0; i--) {
       const run = this.#runs[i]
@@ -171,7 +170,7 @@ export class LogView {
     return true
   }
 
-  /** A snapshot at (index, term) replaces the whole log. */
+  /** Replaces the whole log with a snapshot that ends at `index` and `term`. */
   reset(index: LogIndex, term: Term): void {
     this.#firstIndex = index + 1
     this.#lastIndex = index
@@ -185,13 +184,13 @@ export class LogView {
     this.#nextToPersist = index + 1
   }
 
-  /** Frees memory of durable entries up to `index` while the cache is larger than `limitBytes`. */
+  /** Evicts durable entries up to `index` from memory, if the cache is larger than `limitBytes`. */
   evict(index: LogIndex, limitBytes: number): void {
     if (this.#cacheBytes <= limitBytes) return
     const highest = Math.min(index, this.#stableIndex)
     let bytes = this.#cacheBytes
     let drop = 0
-    // Down to half, so that the array is moved once per many entries and not once per entry.
+    // Evict down to half of the limit, so that the array is shifted once for many entries.
     while (bytes > limitBytes / 2 && this.#cacheFirst + drop <= highest) {
       bytes -= this.#cache[drop]?.payload.length ?? 0
       drop++
@@ -218,7 +217,7 @@ export class LogView {
     return entries
   }
 
-  /** Storage has completed every write up to `sequence`. */
+  /** Records that storage has completed every write up to `sequence`. */
   persisted(sequence: number): void {
     let done = 0
     for (const write of this.#writes) {

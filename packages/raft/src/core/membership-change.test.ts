@@ -23,7 +23,7 @@ const add = (value: number, more: { readonly promote?: boolean; readonly witness
   ...more,
 })
 
-/** Three voters, including a witness; two learners, of which one replaces member 2; and two removed members. */
+/** Voters 1 to 3, of which 3 is a witness. Learners 4 and 5, of which 5 replaces member 2. Members 8 and 9 were removed. */
 const active: Configuration = {
   ...foundingConfiguration([1, 2, 3, 4, 5].map((value) => member(value))),
   voters: ids(1, 2, 3),
@@ -51,7 +51,7 @@ describe('the next configuration', () => {
     expect(next).toEqual({ ...three, members: [...three.members, member(4)], learners: ids(4) })
   })
 
-  it('records automatic promotion and witness status', () => {
+  it('records that a new member is a witness, and is to be promoted automatically', () => {
     const next = accepted(three, add(4, { promote: true, witness: true }))
     expect(next).toMatchObject({ voters: ids(1, 2, 3), learners: ids(4), joining: [{ id: 4, replaces: null }], witnesses: ids(4) })
   })
@@ -71,25 +71,25 @@ describe('the next configuration', () => {
     expect(leaveJoint(next)).toMatchObject({ voters: ids(2, 3), learners: ids(1), removed: [] })
   })
 
-  it('removes a learner at once, and a voter when the joint configuration is left', () => {
+  it('removes a learner at once, and a voter only when joint consensus ends', () => {
     expect(accepted(active, { type: 'remove', id: id(4) })).toMatchObject({ votersOutgoing: [], learners: ids(5), removed: ids(4, 8, 9) })
     const next = accepted(active, { type: 'remove', id: id(1) })
     expect(next).toMatchObject({ voters: ids(2, 3), votersOutgoing: ids(1, 2, 3), removed: ids(8, 9) })
     expect(leaveJoint(next)).toMatchObject({ removed: ids(1, 8, 9) })
   })
 
-  it('keeps a departing witness marked as a witness', () => {
+  it('keeps a removed witness marked as a witness until joint consensus ends', () => {
     const next = accepted(active, { type: 'remove', id: id(3) })
     expect(next.witnesses).toEqual(ids(3))
     expect(leaveJoint(next).witnesses).toEqual([])
   })
 
-  it('keeps a replacement joining after the member that it replaces is removed', () => {
+  it('still promotes a replacement automatically after the member that it replaces is removed', () => {
     const next = accepted(active, { type: 'remove', id: id(2) })
     expect(next.joining).toEqual([{ id: 5, replaces: null }])
   })
 
-  it('adds a replacement as a learner of the same kind, which may reuse the address and name', () => {
+  it("adds a replacement as a learner (a witness for a witness), which may reuse the old member's address and name", () => {
     const replacement = member(6, { address: 'n1', name: 'm1' })
     expect(accepted(active, { type: 'replace', id: id(1), member: replacement })).toMatchObject({
       learners: ids(4, 5, 6),
@@ -163,7 +163,7 @@ describe('the next configuration', () => {
       [{ type: 'remove', id: id(1) }, add(6, { witness: true }), { type: 'promote', id: id(6) }],
       'INVALID',
     ],
-  ])('refuses %s', (_name, from, changes, refused) => {
+  ])('refuses an invalid membership change: %s', (_name, from, changes, refused) => {
     expect(nextConfiguration(from, changes)).toMatchObject({ refused, reason: expect.any(String) })
   })
 })
@@ -216,7 +216,7 @@ describe('any sequence of accepted changes', () => {
     for (const one of gone) expect(after.removed).toContain(one)
   }
 
-  it('keeps enough voters with data and overlapping quorums, never reuses an id, and gives every member a role', () => {
+  it('accepted changes keep quorums overlapping and enough voters with data, never reuse an id, and give every member a role', () => {
     fc.assert(
       fc.property(fc.array(fc.array(anyChange, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (list) => {
         let now = foundingConfiguration(ids(1, 2, 3).map((one) => member(one, { address: '', name: '' })))
@@ -238,7 +238,7 @@ describe('any sequence of accepted changes', () => {
     )
   })
 
-  it('passes mayFollow only if the old and new quorums overlap', () => {
+  it('mayFollow accepts a configuration only if the old and new quorums overlap', () => {
     const plain = (voters: readonly MemberId[]): Configuration => ({
       ...foundingConfiguration(ids(1, 2, 3, 4, 5).map((one) => member(one))),
       voters,
@@ -256,7 +256,7 @@ describe('any sequence of accepted changes', () => {
     )
   })
 
-  it('never turns a witness into a member with data, or the other way round', () => {
+  it('mayFollow refuses to turn a witness into a member with data, or the reverse', () => {
     expect(mayFollow(active, { ...active, witnesses: [] })).toBe(false)
     expect(mayFollow(active, { ...active, witnesses: ids(2, 3) })).toBe(false)
     expect(mayFollow(active, { ...active, voters: [] })).toBe(false)

@@ -11,19 +11,18 @@ export type MembershipChange =
   | { readonly type: 'add'; readonly member: Member; readonly promote: boolean; readonly witness: boolean }
   /** Makes a learner a voter. Refused until it has caught up. */
   | { readonly type: 'promote'; readonly id: MemberId }
-  /** A voter becomes a learner. */
+  /** Makes a voter a learner. */
   | { readonly type: 'demote'; readonly id: MemberId }
   /** Removes a member. Its id can never be used again. */
   | { readonly type: 'remove'; readonly id: MemberId }
   /**
-   * Adds `member` as a learner, or as a witness if `id` is one. Once it has caught up, one joint change promotes it and removes `id`. It
-   * may reuse the address and name of the member that it replaces.
+   * Adds `member` as a learner, which is a witness if member `id` is a witness. Once it has caught up, one joint change promotes it and
+   * removes member `id`. It may reuse the address and name of the member that it replaces.
    */
   | { readonly type: 'replace'; readonly id: MemberId; readonly member: Member }
   /** Changes a member's addresses or name. */
   | { readonly type: 'update'; readonly member: Member }
 
-/** Why a change is refused, as an error code and a message. */
 export interface ChangeRefusal {
   readonly refused: ErrorCode
   readonly reason: string
@@ -133,7 +132,6 @@ class Draft {
     return this.clashRefusal(member, replaces)
   }
 
-  /** Refuses an address or name that another member has. */
   clashRefusal(member: Member, except: MemberId | null): ChangeRefusal | null {
     for (const other of this.#described.values()) {
       if (other.id === member.id || other.id === except || !this.#isMember(other.id)) continue
@@ -172,7 +170,7 @@ class Draft {
     if (this.voters.size === 0) return refuse('INVALID', 'no voter would remain')
     const witnesses = [...this.voters].filter((id) => this.witnesses.has(id)).length
     if (witnesses === this.voters.size) return refuse('INVALID', 'only witnesses would vote: no voter would hold the data')
-    // Otherwise an entry could commit with one copy of its command even while most members with data are up.
+    // With a majority of witnesses, an entry could commit with only one copy of its command even while most members with data are up.
     if (witnesses > this.voters.size - witnesses) return refuse('INVALID', 'more witnesses than members with data would vote')
     return null
   }

@@ -18,7 +18,7 @@ const steps = fc.array(
 )
 
 describe('Membership', () => {
-  it('agrees with a list of what was configured at each index', () => {
+  it('returns the same configuration for each index as a simple model, after random operations', () => {
     fc.assert(
       fc.property(steps, (list) => {
         const membership = new Membership(numbered(1), asIndex(0), [])
@@ -63,7 +63,7 @@ describe('Membership', () => {
     )
   })
 
-  it('ignores configurations below the base when it starts', () => {
+  it('ignores recovered configurations that are older than the base configuration', () => {
     const membership = new Membership(numbered(1), asIndex(5), [{ index: asIndex(3), configuration: numbered(2) }])
     expect(membership.active).toEqual(numbered(1))
   })
@@ -83,14 +83,14 @@ describe('a joint configuration', () => {
     learners: [asMemberId(5)],
   }
 
-  it('is left by dropping the outgoing voters that have no other role', () => {
+  it('leaveJoint drops the outgoing voters that have no other role', () => {
     const next = leaveJoint(joint)
     expect([isJoint(joint), isJoint(next)]).toEqual([true, false])
     expect(next).toMatchObject({ voters: [1, 4], votersOutgoing: [], learners: [5] })
     expect(next.members.map(({ id }) => id)).toEqual([1, 4, 5])
   })
 
-  it('is replicated to both halves and the learners, each once', () => {
+  it('replicationTargets lists the old voters, the new voters and the learners, each once', () => {
     expect(replicationTargets(joint)).toEqual([1, 2, 3, 4, 5])
     expect(replicationTargets(leaveJoint(joint))).toEqual([1, 4, 5])
   })

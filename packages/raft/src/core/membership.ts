@@ -12,7 +12,7 @@ export interface IndexedConfiguration {
  * that entry is truncated (thesis, section 4.1). The log and its snapshot are the only source of truth.
  */
 export class Membership {
-  /** Ascending by index; the first one is the base: the snapshot's or the initial configuration. Never empty. */
+  /** The configurations, ascending by index. Never empty: the first is the base, from the snapshot or the initial configuration. */
   #stack: IndexedConfiguration[]
 
   constructor(base: Configuration, baseIndex: LogIndex, later: readonly IndexedConfiguration[]) {
@@ -55,7 +55,7 @@ export class Membership {
     this.#stack = [{ index, configuration }, ...this.#stack.filter((entry) => entry.index > index)]
   }
 
-  /** A snapshot replaces the whole log. */
+  /** Replaces all configurations with that of an installed snapshot. */
   reset(index: LogIndex, configuration: Configuration): void {
     this.#stack = [{ index, configuration }]
   }
@@ -75,7 +75,7 @@ export class Membership {
 
 export const isJoint = (configuration: Configuration): boolean => configuration.votersOutgoing.length > 0
 
-/** The new configuration that follows a joint one (paper, section 6). Outgoing voters that are not learners are removed for good. */
+/** The configuration that follows a joint one (paper, section 6). Outgoing voters are removed permanently, unless they are learners. */
 export function leaveJoint(configuration: Configuration): Configuration {
   const staying = new Set<MemberId>([...configuration.voters, ...configuration.learners])
   const leaving = configuration.members.map(({ id }) => id).filter((id) => !staying.has(id))
@@ -113,7 +113,6 @@ export function mayFollow(active: Configuration, next: Configuration): boolean {
 
 const isMember = (configuration: Configuration, id: MemberId): boolean => configuration.members.some((member) => member.id === id)
 
-/** How many ids are in one of the two lists only. */
 function difference(a: readonly MemberId[], b: readonly MemberId[]): number {
   return a.filter((id) => !b.includes(id)).length + b.filter((id) => !a.includes(id)).length
 }

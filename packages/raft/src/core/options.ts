@@ -3,7 +3,7 @@ import { checkAgainst } from '../given-options.js'
 import type { Random } from '../ports/clock.js'
 import type { MemberId } from '../types.js'
 
-/** Settings of one member's core. Times in ms of the driver's monotonic clock. */
+/** The settings of one member's core. Times are in milliseconds on the driver's monotonic clock. */
 export interface CoreOptions {
   /** This member's id. */
   readonly id: MemberId
@@ -12,11 +12,11 @@ export interface CoreOptions {
   /** The interval between an idle leader's heartbeats. Default 50. */
   readonly heartbeatIntervalMs?: number
   /**
-   * A follower campaigns after a random time between this and twice this without a leader's message (paper, section 5.2). Default 250. On a
+   * A follower campaigns if it hears no leader for a random time of one to two election timeouts (paper, section 5.2). Default 250. On a
    * slow network the timeout adapts, up to four times this value (adaptive-timeout.ts).
    */
   readonly electionTimeoutMs?: number
-  /** Ask whether an election could be won before raising the term (thesis, section 9.6). */
+  /** Whether a member asks if it could win an election before it raises its term (thesis, section 9.6). */
   readonly preVote?: boolean
   /** A leader steps down if it has not heard from a majority for one election timeout (thesis, section 6.2). */
   readonly checkQuorum?: boolean
@@ -28,7 +28,7 @@ export interface CoreOptions {
   readonly leaseReads?: { readonly maxClockDrift: number } | null
   /** How long a sole voter waits before it campaigns, in case its configuration is outdated. Default 0. */
   readonly aloneAfterMs?: number
-  /** A new leader appends a blank entry of its term at once (paper, section 8). Off only for the course suites, which count indexes. */
+  /** Whether a new leader appends a no-op entry (paper, section 8). Turned off only for test suites that count log indexes. */
   readonly noop?: boolean
   /** The most payload bytes in one AppendEntries. A larger entry is sent alone. */
   readonly maxMessageBytes?: number
@@ -46,8 +46,8 @@ export interface CoreOptions {
   /** The most reads that may wait for confirmation; further ones are refused as OVERLOADED. */
   readonly maxPendingReads?: number
   /**
-   * The most payload bytes of applied entries cached for live followers that lag. Entries that all of them have are evicted sooner.
-   * Unapplied entries may take another `maxUncommittedBytes`.
+   * The most payload bytes of applied entries that are cached for live, lagging followers. Entries that every live follower has are evicted
+   * sooner. Unapplied entries may take another `maxUncommittedBytes`.
    */
   readonly logCacheBytes?: number
   /**
@@ -65,8 +65,8 @@ export interface CoreOptions {
    */
   readonly commitNotifyMs?: number
   /**
-   * A longer delay for followers outside the commit quorum that serve no reads, used while commits are timely without them. It saves
-   * messages and fsyncs, but makes their state staler. Values below `commitNotifyMs` have no effect.
+   * How long the leader may delay entries for followers that are outside the commit quorum and serve no reads, while commits are timely
+   * without them. It saves messages and fsyncs, but makes their state staler. Values below `commitNotifyMs` have no effect.
    */
   readonly spareDelayMs?: number
   /**
@@ -77,15 +77,15 @@ export interface CoreOptions {
   /** The minimum time between two appends to a follower that is caught up. Entries proposed meanwhile are batched. 0: no delay. */
   readonly appendIntervalMs?: number
   /**
-   * While `isFull`, the member reports itself as slow; a leader transfers leadership, and refuses all commands but those that the disk
-   * `admits`. Default: none (null).
+   * The state of the member's disk. While `isFull`, the member reports itself as slow, and a leader transfers leadership and refuses every
+   * command for which `admits` is not true. Default: none (null).
    */
   readonly disk?: { readonly isFull: boolean; admits?(command: Uint8Array): boolean } | null
 }
 
 export type ResolvedCoreOptions = Required<CoreOptions>
 
-/** Five heartbeats must be lost before an election starts, and a dead leader is replaced in under half a second. */
+/** With these defaults, five heartbeats must be lost before an election starts, and a dead leader is replaced in under 0.5 s. */
 export const DEFAULT_HEARTBEAT_INTERVAL_MS = 50
 export const DEFAULT_ELECTION_TIMEOUT_MS = 250
 
@@ -116,7 +116,7 @@ const DEFAULTS: Omit<ResolvedCoreOptions, 'id' | 'random'> = {
   disk: null,
 }
 
-/** Fills in defaults and refuses settings that are unknown or cannot work: CONFIG (fatal). */
+/** Fills in the defaults. Throws CONFIG (fatal) for settings that are unknown or cannot work. */
 export function resolveCoreOptions({ id, random, ...given }: CoreOptions): ResolvedCoreOptions {
   checkAgainst(DEFAULTS, 'core', given)
   const resolved: ResolvedCoreOptions = { id, random, ...DEFAULTS, ...given }

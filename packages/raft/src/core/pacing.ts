@@ -1,17 +1,17 @@
 import { type LogIndex, ZERO_INDEX } from '../types.js'
 
-/** Of two equally fast followers, one wins this many races in a row only rarely. A faster follower does so at once. */
+/** A spare follower joins the commit quorum after acknowledging before the commit this many times in a row, which is rare by chance. */
 const WINS_TO_BE_AWAITED = 8
 
 /** When the leader next sends to one follower. Pacing affects latency and message counts, never safety. */
 export class Pacing {
   /** The follower is in the quorum that commits wait for, so its entries are not delayed. */
   isAwaited = true
-  /** The follower recently requested a read index. Its entries are not delayed until this time. */
+  /** Until this time, the follower's entries are not delayed, because it recently requested a read index. */
   readsUntilMs = -Infinity
-  /** A client of the follower waits for this entry: a forwarded write or a read index. Entries and commits up to it are never delayed. */
+  /** The index that the follower's clients wait for (a forwarded write or a read). Entries and commits up to it are never delayed. */
   neededIndex = 0
-  /** The last append did not reach the end of the log. Delaying the rest could keep the follower behind forever. */
+  /** Whether the last append stopped short of the end of the log. If so, the rest is not delayed, or the follower might never catch up. */
   isBehind = false
   /** The highest commit index sent to the follower. */
   sentCommit: LogIndex = ZERO_INDEX

@@ -45,7 +45,7 @@ describe('5.1 terms', () => {
     expect([node.core.term, node.disk.hardState.term]).toEqual([6, 6])
   })
 
-  it('a response carries the term that the request has raised', () => {
+  it('a response carries the new term if its request raised the term', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     node.receive(voteRequest(2, 9, { last: [0, 0] }))
     expect(node.outbox()).toMatchObject([{ type: 'requestVoteResponse', term: 9, granted: false }])
@@ -92,7 +92,7 @@ describe('5.2 leader election', () => {
     expect(node.core.role).toBe('leader')
   })
 
-  it('half of an even number is not a majority', () => {
+  it('a candidate does not win with exactly half of the votes', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3, 4]) })
     node.tick(1000)
     node.receive(voteFrom(2, 1))
@@ -131,7 +131,7 @@ describe('5.2 leader election', () => {
     expect(node.core.role).toBe('leader')
   })
 
-  it('a candidate sends nothing before its vote is durable, so a crash leaves no trace of it', () => {
+  it('a candidate sends nothing before its own vote is durable, so a crash undoes its campaign', () => {
     const node = new IsolatedCore(plain)
     node.diskHeld = true
     node.tick(1000)
@@ -252,7 +252,7 @@ describe('5.2 leader election', () => {
   })
 })
 
-describe('5.2 the election timer is reset only by', () => {
+describe('5.2 the election timer', () => {
   const deadlineAfter = (message: Parameters<IsolatedCore['receive']>[0]): boolean => {
     const node = new IsolatedCore({ ...plain, term: 3, log: [3] })
     node.receive(heartbeatFrom(2, 3))
@@ -272,7 +272,7 @@ describe('5.2 the election timer is reset only by', () => {
     ['a heartbeat of an older leader', heartbeatFrom(3, 2), false],
     ['an append of an older leader', appendFrom(3, 2), false],
     ['a response from a later term', ackFrom(3, 9, 0), false],
-  ])('%s', (_name, message, resets) => expect(deadlineAfter(message)).toBe(resets))
+  ])('is reset only by the current leader or a granted vote: %s', (_name, message, resets) => expect(deadlineAfter(message)).toBe(resets))
 })
 
 describe('5.4.1 the election restriction', () => {
@@ -284,7 +284,7 @@ describe('5.4.1 the election restriction', () => {
     [[1, 1, 2], [9, 1], false],
     [[1, 1, 2], [0, 0], false],
     [[], [0, 0], true],
-  ] as const)('a member with the log %j votes for a candidate whose log ends at %j: %s', (log, last, granted) => {
+  ] as const)('with the log terms %j, the vote for a candidate whose last [index, term] is %j is %s', (log, last, granted) => {
     for (const preVote of [false, true]) {
       const node = new IsolatedCore({ ...plain, log })
       node.receive(voteRequest(2, 9, { last, preVote }))
@@ -292,7 +292,7 @@ describe('5.4.1 the election restriction', () => {
     }
   })
 
-  it('uses the last index and term of the snapshot when the log is empty', () => {
+  it('a voter with an empty log compares candidates with the last index and term of its snapshot', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 2, 2] })
     node.receive(heartbeatFrom(2, 2, 3))
     node.step({ type: 'snapshotTaken', meta: snapshotOf(3, 2), firstIndexToKeep: asIndex(4) })
@@ -308,7 +308,7 @@ describe('5.4.1 the election restriction', () => {
 })
 
 describe('thesis 9.6 pre-vote', () => {
-  it('raises no term, writes nothing, and starts a real election only with a majority', () => {
+  it('a pre-vote raises no term, writes nothing, and starts a real election only with a majority', () => {
     const node = new IsolatedCore()
     node.diskHeld = true
     node.tick(1000)
@@ -321,7 +321,7 @@ describe('thesis 9.6 pre-vote', () => {
     expect([node.core.role, node.core.term]).toEqual(['candidate', 1])
   })
 
-  it('does not count granted pre-votes as votes', () => {
+  it('a candidate does not count granted pre-votes as votes', () => {
     const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3, 4, 5]) })
     node.tick(1000)
     for (const id of [2, 3]) node.receive(voteFrom(id, 1, { preVote: true }))
@@ -330,7 +330,7 @@ describe('thesis 9.6 pre-vote', () => {
     expect(node.core.role).toBe('candidate')
   })
 
-  it('can be granted to two candidates, and changes neither term nor vote', () => {
+  it('a member may grant pre-votes to two candidates, and changes neither its term nor its vote', () => {
     const node = new IsolatedCore()
     node.receive(voteRequest(2, 1, { preVote: true }))
     node.receive(voteRequest(3, 1, { preVote: true }))
@@ -341,7 +341,7 @@ describe('thesis 9.6 pre-vote', () => {
     expect([node.core.term, node.core.votedFor, node.core.role]).toEqual([0, null, 'follower'])
   })
 
-  it('tells a pre-candidate with an old term the current one, so that it does not retry forever', () => {
+  it('a member tells an outdated pre-candidate the current term, so that it does not retry forever', () => {
     const node = new IsolatedCore({ term: 8 })
     node.receive(voteRequest(2, 3, { preVote: true }))
     node.receive(voteRequest(3, 8, { preVote: true }))
@@ -351,14 +351,14 @@ describe('thesis 9.6 pre-vote', () => {
     ])
   })
 
-  it('moves the pre-candidate to the later term of a rejection', () => {
+  it('a pre-candidate adopts the later term of a rejection', () => {
     const node = new IsolatedCore()
     node.tick(1000)
     node.receive(voteFrom(2, 8, { preVote: true, granted: false }))
     expect([node.core.role, node.core.term]).toEqual(['follower', 8])
   })
 
-  it('is granted by a pre-candidate, which has forgotten its leader', () => {
+  it('a pre-candidate grants pre-votes to others, because it no longer follows a leader', () => {
     const node = new IsolatedCore()
     node.receive(heartbeatFrom(3, 1))
     node.tick(1000)
@@ -393,7 +393,7 @@ describe('thesis 4.2.3 and 6.2 check-quorum and leader stickiness', () => {
     expect(node.core.role).toBe('follower')
   })
 
-  it('a leader that hears a majority stays', () => {
+  it('a leader that hears a majority remains leader', () => {
     const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
     for (let i = 0; i < 50; i++) {
       node.tick(100)
@@ -446,7 +446,7 @@ describe('thesis 3.10 leadership transfer', () => {
   const timeoutNow = (from: number, term: number, untilRound = 9) =>
     ({ type: 'timeoutNow', from: asMemberId(from), to: asMemberId(1), term: asTerm(term), untilRound }) as const
 
-  it('the target campaigns immediately, without a pre-vote, and marks its requests as a transfer', () => {
+  it('the target of a transfer campaigns immediately, without a pre-vote, and marks its vote requests as a transfer', () => {
     const node = new IsolatedCore()
     node.receive(heartbeatFrom(2, 1))
     node.outbox()
@@ -491,7 +491,7 @@ describe('thesis 3.10 leadership transfer', () => {
     expect(node.last('timeoutNow')).toMatchObject({ to: 2, term: 1 })
   })
 
-  it('allows one transfer at a time, only to a voter, and completes a transfer to the leader itself immediately', () => {
+  it('a leader allows one transfer at a time, only to a voter, and completes a transfer to itself immediately', () => {
     const node = new IsolatedCore({ configuration: configurationOf([1, 2, 3], [4]) }).lead()
     node.step({ type: 'transfer', ref: 1, target: asMemberId(1) })
     node.step({ type: 'transfer', ref: 2, target: asMemberId(4) })
@@ -506,7 +506,7 @@ describe('thesis 3.10 leadership transfer', () => {
     ])
   })
 
-  it('succeeds if the target becomes the next leader, and fails if another member does', () => {
+  it('a transfer succeeds if the target becomes the next leader, and fails if another member does', () => {
     for (const [winner, outcome] of [
       [2, { target: 2 }],
       [3, { refused: 'TRANSFER_FAILED' }],

@@ -46,7 +46,7 @@ const settledLeader = (voters: readonly number[] = [1, 2, 3], learners: readonly
 }
 
 describe('6 and thesis 4.1 configurations', () => {
-  it('take effect, with their quorum, as soon as their entry is appended', () => {
+  it('a configuration and its quorum take effect as soon as its entry is appended', () => {
     const node = settledLeader()
     configure(node, configurationOf([1, 2, 3, 4]))
     expect(node.core.configuration.voters).toEqual([1, 2, 3, 4])
@@ -58,7 +58,7 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(node.core.commitIndex).toBe(2)
   })
 
-  it('are reverted when their entry is truncated', () => {
+  it('a configuration is reverted when its entry is truncated', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     node.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))] }))
     expect(node.core.configuration.voters).toHaveLength(4)
@@ -66,7 +66,7 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(node.core.configuration.voters).toHaveLength(3)
   })
 
-  it('survive a restart, in the log and in the snapshot', () => {
+  it('a configuration survives a restart, in the log and in the snapshot', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     node.receive(appendFrom(2, 2, { prev: [1, 1], entries: [configurationEntry(2, 2, configurationOf([1, 2, 3, 4]))], commit: 2 }))
     node.crash()
@@ -79,14 +79,14 @@ describe('6 and thesis 4.1 configurations', () => {
     expect([node.core.firstIndex, node.core.configuration.voters.length]).toEqual([3, 4])
   })
 
-  it('are looked up by index, so a snapshot never gets a newer one', () => {
+  it('configurationAt returns the configuration at the given index, not a newer one', () => {
     const node = settledLeader()
     configure(node, configurationOf([1, 2, 3, 4]))
     expect(node.core.configurationAt(asIndex(1)).voters).toEqual([1, 2, 3])
     expect(node.core.configurationAt(asIndex(2)).voters).toEqual([1, 2, 3, 4])
   })
 
-  it('change one at a time', () => {
+  it('a leader refuses a new configuration while the previous one is uncommitted', () => {
     const node = settledLeader()
     configure(node, configurationOf([1, 2, 3, 4]))
     configure(node, configurationOf([1, 2, 3, 4, 5]))
@@ -96,14 +96,14 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(node.proposals[2]).toMatchObject({ index: 3 })
   })
 
-  it('change one at a time even within one batch of proposals', () => {
+  it('a leader accepts only one configuration from a batch of proposals', () => {
     const node = settledLeader()
     const payload = encodeConfiguration(configurationOf([1, 2, 3, 4]))
     node.step({ type: 'propose', proposals: [1, 2].map((ref) => ({ ref, type: EntryType.configuration, payload })) })
     expect(node.proposals.map((outcome) => 'index' in outcome)).toEqual([false, true])
   })
 
-  it('do not change before the leader has committed an entry of its term', () => {
+  it('a leader refuses a new configuration until it has committed an entry of its term', () => {
     const node = new IsolatedCore(plain).lead()
     configure(node, configurationOf([1, 2, 3, 4]))
     expect(node.proposals).toMatchObject([{ refused: 'INVALID' }])
@@ -112,7 +112,7 @@ describe('6 and thesis 4.1 configurations', () => {
     expect(node.proposals[1]).toMatchObject({ index: 2 })
   })
 
-  it('leave the progress of the remaining peers unchanged', () => {
+  it('a new configuration leaves the progress of the remaining peers unchanged', () => {
     const node = settledLeader()
     configure(node, configurationOf([1, 2, 3, 4]))
     expect(node.core.peers()).toMatchObject([
@@ -122,7 +122,7 @@ describe('6 and thesis 4.1 configurations', () => {
     ])
   })
 
-  it('exclude removed members from the quorum', () => {
+  it('a removed member does not count towards the commit quorum', () => {
     const node = settledLeader([1, 2, 3, 4, 5])
     configure(node, configurationOf([1, 2, 3, 4]))
     for (let i = 0; i < 3; i++) node.receive(ackFrom(5, 1, 2))
@@ -134,7 +134,7 @@ describe('6 and thesis 4.1 configurations', () => {
 })
 
 describe('6 joint consensus', () => {
-  it('commits only with a majority of each half', () => {
+  it('a joint configuration commits an entry only with a majority of each half', () => {
     const node = settledLeader()
     configure(node, joint([1, 4, 5], [1, 2, 3]))
     node.receive(ackFrom(2, 1, 2))
@@ -144,7 +144,7 @@ describe('6 joint consensus', () => {
     expect(node.core.commitIndex).toBe(2)
   })
 
-  it('elects with a majority of each half', () => {
+  it('a joint configuration elects a leader only with a majority of each half', () => {
     const node = new IsolatedCore({ ...plain, configuration: joint([1, 4, 5], [1, 2, 3]) })
     node.tick(1000)
     expect(node.outbox().map(({ to }) => to)).toEqual([2, 3, 4, 5])
@@ -154,7 +154,7 @@ describe('6 joint consensus', () => {
     expect(node.core.role).toBe('leader')
   })
 
-  it('is left by the leader as soon as it is committed', () => {
+  it('the leader ends joint consensus as soon as the joint configuration is committed', () => {
     const node = settledLeader()
     configure(node, joint([1, 2, 4], [1, 2, 3]))
     for (const id of [2, 4]) node.receive(ackFrom(id, 1, 2))
@@ -163,7 +163,7 @@ describe('6 joint consensus', () => {
     expect(node.core.peers().map(({ id }) => id)).toEqual([2, 4])
   })
 
-  it('is completed by the next leader if the first one fails', () => {
+  it('the next leader ends joint consensus if the first leader fails', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, joint([1, 4], [1, 2]))] }))
     node.lead()
@@ -173,20 +173,20 @@ describe('6 joint consensus', () => {
 })
 
 describe('thesis 4.2.1 learners', () => {
-  it('receive the log', () => {
+  it('learners receive the log', () => {
     const node = settledLeader([1, 2], [3])
     node.propose('x')
     node.receive(heartbeatAnswer(3, 1))
     expect(node.sent.some(({ type, to }) => type === 'appendEntries' && to === 3)).toBe(true)
   })
 
-  it('never campaign', () => {
+  it('learners never campaign', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
     node.tick(10_000)
     expect([node.core.role, node.core.term, node.core.deadlineMs()]).toEqual(['follower', 0, Infinity])
   })
 
-  it('grant votes, because they may have been promoted without knowing it', () => {
+  it('learners grant votes, because they may have been promoted without knowing it', () => {
     for (const configuration of [configurationOf([2, 3], [1]), configurationOf([2, 3])]) {
       const node = new IsolatedCore({ ...plain, configuration })
       node.receive(voteRequest(2, 1))
@@ -194,7 +194,7 @@ describe('thesis 4.2.1 learners', () => {
     }
   })
 
-  it('retry an unanswered ReadIndex request after a timeout, without spinning', () => {
+  it('learners retry an unanswered ReadIndex request after a timeout, without spinning', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([2, 3], [1]) })
     node.receive(heartbeatFrom(2, 1))
     node.step({ type: 'read', ref: 1 })
@@ -235,7 +235,7 @@ describe('thesis 4.2.2 removing the leader', () => {
     expect(node.core.role).toBe('follower')
   })
 
-  it('a voter that an uncommitted configuration leaves out still campaigns, without counting itself', () => {
+  it('a voter that an uncommitted configuration removes still campaigns, without counting its own vote', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3]), log: [1] })
     node.receive(heartbeatFrom(2, 1, 1))
     node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [configurationEntry(2, 1, configurationOf([2, 3]))] }))
@@ -270,7 +270,7 @@ describe('8 and thesis 6.4 reads', () => {
     return refs
   }
 
-  it('need responses from a majority to a round that began after them', () => {
+  it('a read needs responses from a majority to a round that began after the read arrived', () => {
     const node = settledLeader([1, 2, 3, 4, 5])
     const ref = read(node)
     node.receive(heartbeatAnswer(2, 1, 1))
@@ -281,7 +281,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('are also confirmed by an append that carries the round', () => {
+  it('an append response confirms a read, as a heartbeat response does', () => {
     const node = settledLeader()
     const ref = read(node)
     node.propose('x')
@@ -290,7 +290,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('are not confirmed by responses to an earlier or unknown round', () => {
+  it('responses to an earlier or unknown round do not confirm a read', () => {
     const node = settledLeader()
     read(node)
     node.receive(heartbeatAnswer(2, 1, 1))
@@ -304,7 +304,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('wait until an entry of the leader’s term is committed', () => {
+  it('a read waits until an entry of the leader’s term is committed', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1] }).lead()
     const ref = read(node)
     expect(node.sentTypes()).toEqual([])
@@ -313,7 +313,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads).toEqual([{ ref, index: 3 }])
   })
 
-  it('that arrive during a round share the next round and its index', () => {
+  it('reads that arrive during a round share the next round and its index', () => {
     const node = settledLeader()
     const first = read(node)
     node.propose('x')
@@ -325,27 +325,27 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads.slice(1)).toEqual(later.map((ref) => ({ ref, index: 2 })))
   })
 
-  it('are refused when leadership ends', () => {
+  it('pending reads are refused when the leader steps down', () => {
     const node = settledLeader()
     const ref = read(node)
     node.receive(heartbeatFrom(3, 2))
     expect(node.reads).toMatchObject([{ ref, refused: 'NOT_LEADER' }])
   })
 
-  it('are not confirmed by learners or non-members', () => {
+  it('learners and non-members do not confirm a read', () => {
     const node = settledLeader([1, 2, 3], [4])
     read(node)
     for (const id of [4, 9]) node.receive(heartbeatAnswer(id, 1, 1))
     expect(node.reads).toEqual([])
   })
 
-  it('are limited in number', () => {
+  it('reads beyond maxPendingReads are refused as OVERLOADED', () => {
     const node = new IsolatedCore({ ...plain, maxPendingReads: 2 }).lead()
     for (let i = 0; i < 3; i++) read(node)
     expect(node.reads).toMatchObject([{ refused: 'OVERLOADED' }])
   })
 
-  it('complete when the configuration shrinks so that the responses form a quorum', () => {
+  it('a pending read completes when the configuration shrinks so that its responses form a quorum', () => {
     const node = settledLeader([1, 2, 3, 4])
     const ref = read(node)
     node.receive(heartbeatAnswer(2, 1, 1))
@@ -354,7 +354,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads).toEqual([{ ref, index: 1 }])
   })
 
-  it('on a follower accept only the response of the leader to the pending request', () => {
+  it("a follower accepts only the leader's response to its pending ReadIndex request", () => {
     const node = new IsolatedCore(plain)
     node.receive(heartbeatFrom(2, 2))
     const ref = read(node)
@@ -377,7 +377,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(node.reads).toEqual([{ ref, index: 8 }])
   })
 
-  it('on a follower use different request numbers after a restart', () => {
+  it('a follower uses different ReadIndex request numbers after a restart', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     const ask = (): number => {
@@ -394,7 +394,7 @@ describe('8 and thesis 6.4 reads', () => {
     expect(ask()).not.toBe(before)
   })
 
-  it('on a follower without a leader are refused immediately', () => {
+  it('a follower without a leader refuses reads immediately', () => {
     const node = new IsolatedCore(plain)
     const ref = read(node)
     expect(node.reads).toEqual([{ ref, refused: 'NO_LEADER', leaderId: null }])

@@ -21,7 +21,7 @@ const appends = (node: IsolatedCore) =>
   node.outbox().filter((message): message is Extract<Message, { type: 'appendEntries' }> => message.type === 'appendEntries')
 
 describe('5.3 figure 2, receiver of AppendEntries', () => {
-  it('1. refuses an earlier term', () => {
+  it('step 1: a follower refuses an append from an earlier term', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 2] })
     node.receive(appendFrom(2, 1, { prev: [2, 2], terms: [2] }))
     expect([node.core.lastIndex, node.last('heartbeatResponse').term]).toEqual([2, 2])
@@ -31,14 +31,14 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     ['too short a log', [1], [3, 1], { conflictTerm: 0, conflictIndex: 2, lastIndex: 1 }],
     ['another term at prevLogIndex', [1, 2, 2, 2], [4, 3], { conflictTerm: 2, conflictIndex: 2, lastIndex: 4 }],
     ['an empty log', [], [3, 1], { conflictTerm: 0, conflictIndex: 1, lastIndex: 0 }],
-  ] as const)('2. refuses with %s, returns a conflict hint, and truncates nothing', (_name, log, prev, conflict) => {
+  ] as const)('step 2: a follower with %s rejects the append with a conflict hint, and truncates nothing', (_name, log, prev, conflict) => {
     const node = new IsolatedCore({ ...plain, log })
     node.receive(appendFrom(2, 3, { prev, terms: [3] }))
     expect(node.last('appendEntriesResponse').rejected).toEqual({ prevLogIndex: prev[0], ...conflict })
     expect(node.terms()).toEqual(log)
   })
 
-  it('3. truncates a conflicting entry and all that follow it', () => {
+  it('step 3: a follower truncates a conflicting entry and all that follow it', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 2, 2, 2] })
     node.receive(appendFrom(2, 3, { prev: [1, 1], terms: [3] }))
     expect(node.terms()).toEqual([1, 3])
@@ -50,20 +50,20 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     ['an empty append', [1, 1], []],
     ['a duplicate append', [1, 1], [1, 1]],
     ['an append from the very beginning', [0, 0], [1, 1]],
-  ] as const)('3. keeps later entries after %s', (_name, prev, terms) => {
+  ] as const)('step 3: a follower keeps its later entries after %s', (_name, prev, terms) => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
     node.receive(appendFrom(2, 1, { prev, terms }))
     expect([node.terms(), node.last('appendEntriesResponse').matchIndex]).toEqual([[1, 1, 1, 1], prev[0] + terms.length])
   })
 
-  it('4. appends only the entries that it lacks', () => {
+  it('step 4: a follower appends only the entries that it lacks', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1] })
     node.receive(appendFrom(2, 3, { prev: [1, 1], terms: [1, 2, 3] }))
     expect(node.terms()).toEqual([1, 1, 2, 3])
     expect(node.disk.log.entries).toHaveLength(4)
   })
 
-  it('5. advances its commit index no further than the last entry that the append has matched', () => {
+  it('step 5: a follower commits no further than the last entry that the append has matched', () => {
     // Entries 3 and 4 are of an old term, and differ from the leader's.
     const node = new IsolatedCore({ ...plain, log: [1, 1, 2, 2] })
     node.receive(appendFrom(2, 3, { prev: [1, 1], terms: [1], commit: 4 }))
@@ -72,13 +72,13 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     expect([node.core.commitIndex, node.terms()]).toEqual([3, [1, 1, 3, 3]])
   })
 
-  it('acknowledges the last index of the append, not of its own log', () => {
+  it('a follower acknowledges the last index of the append, not of its own log', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 2, 2] })
     node.receive(appendFrom(2, 3, { prev: [1, 1] }))
     expect(node.last('appendEntriesResponse')).toMatchObject({ matchIndex: 1, rejected: null })
   })
 
-  it('stops with CORRUPT instead of replacing a committed entry', () => {
+  it('a follower stops with CORRUPT instead of replacing a committed entry', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1] })
     node.receive(heartbeatFrom(2, 1, 3))
     expect(node.core.commitIndex).toBe(3)
@@ -104,7 +104,7 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
     )
   })
 
-  it('commits on a heartbeat, and stops with CORRUPT if it has lost acknowledged entries', () => {
+  it('a follower commits on a heartbeat, and stops with CORRUPT if it has lost acknowledged entries', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1] })
     node.receive(heartbeatFrom(2, 1, 2))
     expect(node.core.commitIndex).toBe(2)
@@ -113,7 +113,7 @@ describe('5.3 figure 2, receiver of AppendEntries', () => {
 })
 
 describe('5.3 leaders', () => {
-  it('start every peer with nextIndex after their own log and matchIndex 0', () => {
+  it('a new leader starts every peer with nextIndex after its own log and matchIndex 0', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1] }).lead()
     expect(node.core.peers()).toMatchObject([
       { id: 2, matchIndex: 0, nextIndex: 3, state: 'probe' },
@@ -121,7 +121,7 @@ describe('5.3 leaders', () => {
     ])
   })
 
-  it('never overwrite or delete entries of their own log', () => {
+  it('a leader never overwrites or deletes entries of its own log', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1] }).lead()
     node.propose('x')
     node.receive(refusalFrom(2, 2, 2, { from: 1, last: 0 }))
@@ -129,7 +129,7 @@ describe('5.3 leaders', () => {
     expect(node.terms()).toEqual([1, 1, 2, 2])
   })
 
-  it('answer a proposal at once with index and term, and send it at once', () => {
+  it('a leader returns the index and term of a proposal at once, and sends the entry at once', () => {
     const node = new IsolatedCore(plain).lead()
     for (const id of [2, 3]) node.receive(ackFrom(id, 1, 1))
     node.outbox()
@@ -144,7 +144,7 @@ describe('5.3 leaders', () => {
     ])
   })
 
-  it('refuse proposals when they do not lead', () => {
+  it('a member that is not the leader refuses proposals', () => {
     const node = new IsolatedCore(plain)
     node.propose('x')
     node.receive(heartbeatFrom(2, 1))
@@ -161,14 +161,14 @@ describe('5.3 leaders', () => {
     ['the leader lacks the term: to the first entry of that term', [1, 1, 3, 3], { term: 2, from: 2, last: 4 }, 2],
     ['never forwards, whatever the rejection hints', [1, 1, 1, 1], { from: 9, last: 8 }, 4],
     ['never below 1', [2, 2, 2, 2], { term: 1, from: 0, last: 4 }, 1],
-  ] as const)('go back by whole terms: %s', (_name, log, conflict, next) => {
+  ] as const)('a leader decrements nextIndex by whole terms after a rejection (%s)', (_name, log, conflict, next) => {
     const node = new IsolatedCore({ ...plain, log }).lead()
     node.receive(refusalFrom(2, node.core.term, 4, conflict))
     expect(node.core.peers()[0]).toMatchObject({ nextIndex: next, state: 'probe' })
     expect(appends(node)).toMatchObject([{ to: 2, prevLogIndex: next - 1 }])
   })
 
-  it('ignore a rejection that is outdated or below matchIndex', () => {
+  it('a leader ignores a rejection that is outdated or below matchIndex', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1] }).lead()
     node.receive(ackFrom(2, 2, 4))
     node.outbox()
@@ -181,13 +181,13 @@ describe('5.3 leaders', () => {
     ])
   })
 
-  it('ignore an acknowledgement beyond their own log', () => {
+  it('a leader ignores an acknowledgement beyond its own log', () => {
     const node = new IsolatedCore(plain).lead()
     node.receive(ackFrom(2, 1, 99))
     expect([node.core.commitIndex, node.core.peers()[0]?.matchIndex]).toEqual([0, 0])
   })
 
-  it('probe with one append at a time, and pipeline when the logs are known to agree', () => {
+  it('leaders probe with one append at a time, and pipeline once the logs are known to match', () => {
     const node = new IsolatedCore({ ...plain, maxEntriesPerMessage: 1 }).lead()
     node.propose('a', 'b')
     expect(appends(node).filter(({ to }) => to === 2)).toHaveLength(0)
@@ -195,7 +195,7 @@ describe('5.3 leaders', () => {
     expect(appends(node).map(({ prevLogIndex }) => prevLogIndex)).toEqual([1, 2])
   })
 
-  it('send no more than the window holds', () => {
+  it('a leader sends no more appends than its in-flight window allows', () => {
     const node = new IsolatedCore({ ...plain, maxEntriesPerMessage: 1, maxInflightMessages: 3 }).lead()
     node.receive(ackFrom(2, 1, 1))
     node.outbox()
@@ -205,7 +205,7 @@ describe('5.3 leaders', () => {
     expect(appends(node)).toHaveLength(1)
   })
 
-  it('batch entries by size, send an oversized one alone, and skip none', () => {
+  it('a leader batches entries by size, sends an oversized entry alone, and skips none', () => {
     const node = new IsolatedCore({ ...plain, maxMessageBytes: 10 }).lead()
     node.receive(ackFrom(2, 1, 1))
     node.outbox()
@@ -215,7 +215,7 @@ describe('5.3 leaders', () => {
     expect(sent.map(({ prevLogIndex }) => prevLogIndex)).toEqual([1, 3, 4, 6])
   })
 
-  it('resume replication on a heartbeat response, without a new proposal', () => {
+  it('a leader resumes replication on a heartbeat response, without a new proposal', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1] }).lead()
     node.outbox()
     node.receive(heartbeatAnswer(2, 2))
@@ -224,7 +224,7 @@ describe('5.3 leaders', () => {
     expect(appends(node)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [{ index: 3 }] }])
   })
 
-  it('recover when the window is full of lost appends', () => {
+  it('a leader resumes replication when its in-flight window is full of lost appends', () => {
     const node = new IsolatedCore({ ...plain, maxInflightMessages: 1, maxEntriesPerMessage: 1 }).lead()
     node.receive(ackFrom(2, 1, 1))
     node.propose('a', 'b')
@@ -241,7 +241,7 @@ describe('5.3 leaders', () => {
     expect(appends(node)).toMatchObject([{ to: 2, prevLogIndex: 2, entries: [{ index: 3 }] }])
   })
 
-  it('send no more than the window to a peer with a stalled disk, even if it answers heartbeats', () => {
+  it('a leader stays within its in-flight window for a peer that responds to heartbeats but has a stalled disk', () => {
     const node = new IsolatedCore({ ...plain, maxInflightMessages: 2, maxEntriesPerMessage: 1 }).lead()
     node.receive(ackFrom(2, 1, 1))
     for (let beat = 0; beat < 20; beat++) {
@@ -252,7 +252,7 @@ describe('5.3 leaders', () => {
     expect(appends(node).flatMap(({ to, entries }) => (to === 2 ? entries : []))).toMatchObject([{ index: 2 }, { index: 3 }])
   })
 
-  it('commit although one peer rejects appends', () => {
+  it('a leader commits although one peer rejects appends', () => {
     const node = new IsolatedCore(plain).lead()
     node.receive(ackFrom(3, 1, 1))
     node.receive(refusalFrom(2, 1, 0, { from: 1, last: 0 }))
@@ -262,7 +262,7 @@ describe('5.3 leaders', () => {
     expect(node.core.commitIndex).toBe(2)
   })
 
-  it('send heartbeats to idle peers at the heartbeat interval', () => {
+  it('a leader sends heartbeats to idle peers at the heartbeat interval', () => {
     const node = new IsolatedCore(plain).lead()
     node.tick(49)
     expect(node.sent).toEqual([])
@@ -283,13 +283,13 @@ describe('5.3 leaders', () => {
     ])
   })
 
-  it('send the final commit index when no more proposals arrive', () => {
+  it('a leader sends the final commit index when no more proposals arrive', () => {
     const node = new IsolatedCore(plain).lead()
     node.receive(ackFrom(2, 1, 1))
     expect(node.last('heartbeat')).toMatchObject({ to: 2, commit: 1 })
   })
 
-  it('repair a divergent suffix in as many round trips as it has terms', () => {
+  it('a leader repairs a divergent suffix in as many round trips as it has terms', () => {
     const foreign = [1, 2, 2, 2, 2, 2, 4, 4, 4, 4, 4, 4, 6, 6, 6, 6]
     const own = [1, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 5]
     const node = new IsolatedCore({ ...plain, log: own, term: 7 }).lead()
@@ -311,14 +311,14 @@ describe('5.4.2 commitment', () => {
     [[1, 2, 3, 4], { 2: 2, 3: 2 }, 2],
     [[1, 2, 3, 4, 5], { 2: 3, 3: 2 }, 2],
     [[1, 2, 3, 4, 5], { 2: 3, 3: 3, 4: 2 }, 3],
-  ] as const)('of voters %j with acknowledgements %j: %i', (voters, matches, commit) => {
+  ] as const)('with voters %j and match indexes %j, the commit index is %i', (voters, matches, commit) => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf(voters) }).lead()
     node.propose('x', 'y')
     for (const [id, index] of Object.entries(matches)) node.receive(ackFrom(Number(id), 1, index))
     expect(node.core.commitIndex).toBe(commit)
   })
 
-  it('an entry of an older term is not committed by counting, but together with one of this term (figure 8)', () => {
+  it('an entry of an older term is not committed by counting replicas, but only with an entry of the current term (figure 8)', () => {
     const node = new IsolatedCore({ ...plain, noop: false, log: [1, 2], term: 3 }).lead()
     expect(node.core.term).toBe(4)
     for (const id of [2, 3]) node.receive(ackFrom(id, 4, 2))
@@ -328,20 +328,20 @@ describe('5.4.2 commitment', () => {
     expect(node.core.commitIndex).toBe(3)
   })
 
-  it('8. a new leader appends a no-op, so older entries commit without waiting for a client', () => {
+  it('a new leader appends a no-op, so older entries commit without waiting for a client (section 8)', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 2] }).lead()
     expect(node.terms()).toEqual([1, 2, 3])
     node.receive(ackFrom(2, 3, 3))
     expect(node.core.commitIndex).toBe(3)
   })
 
-  it('a duplicate acknowledgement counts once', () => {
+  it('a duplicate acknowledgement counts once towards a commit', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3, 4, 5]) }).lead()
     for (let i = 0; i < 5; i++) node.receive(ackFrom(2, 1, 1))
     expect(node.core.commitIndex).toBe(0)
   })
 
-  it('acknowledgements from an earlier term of the same leader are not counted', () => {
+  it('acknowledgements from an earlier term of the same leader do not count towards a commit', () => {
     const node = new IsolatedCore({ ...plain, log: [1] }).lead()
     node.receive(ackFrom(2, 2, 1))
     node.receive(heartbeatFrom(3, 3))
@@ -381,7 +381,7 @@ describe('5.4.2 commitment', () => {
     expect(node.core.commitIndex).toBe(2)
   })
 
-  it('learners are not counted', () => {
+  it('acknowledgements from learners do not count towards a commit', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([1, 2, 3], [4, 5]) }).lead()
     for (const id of [4, 5]) node.receive(ackFrom(id, 1, 1))
     expect(node.core.commitIndex).toBe(0)
@@ -446,7 +446,7 @@ describe('5.3 and 3.8 durability', () => {
     expect([complete(), complete(), complete()]).toEqual([1, 2, 3])
   })
 
-  it('the late completion of an overwritten entry neither advances stableIndex nor sends an acknowledgement', () => {
+  it('a write that completes after its entry was overwritten neither advances stableIndex nor sends an acknowledgement', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     node.diskHeld = true
     node.receive(appendFrom(2, 2, { prev: [1, 1], terms: [2] }))

@@ -56,7 +56,7 @@ const readChunk = (node: IsolatedCore): void => {
 }
 
 describe('7 the receiver of InstallSnapshot (figure 13)', () => {
-  it('1. rejects an earlier term, and becomes a follower for a later one', () => {
+  it('step 1: a member rejects a chunk from an earlier term, and becomes a follower for a chunk from a later term', () => {
     const node = new IsolatedCore({ ...plain, term: 5 })
     node.receive(chunkFrom(2, 4, snapshotOf(3, 3)))
     expect([node.last('heartbeatResponse').term, node.chunks]).toEqual([5, []])
@@ -65,7 +65,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([node.core.role, node.core.leaderId, node.core.term]).toEqual(['follower', 2, 9])
   })
 
-  it('2. to 4. stores each chunk and responds with the next offset', () => {
+  it('steps 2 to 4: a follower stores each chunk and responds with the next offset', () => {
     const node = new IsolatedCore(plain)
     const meta = snapshotOf(3, 1)
     node.receive(chunkFrom(2, 1, meta, 0, 4))
@@ -74,7 +74,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(node.last('installSnapshotResponse')).toMatchObject({ snapshotIndex: 3, nextOffset: 4, installed: false })
   })
 
-  it('6. keeps what follows the snapshot when the log holds its last entry; nothing is installed', () => {
+  it("step 6: a follower whose log has the snapshot's last entry installs nothing, and keeps what follows the snapshot", () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1, 1] })
     node.receive(heartbeatFrom(2, 1))
     node.step({ type: 'snapshotReceived', meta: snapshotOf(3, 1) })
@@ -82,7 +82,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(node.last('installSnapshotResponse')).toMatchObject({ snapshotIndex: 3, installed: true })
   })
 
-  it('7. discards the whole log otherwise, including entries after the snapshot', () => {
+  it("step 7: a follower that lacks the snapshot's last entry discards the whole log, including later entries", () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 2, 2, 2] })
     node.receive(heartbeatFrom(2, 3))
     node.step({ type: 'snapshotReceived', meta: snapshotOf(4, 3) })
@@ -90,7 +90,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(node.disk.log.entries).toEqual([])
   })
 
-  it('8. restores the state and the configuration from the snapshot', () => {
+  it('step 8: a follower restores its state and configuration from the snapshot', () => {
     const node = new IsolatedCore(plain)
     node.receive(heartbeatFrom(2, 1))
     const meta = snapshotOf(4, 1, configurationOf([1, 2, 3, 4, 5]))
@@ -101,7 +101,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(node.core.configuration.voters).toEqual([1, 2, 3, 4, 5])
   })
 
-  it('acknowledges a snapshot of committed entries without installing it', () => {
+  it('a follower acknowledges a snapshot of entries that it has committed, without installing it', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
     node.receive(heartbeatFrom(2, 1, 4))
     for (const index of [2, 4]) {
@@ -111,7 +111,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([node.chunks, node.core.commitIndex, node.terms()]).toEqual([[], 4, [1, 1, 1, 1]])
   })
 
-  it('does not install a snapshot that the log has overtaken during the transfer', () => {
+  it('a follower does not install a snapshot that its log has overtaken during the transfer', () => {
     const node = new IsolatedCore(plain)
     const meta = snapshotOf(2, 1)
     node.receive(chunkFrom(2, 1, meta))
@@ -120,7 +120,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([node.restored, node.terms(), node.core.commitIndex]).toEqual([[], [1, 1, 1], 3])
   })
 
-  it('acknowledges a snapshot only when it is durable', () => {
+  it('a follower acknowledges a snapshot only when it is durable', () => {
     const node = new IsolatedCore({ ...plain, term: 1 })
     node.receive(heartbeatFrom(2, 1))
     node.outbox()
@@ -131,7 +131,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(node.outbox()).toMatchObject([{ type: 'installSnapshotResponse', installed: true }])
   })
 
-  it('keeps the newest of several snapshots that arrive in quick succession', () => {
+  it('a follower keeps the newest of several snapshots that arrive in quick succession', () => {
     const node = new IsolatedCore({ ...plain, term: 1 })
     node.receive(heartbeatFrom(2, 1))
     node.diskHeld = true
@@ -142,7 +142,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect([node.core.commitIndex, node.core.firstIndex, node.disk.snapshot?.index]).toEqual([8, 9, 8])
   })
 
-  it('discards an uncommitted configuration together with the replaced log', () => {
+  it('a follower discards an uncommitted configuration when a snapshot replaces its log', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     const uncommitted = {
       ...command(2, 2),
@@ -159,7 +159,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
     expect(node.core.configuration.voters).toEqual([1, 2, 3])
   })
 
-  it('abandons its candidacy when a snapshot replaces its log', () => {
+  it('a candidate becomes a follower when a snapshot replaces its log', () => {
     const node = new IsolatedCore(plain)
     node.tick(1000)
     expect(node.core.role).toBe('candidate')
@@ -169,7 +169,7 @@ describe('7 the receiver of InstallSnapshot (figure 13)', () => {
 })
 
 describe('7 the leader', () => {
-  it('sends a peer that needs compacted entries the snapshot, chunk by chunk, and then the log', () => {
+  it('a leader sends its snapshot chunk by chunk, and then its log, to a peer that needs compacted entries', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     expect(node.core.peers()[0]).toMatchObject({ id: 2, state: 'snapshot' })
@@ -188,7 +188,7 @@ describe('7 the leader', () => {
     expect(node.last('appendEntries')).toMatchObject({ to: 2, prevLogIndex: 4, entries: [{ index: 5 }, { index: 6 }] })
   })
 
-  it('continues at the offset that the receiver requests, including 0', () => {
+  it('a leader continues a snapshot at the offset that the receiver requests, including 0', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(node)
@@ -198,7 +198,7 @@ describe('7 the leader', () => {
     expect(node.snapshotReads.at(-1)).toMatchObject({ offset: 0 })
   })
 
-  it('sends no extra chunk for a duplicate response', () => {
+  it('a leader sends no extra chunk for a duplicate response', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(node)
@@ -207,7 +207,7 @@ describe('7 the leader', () => {
     expect(node.snapshotReads).toHaveLength(1)
   })
 
-  it('keeps as many chunks in flight as the window allows', () => {
+  it('a leader keeps as many chunks in flight as its window allows', () => {
     const node = compactedLeader(8)
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     expect(node.snapshotReads.map(({ offset, maxBytes }) => [offset, maxBytes])).toEqual([
@@ -222,7 +222,7 @@ describe('7 the leader', () => {
     expect(node.sentTypes()).not.toContain('installSnapshot')
   })
 
-  it('resends from the first lost chunk once when the transfer stalls', () => {
+  it('a leader resends once from the first lost chunk when a transfer stalls', () => {
     const node = compactedLeader(12)
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     node.receive(installResponse(2, 2, 4, 4))
@@ -241,7 +241,7 @@ describe('7 the leader', () => {
   it.each([
     ['a hiccup', 80, 2500],
     ['chunks that take longer than the timeout', 2200, 0],
-  ])('over a slow link %s costs a few windows, not one for each repeated chunk', (_what, chunkMs, pauseMs) => {
+  ])('on a slow link, a leader resends at most three windows of chunks after %s', (_what, chunkMs, pauseMs) => {
     const node = compactedLeader(64)
     const chunks = 200
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
@@ -259,7 +259,7 @@ describe('7 the leader', () => {
     expect(carried).toBeLessThanOrEqual(chunks + 3 * 16)
   })
 
-  it('resends at most one window per heartbeat, however often the receiver restarts at 0', () => {
+  it('a leader resends at most one window per heartbeat, however often the receiver restarts at offset 0', () => {
     const node = compactedLeader(8)
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     node.receive(installResponse(2, 2, 4, 8))
@@ -271,7 +271,7 @@ describe('7 the leader', () => {
     expect(node.snapshotReads.filter(({ offset }) => offset === 0)).toHaveLength(1)
   })
 
-  it('switches to a state transfer when one is offered in place of a reference snapshot', () => {
+  it('a leader switches to sending a copy of the state when one is offered in place of the snapshot', () => {
     const node = compactedLeader(8)
     const state = { ...snapshotOf(6, 2), sizeBytes: 20, checksum: 77, form: 'state' as const }
     node.step({ type: 'snapshotOffered', peer: asMemberId(2), meta: state })
@@ -291,7 +291,7 @@ describe('7 the leader', () => {
     expect(node.core.peers()[0]).toMatchObject({ state: 'replicate', matchIndex: 6 })
   })
 
-  it('ignores responses for another snapshot or an earlier term', () => {
+  it('a leader ignores responses for another snapshot or an earlier term', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(node)
@@ -302,7 +302,7 @@ describe('7 the leader', () => {
     expect(node.core.peers()[0]).toMatchObject({ state: 'snapshot', matchIndex: 0 })
   })
 
-  it('retries after a timeout when a chunk or its response is lost', () => {
+  it('a leader resends a chunk after a timeout if the chunk or its response is lost', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     readChunk(node)
@@ -314,7 +314,7 @@ describe('7 the leader', () => {
     expect(node.snapshotReads).toHaveLength(1)
   })
 
-  it('waits before it retries an unreadable snapshot, unless there is a newer one', () => {
+  it('a leader waits before it retries an unreadable snapshot, unless there is a newer snapshot', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     node.snapshotReads = []
@@ -330,7 +330,7 @@ describe('7 the leader', () => {
     expect(node.snapshotReads).toMatchObject([{ meta: { index: 6 } }])
   })
 
-  it('keeps the entries after a snapshot that a live peer is receiving', () => {
+  it('a leader keeps the entries after a snapshot that a live peer is receiving', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
     node.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
@@ -342,7 +342,7 @@ describe('7 the leader', () => {
     expect(dead.core.firstIndex).toBe(7)
   })
 
-  it('keeps those entries for a limited time while the peer catches up after the snapshot', () => {
+  it('a leader keeps the entries after a sent snapshot for a limited time, while the peer catches up', () => {
     const sent = (awayMs = 0): IsolatedCore => {
       const node = compactedLeader()
       node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
@@ -360,7 +360,7 @@ describe('7 the leader', () => {
     node.step({ type: 'tick' })
     expect(node.core.firstIndex).toBe(7)
 
-    // Time in which the peer was unreachable during the transfer does not count.
+    // The time in which the peer was unreachable during the transfer does not extend how long the entries are kept.
     for (const slow of [sent(), sent(60_000)]) {
       for (let past = 0; past < 2500; past += 500) {
         expect(slow.core.firstIndex).toBe(5)
@@ -372,7 +372,7 @@ describe('7 the leader', () => {
     }
   })
 
-  it('resolves a conflict just after the snapshot from the log, because it knows the last term of the snapshot', () => {
+  it("a leader resolves a conflict just after its snapshot with an append, because it knows the snapshot's last term", () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1, 1, 2, 2] }).lead()
     node.receive(ackFrom(3, 3, 8))
     node.step({ type: 'applied', index: asIndex(8) })
@@ -384,7 +384,7 @@ describe('7 the leader', () => {
     expect(node.last('appendEntries')).toMatchObject({ to: 2, prevLogIndex: 5, prevLogTerm: 1 })
   })
 
-  it('asks storage for entries that are in the log, but no longer in memory', () => {
+  it('a leader reads entries from storage that are in its log but no longer in memory', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1], logCacheBytes: 0 })
     node.step({ type: 'applied', index: asIndex(3) })
     node.lead()
@@ -400,7 +400,7 @@ describe('7 the leader', () => {
 })
 
 describe('7 local snapshots', () => {
-  it('compact the log, except for trailing entries and those that are not yet durable', () => {
+  it('local snapshots compact the log, except for trailing entries and entries that are not yet durable', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
     node.receive(heartbeatFrom(2, 1, 4))
     node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(3) })
@@ -411,7 +411,7 @@ describe('7 local snapshots', () => {
     expect(node.core.firstIndex).toBe(5)
   })
 
-  it('are ignored if they are older than the current snapshot', () => {
+  it('a local snapshot is ignored if it is older than the current snapshot', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
     node.receive(heartbeatFrom(2, 1, 4))
     node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(4) })
@@ -419,7 +419,7 @@ describe('7 local snapshots', () => {
     expect([node.core.firstIndex, node.core.snapshotMeta?.index]).toEqual([4, 4])
   })
 
-  it('do not prevent an append that starts inside the snapshot', () => {
+  it('a follower accepts an append that starts inside its snapshot', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
     node.receive(heartbeatFrom(2, 1, 4))
     node.step({ type: 'snapshotTaken', meta: snapshotOf(4, 1), firstIndexToKeep: asIndex(5) })
@@ -441,7 +441,7 @@ describe('7 local snapshots', () => {
     expect(node.last('requestVoteResponse').granted).toBe(false)
   })
 
-  it('restore their last term after a crash, if the term was not yet durable', () => {
+  it('a restarted member takes its term from its snapshot if that term was not yet durable', () => {
     const node = new IsolatedCore({ ...plain, log: [1] })
     // The entry is committed by other disks, applied and snapshotted while the local log write is still pending.
     node.diskHeld = true
@@ -456,7 +456,7 @@ describe('7 local snapshots', () => {
     expect(node.last('requestVoteResponse').granted).toBe(true)
   })
 
-  it('prevent a start if there is a gap between snapshot and log', () => {
+  it('a member refuses to start if there is a gap between its snapshot and its log', () => {
     const node = new IsolatedCore({ ...plain, log: [1, 1, 1, 1] })
     node.disk.log.compactBelow(4)
     node.disk.snapshot = snapshotOf(1, 1)

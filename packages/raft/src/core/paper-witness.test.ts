@@ -17,7 +17,7 @@ import { memberOf } from './core-simulation-membership.test-support.js'
 import type { MembershipChange } from './membership-change.js'
 import { configurationOf } from './test-cluster.test-support.js'
 
-/** Witnesses, and membership changes through the `change` input (thesis, chapter 4). */
+/** Tests witnesses, and membership changes through the `change` input (thesis, chapter 4). */
 
 const plain = { preVote: false, checkQuorum: false } as const
 const withWitness = (id: number, voters = [1, 2, 3]): Configuration => ({ ...configurationOf(voters), witnesses: [asMemberId(id)] })
@@ -52,7 +52,7 @@ function change(node: IsolatedCore, changes: readonly MembershipChange[], force 
 const add = (id: number): MembershipChange => ({ type: 'add', member: memberOf(id), promote: true, witness: false })
 
 describe('a leader with a witness', () => {
-  it('sends it commands without payload, and only once they are durable on a voter with data', () => {
+  it('a leader sends a witness commands without payload, and only once they are durable on a voter with data', () => {
     const node = settled(withWitness(3))
     node.diskHeld = true
     node.propose('secret')
@@ -64,7 +64,7 @@ describe('a leader with a witness', () => {
     expect(sentTo(3).map(({ type, payload }) => [type, payload.length])).toEqual([[EntryType.stripped, 0]])
   })
 
-  it('sends it a snapshot without state, even if other peers get a state transfer', () => {
+  it('a leader sends a witness a snapshot without state, even if other peers get a state transfer', () => {
     const node = settled(withWitness(3))
     node.propose('a')
     node.receive(ackFrom(2, 1, 2))
@@ -77,7 +77,7 @@ describe('a leader with a witness', () => {
     expect([snapshot, done]).toEqual([{ ...meta, sizeBytes: 0, checksum: 0 }, true])
   })
 
-  it('does not send it the configuration that removes it, because its vote may still be needed', () => {
+  it('a leader does not send a witness the configuration that removes it, because its vote may still be needed', () => {
     const node = settled(withWitness(2, [1, 2]))
     change(node, [{ type: 'remove', id: asMemberId(2) }])
     const joint = node.core.lastIndex
@@ -90,7 +90,7 @@ describe('a leader with a witness', () => {
     expect(node.outbox().filter(({ type, to }) => type === 'appendEntries' && to === 2)).toEqual([])
   })
 
-  it('never transfers leadership to it', () => {
+  it('a leader never transfers leadership to a witness', () => {
     const node = settled(withWitness(3))
     node.step({ type: 'transfer', ref: 5, target: asMemberId(3) })
     expect(node.transfers).toEqual([{ ref: 5, refused: 'INVALID' }])
@@ -98,7 +98,7 @@ describe('a leader with a witness', () => {
 })
 
 describe('a witness', () => {
-  it('votes but never campaigns, even after TimeoutNow', () => {
+  it('a witness votes but never campaigns, even after TimeoutNow', () => {
     const node = new IsolatedCore({ ...plain, configuration: withWitness(1) })
     node.tick(5000)
     expect(node.sent).toEqual([])
@@ -109,7 +109,7 @@ describe('a witness', () => {
     expect([node.core.role, node.core.isWitness]).toEqual(['follower', true])
   })
 
-  it('stops with CORRUPT, before acknowledging, if a configuration lists it as a member with data', () => {
+  it('a witness stops with CORRUPT, before acknowledging, if a configuration lists it as a member with data', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([2, 3]) })
     node.receive(appendFrom(2, 1, { prev: [0, 0], entries: [stripped(1, 1)] }))
     node.crash()
@@ -121,14 +121,14 @@ describe('a witness', () => {
     expect(node.sent).toEqual([])
   })
 
-  it('becomes a normal member again when its stripped entries are truncated', () => {
+  it('a witness becomes a normal member again when its stripped entries are truncated', () => {
     const node = new IsolatedCore({ ...plain, configuration: configurationOf([2, 3]) })
     node.receive(appendFrom(2, 1, { prev: [0, 0], entries: [stripped(1, 1)] }))
     node.receive(appendFrom(3, 2, { prev: [0, 0], entries: [command(1, 2), configured(2, 2, configurationOf([2, 3], [1]))] }))
     expect(node.core.isWitness).toBe(false)
   })
 
-  it('installs a snapshot without state, and remains a witness', () => {
+  it('a witness installs a snapshot without state, and remains a witness', () => {
     const node = new IsolatedCore({ ...plain, configuration: withWitness(1) })
     const meta = { ...snapshotOf(5, 1, withWitness(1)), sizeBytes: 0, checksum: 0 }
     node.receive(chunkFrom(2, 1, meta, 0, 0))
@@ -142,7 +142,7 @@ describe('a configuration that cannot be read', () => {
   it.each([
     [2, 'CORRUPT'],
     [3, 'NEWER_VERSION'],
-  ])('in format %i stops the member with %s', (format, code) => {
+  ])('an unreadable configuration entry in format %i stops the member with %s', (format, code) => {
     const node = new IsolatedCore(plain)
     const entries = [{ ...command(1, 1), type: EntryType.configuration, payload: Uint8Array.of(format) }]
     expect(() => node.receive(appendFrom(2, 1, { prev: [0, 0], entries }))).toThrowError(expect.objectContaining({ code }))
@@ -150,7 +150,7 @@ describe('a configuration that cannot be read', () => {
 })
 
 describe('a change of membership', () => {
-  it('is refused without a leader, on a new leader, during another change, or if it risks the quorum', () => {
+  it('a change is refused without a leader, on a new leader, during another change, or if it risks the quorum', () => {
     expect(change(new IsolatedCore(plain), [add(4)])).toMatchObject([{ refused: 'NO_LEADER', leaderId: null }])
     expect(change(new IsolatedCore(plain).lead(), [add(4)])).toMatchObject([{ refused: 'UNAVAILABLE' }])
     const node = settled(configurationOf([1, 2, 3]))
@@ -162,7 +162,7 @@ describe('a change of membership', () => {
     expect(change(node, [add(4)])).toMatchObject([{ refused: 'MEMBERSHIP_PENDING' }])
   })
 
-  it('promotes a learner automatically once it has caught up', () => {
+  it('a leader promotes an added learner automatically once it has caught up', () => {
     const node = settled(configurationOf([1, 2, 3]))
     change(node, [add(4)])
     for (const id of [2, 3]) node.receive(ackFrom(id, 1, 2))

@@ -33,7 +33,7 @@ export interface SnapshotSending {
   hasTimedOut: boolean
   /** When the transfer was last rewound. */
   rewoundMs: number
-  /** When the transfer started, moved forward by the follower's downtime. */
+  /** When the transfer started, plus the follower's downtime since then. */
   beganMs: number
 }
 
@@ -43,11 +43,11 @@ interface ReadState {
   confirmedRound: number
   /** The latest timestamp that the follower sent, for bounded stale reads. 0 if there is none. */
   stamp: number
-  /** The latest proof for one of its timestamps. */
+  /** The latest freshness proof for one of the follower's timestamps. */
   fresh: Freshness | null
 }
 
-/** See retry.ts. */
+/** The retransmission timer for one follower: see retry.ts. */
 interface RetryState {
   /** When to resend unacknowledged requests, or Infinity. */
   atMs: number
@@ -69,7 +69,6 @@ export class Progress {
   state: PeerState = 'probe'
   /** The highest index known to be durable on the follower and to match the leader's log. */
   matchIndex: LogIndex = ZERO_INDEX
-  /** The next entry to send. */
   nextIndex: LogIndex
   /**
    * The follower has left the configuration, and gets no more entries from a handler that still holds this object. A removed witness
@@ -81,7 +80,6 @@ export class Progress {
   probeSent = false
   /** In the replicate state: the appends in flight. */
   readonly inflight: AppendWindow = new AppendWindow()
-  /** In the snapshot state: the transfer. */
   sending: SnapshotSending | null = null
   /** The first of the entries that storage is reading for this follower. */
   loadingFrom: LogIndex | null = null
@@ -107,7 +105,7 @@ export class Progress {
   becomeProbe(nextIndex: LogIndex): void {
     this.state = 'probe'
     this.nextIndex = asIndex(Math.max(nextIndex, this.matchIndex + 1))
-    // Other followers replaced it while it was unreachable, but it may be the fastest again.
+    // Stop delaying its entries: other followers took its place in the quorum while it was unreachable, but it may be the fastest.
     this.pacing.isAwaited = true
     this.#reset()
   }

@@ -53,7 +53,7 @@ describe('quorumValue', () => {
     )
   })
 
-  it('never falls when a value rises', () => {
+  it("the quorum value never decreases when one member's value increases", () => {
     fc.assert(
       fc.property(configurations, valuesOfAll, fc.constantFrom(...allIds), (configuration, values, raised) => {
         const before = quorumValue(configuration, (id) => values[id - 1] ?? 0)
@@ -73,12 +73,12 @@ describe('majorityValue', () => {
     [[5, 4, 3, 2, 1], 3],
     [[9, 9, 0, 0, 0], 0],
     [[9, 9, 9, 0, 0, 0], 0],
-  ])('of %j is %i', (values, expected) => {
+  ])('the value that a majority of %j has reached is %i', (values, expected) => {
     const ids = values.map((_, position) => asMemberId(position + 1))
     expect(majorityValue(ids, (id) => values[id - 1] ?? 0)).toBe(expected)
   })
 
-  it('is Infinity without members', () => expect(majorityValue([], () => 0)).toBe(Infinity))
+  it('majorityValue is Infinity without members', () => expect(majorityValue([], () => 0)).toBe(Infinity))
 
   it('accepts -Infinity for members that have never responded', () => {
     expect(majorityValue(allIds.slice(0, 3), (id) => (id === 1 ? 7 : -Infinity))).toBe(-Infinity)
@@ -86,7 +86,7 @@ describe('majorityValue', () => {
 })
 
 describe('voteResult', () => {
-  it('is won with a quorum, and lost once no quorum is possible (checked by brute force)', () => {
+  it('an election is won with a quorum, and lost once no quorum is possible (checked by brute force)', () => {
     fc.assert(
       fc.property(
         configurations.filter(({ voters }) => voters.length > 0),
@@ -104,13 +104,13 @@ describe('voteResult', () => {
     )
   })
 
-  it('ignores non-members and learners', () => {
+  it('voteResult ignores the votes of non-members and learners', () => {
     const configuration: Configuration = { ...foundingConfiguration([]), voters: [1, 2, 3].map(asMemberId), learners: [asMemberId(4)] }
     const votes = new Map([1, 4, 5, 6].map((id) => [asMemberId(id), true]))
     expect(voteResult(configuration, votes)).toBe('pending')
   })
 
-  it('is lost in a configuration without voters', () => {
+  it('an election is lost in a configuration without voters', () => {
     const configuration: Configuration = foundingConfiguration([])
     expect(voteResult(configuration, new Map([[asMemberId(1), true]]))).toBe('lost')
   })

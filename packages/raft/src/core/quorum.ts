@@ -9,7 +9,7 @@ export function majorityValue(ids: readonly MemberId[], valueOf: (id: MemberId) 
   return values[Math.floor(values.length / 2)] ?? -Infinity
 }
 
-/** The lists are short and sorted often, so an insertion sort into a reused array is faster than `sort`. */
+/** Returns the members' values in descending order. For such short lists, an insertion sort into a reused array beats `sort`. */
 function descending(ids: readonly MemberId[], valueOf: (id: MemberId) => number): readonly number[] {
   const values = scratch
   values.length = ids.length
@@ -23,7 +23,7 @@ function descending(ids: readonly MemberId[], valueOf: (id: MemberId) => number)
   return values
 }
 
-/** Shared by all calls, which never overlap. */
+/** The array that `descending` reuses. Its calls never overlap. */
 const scratch: number[] = []
 
 /** The largest value that a quorum of the configuration has reached: a majority of each half when joint (paper, section 6). */
@@ -33,7 +33,6 @@ export function quorumValue(configuration: Configuration, valueOf: (id: MemberId
 
 export type VoteResult = 'won' | 'lost' | 'pending'
 
-/** Counts each voter once, and ignores non-voters. */
 export function voteResult(configuration: Configuration, votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   const incoming = majorityVote(configuration.voters, votes)
   if (configuration.votersOutgoing.length === 0) return incoming

@@ -15,7 +15,7 @@ const proposeMany = (cluster: TestCluster, id: number, count: number): void => {
 }
 
 describe('heartbeats are a separate message type', () => {
-  it('commit only what the follower has acknowledged', () => {
+  it('a heartbeat commits only what the follower has acknowledged', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.settle()
@@ -35,7 +35,7 @@ describe('heartbeats are a separate message type', () => {
     expect(cluster.core(3).commitIndex).toBe(1)
   })
 
-  it('stop a member that has lost acknowledged entries', () => {
+  it('a heartbeat stops a member that has lost acknowledged entries', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     const heartbeat: Message = {
@@ -53,7 +53,7 @@ describe('heartbeats are a separate message type', () => {
 })
 
 describe('a rejected append carries a conflict hint', () => {
-  it('skips whole terms, so a long divergent suffix costs at most two rejections', () => {
+  it('the hint skips whole terms, so a long divergent suffix costs at most two rejections', () => {
     const cluster = new TestCluster(3, { checkQuorum: false, preVote: false })
     cluster.elect(1)
     cluster.settle()
@@ -82,7 +82,7 @@ describe('a rejected append carries a conflict hint', () => {
 })
 
 describe('appends are pipelined', () => {
-  it('fills a window, and tolerates duplicated and reordered appends', () => {
+  it('pipelined appends fill a window, and commit even if they are duplicated and reordered', () => {
     const cluster = new TestCluster(2, { maxEntriesPerMessage: 1, maxInflightMessages: 4 })
     cluster.elect(1)
     cluster.settle()
@@ -100,7 +100,7 @@ describe('appends are pipelined', () => {
 })
 
 describe('the no-op of a new term can be disabled', () => {
-  it('puts the first command at index 1 instead of 2', () => {
+  it('without the no-op, the first command gets index 1 instead of 2', () => {
     const lastIndexAfterOne = (noop: boolean): number => {
       const cluster = new TestCluster(3, { noop })
       cluster.elect(1)
@@ -112,7 +112,7 @@ describe('the no-op of a new term can be disabled', () => {
     expect(lastIndexAfterOne(true)).toBe(2)
   })
 
-  it('an entry of an older term still waits for one of the current term (figure 8)', () => {
+  it('without the no-op, an entry of an older term commits only with an entry of the current term (figure 8)', () => {
     const cluster = new TestCluster(3, { noop: false })
     cluster.elect(1)
     cluster.propose(1, 'old')
@@ -133,7 +133,7 @@ describe('the no-op of a new term can be disabled', () => {
 })
 
 describe('the core holds messages back until their data is durable', () => {
-  it('delays a vote', () => {
+  it('a vote is held back until it is durable', () => {
     const cluster = new TestCluster(3, { preVote: false })
     cluster.campaign(1)
     cluster.flush(1)
@@ -146,7 +146,7 @@ describe('the core holds messages back until their data is durable', () => {
     expect(cluster.queue).toMatchObject([{ type: 'requestVoteResponse', from: 2, granted: true }])
   })
 
-  it('delays an acknowledgement, but not the append that the leader sends', () => {
+  it("a follower's acknowledgement waits for its disk, but the leader's append does not", () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     cluster.settle()
@@ -163,7 +163,7 @@ describe('the core holds messages back until their data is durable', () => {
 })
 
 describe('entries carry cluster time', () => {
-  it('never decreases across leaders', () => {
+  it('cluster time never decreases across leaders', () => {
     const cluster = new TestCluster(3)
     cluster.elect(1)
     for (let i = 0; i < 5; i++) {
@@ -185,7 +185,7 @@ describe('entries carry cluster time', () => {
     expect(times[6]).toBeGreaterThanOrEqual(200)
   })
 
-  it.each(['entries', 'a snapshot'])('ignores the time of an entry that %s replaced', (by) => {
+  it.each(['entries', 'a snapshot'])('cluster time forgets an entry that is replaced by %s', (by) => {
     const node = new IsolatedCore({ log: [1] })
     node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [{ ...command(2, 1), timeMs: 60_000 }] }))
     if (by === 'entries') node.receive(appendFrom(3, 2, { prev: [1, 1], entries: [{ ...command(2, 2), timeMs: 7 }] }))

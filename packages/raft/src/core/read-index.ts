@@ -10,7 +10,6 @@ import { sendEntries } from './replication.js'
 
 /** Linearizable reads without a log write: thesis, section 6.4. Never waits for a disk. */
 
-/** A read on the leader, its own or a follower's. */
 export function readOnLeader(state: CoreState, leadership: Leadership, origin: ReadOrigin): void {
   if (leaseHolds(state, leadership, state.nowMs)) {
     releaseRead(state, origin, state.commitIndex)
@@ -95,12 +94,12 @@ function refuseRead(state: CoreState, origin: ReadOrigin, code: 'OVERLOADED' | '
   else sendReadIndex(state, origin, code)
 }
 
-/** Used by a member that is not the leader of the request's term. */
+/** Refuses a ReadIndex request because this member is not the leader of the request's term. */
 export function refuseReadRequest(state: CoreState, { from, request }: ReadIndexRequest): void {
   sendReadIndex(state, { kind: 'remote', from, request }, 'NOT_LEADER')
 }
 
-/** Called when the leader steps down and can no longer confirm its pending reads. */
+/** Refuses all pending reads. Called when the leader steps down and can no longer confirm them. */
 export function refuseAllReads(state: CoreState): void {
   for (const origin of state.reads.clear()) refuseRead(state, origin, 'NOT_LEADER')
 }
@@ -120,8 +119,8 @@ export function handleReadIndexRequest(state: CoreState, leadership: Leadership,
 }
 
 /**
- * A request in the leader's term shows that its sender was still in that term after its reads began, just as a heartbeat response would.
- * If the sender and the leader are a quorum, those reads need no round. It proves nothing for any other read.
+ * Whether this request alone confirms the leadership for its own reads, so that they need no round. Like a heartbeat response, it shows
+ * that its sender was still in the leader's term after those reads began. That is enough if the sender and the leader are a quorum.
  */
 function confirmsLeadership(state: CoreState, { from, request }: ReadIndexRequest): boolean {
   const hasCommittedInTerm = state.log.termAt(state.commitIndex) === state.term

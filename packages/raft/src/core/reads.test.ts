@@ -36,7 +36,7 @@ const followerSteps: fc.Arbitrary<FollowerStep[]> = fc.array(
 )
 
 describe('reads on a leader', () => {
-  it('each complete once, with the index of a round that began after they arrived', () => {
+  it('each read on a leader completes once, with the index of a round that began after it arrived', () => {
     fc.assert(
       fc.property(leaderSteps, (steps) => {
         const reads = new Reads(0)
@@ -69,7 +69,7 @@ describe('reads on a leader', () => {
     )
   })
 
-  it('keep their order, and the sender of a remote request', () => {
+  it('confirmed reads keep their order and their origin', () => {
     const reads = new Reads(0)
     reads.add({ kind: 'local', ref: 1 })
     reads.add({ kind: 'remote', from: asMemberId(2), request: 7 })
@@ -81,7 +81,7 @@ describe('reads on a leader', () => {
 })
 
 describe('reads on a follower', () => {
-  it('each complete once, and never through a request that was sent before they arrived', () => {
+  it('each read on a follower completes once, and never through a request that was sent before it arrived', () => {
     fc.assert(
       fc.property(followerSteps, (steps) => {
         const reads = new Reads(1000)
@@ -122,7 +122,7 @@ describe('reads on a follower', () => {
     )
   })
 
-  it('complete even if every response takes longer than the retry interval', () => {
+  it('reads on a follower complete even if every response takes longer than the retry interval', () => {
     const reads = new Reads(1)
     reads.addForwarded(1)
     const first = reads.nextRequest(0, 100) ?? 0
@@ -136,7 +136,7 @@ describe('reads on a follower', () => {
   })
 
   // A rounding error in the difference of two times would make the core tick forever at its own deadline.
-  it('are retried exactly at retryAtMs', () => {
+  it('a ReadIndex request is retried exactly at retryAtMs', () => {
     const retryAfterMs = 300
     for (let sentMs = 0; sentMs < 1000; sentMs += 0.0826811891052) {
       const reads = new Reads(1)

@@ -42,12 +42,11 @@ export class Reads {
     this.#round++
   }
 
-  /** Later rounds have numbers above this one. */
+  /** Makes all later rounds have numbers above `round`. */
   skipTo(round: number): void {
     this.#round = Math.max(this.#round, round)
   }
 
-  /** The round that messages of the leader carry now. */
   get currentRound(): number {
     return this.#round
   }
@@ -83,7 +82,7 @@ export class Reads {
     return active
   }
 
-  /** Returns all pending reads when the leader steps down. Round numbers restart in each term. */
+  /** Removes and returns all pending reads when the leader steps down. Round numbers restart in each term. */
   clear(): readonly ReadOrigin[] {
     const origins = [...(this.#active?.origins ?? []), ...this.#waiting]
     this.#active = null
@@ -91,8 +90,6 @@ export class Reads {
     this.#round = 0
     return origins
   }
-
-  // ---- the follower's side ----
 
   addForwarded(ref: number): void {
     this.#unsent.push(ref)
@@ -107,15 +104,14 @@ export class Reads {
     return this.#requestNumber
   }
 
-  /** When to repeat a pending request. Infinity if there is none. */
   retryAtMs(retryAfterMs: number): number {
     const newest = this.#requests[this.#requests.length - 1]
     return newest === undefined ? Infinity : newest.sentMs + retryAfterMs
   }
 
   /**
-   * Returns all reads that arrived before this request was sent. A response to a request that was already repeated counts too. Otherwise no
-   * read would complete while the round-trip time exceeds the retry interval.
+   * Handles a response: removes and returns all reads that arrived before this request was sent. A response to a request that was already
+   * retried counts too. Otherwise no read would complete while the round-trip time exceeds the retry interval.
    */
   answered(request: number): { readonly refs: readonly number[]; readonly sentMs: number } | null {
     const at = this.#requests.findIndex((pending) => pending.request === request)

@@ -108,7 +108,7 @@ function mustWait(state: CoreState, progress: Progress): boolean {
   return true
 }
 
-/** Null if the entries are not cached. They are then requested from storage, and `handleLoaded` continues. */
+/** Returns the next entries for the follower. If they are not cached, requests them from storage for `handleLoaded`, and returns null. */
 function entriesFor(state: CoreState, progress: Progress): readonly Entry[] | null {
   const { maxMessageBytes, maxEntriesPerMessage } = state.options
   const last = lastIndexFor(state, progress)
@@ -137,7 +137,7 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
     keepFrom: state.keepFrom,
     entries,
   })
-  // An append replaces a heartbeat only if no earlier one is in flight: it might queue behind those on a slow link.
+  // Postpone the heartbeat only if no earlier append is in flight: on a slow link this append might queue behind the others.
   if (progress.inflight.count === 0) progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.pacing.lastAppendMs = state.nowMs
   progress.pacing.isBehind = lastSent < lastIndexFor(state, progress)
@@ -156,7 +156,7 @@ function payloadBytes(entries: readonly Entry[]): number {
   return bytes
 }
 
-/** Called when a voter with data has synced more entries, which witnesses may now receive. */
+/** Sends witnesses the entries that they may now receive. Called when a voter with data has synced more entries. */
 export function replicateToWitnesses(state: CoreState, leadership: Leadership): void {
   for (const id of state.configuration.witnesses) {
     const progress = leadership.progress.get(id)
@@ -164,7 +164,7 @@ export function replicateToWitnesses(state: CoreState, leadership: Leadership): 
   }
 }
 
-/** Called when storage has read entries for this follower. */
+/** Sends the entries that storage has read for this follower, if it still needs them. */
 export function handleLoaded(state: CoreState, progress: Progress, from: LogIndex, read: readonly Entry[]): void {
   if (progress.loadingFrom !== from) return
   progress.loadingFrom = null
@@ -213,8 +213,8 @@ export function handleAppendResponse(state: CoreState, leadership: Leadership, p
 }
 
 /**
- * After a snapshot transfer, the log is kept for this multiple of the transfer's duration. That is enough for a follower that takes entries
- * 25 % faster than they are written. A slower one may never catch up, and must not fill the leader's disk.
+ * After a snapshot transfer, the leader keeps the log for this multiple of the transfer's duration. That is enough for a follower that
+ * receives entries 25% faster than they are written. A slower follower may never catch up, and must not fill the leader's disk.
  */
 const CATCHING_UP_PER_TRANSFER = 4
 
@@ -229,8 +229,8 @@ export function startReplicating(state: CoreState, progress: Progress): void {
 }
 
 /**
- * Fast log backup by whole terms (paper, end of section 5.3). Returns false for an outdated rejection, which would repeat a probe or move
- * nextIndex below matchIndex.
+ * Decrements nextIndex by whole terms after a rejection (paper, end of section 5.3). Returns false for an outdated rejection, which would
+ * repeat a probe or move nextIndex below matchIndex.
  */
 function backUpNextIndex(state: CoreState, progress: Progress, rejection: AppendRejection): boolean {
   const { prevLogIndex, conflictTerm, conflictIndex } = rejection
@@ -270,8 +270,8 @@ export function handleHeartbeatResponse(state: CoreState, leadership: Leadership
 }
 
 /**
- * An unanswered probe may still be crossing a slow link, or waiting for the follower's disk. An empty append finds the matching index just
- * as well. Only a network that is declared to lose messages (`retryMs`) gets the entries again.
+ * Repeats a probe, with an empty append if the first is unanswered: the first may still be crossing a slow link or waiting for a disk, and
+ * an empty append also finds the matching index. The entries are resent only on a network that loses messages (`retryMs`).
  */
 function probeAgain(state: CoreState, progress: Progress): void {
   if (progress.probeSent && state.options.retryMs === 0) return sendEmptyAppend(state, progress)
@@ -279,7 +279,7 @@ function probeAgain(state: CoreState, progress: Progress): void {
   replicate(state, progress, true)
 }
 
-/** Carries no entries, because a follower with a hung disk still responds to heartbeats and would buffer everything in memory. */
+/** Sends an append without entries. A follower with a hung disk still responds to heartbeats, and would buffer resent entries in memory. */
 function sendEmptyAppend(state: CoreState, progress: Progress): void {
   const prevLogIndex = asIndex(progress.nextIndex - 1)
   const prevLogTerm = state.log.termAt(prevLogIndex)

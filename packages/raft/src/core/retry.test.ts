@@ -41,7 +41,7 @@ describe('retransmission', () => {
     expect(taken(c)).toEqual([])
   })
 
-  it('wins an election whose first requests were lost', () => {
+  it('a candidate wins an election although its first vote requests were lost', () => {
     const c = cluster(3)
     c.campaign(1)
     c.settle(lose)
@@ -67,7 +67,7 @@ describe('retransmission', () => {
     expect(c.core(1).commitIndex).toBe(c.core(1).lastIndex)
   })
 
-  it('stops after two retries, and leaves a silent peer to the heartbeats', () => {
+  it('stops after two retries, and then sends a silent peer only heartbeats', () => {
     const c = cluster(2)
     c.elect(1)
     c.propose(1, 'a')
@@ -81,7 +81,7 @@ describe('retransmission', () => {
     expect(c.core(1).deadlineMs(), 'schedules no needless tick').toBeGreaterThan(c.nowMs)
   })
 
-  it('is off by default', () => {
+  it('retransmission is off by default', () => {
     const c = new TestCluster(2, { heartbeatIntervalMs: 1000, electionTimeoutMs: 2000 })
     c.elect(1)
     c.propose(1, 'a')
@@ -92,7 +92,7 @@ describe('retransmission', () => {
 })
 
 describe('pacing', () => {
-  it('sends immediately after an idle period, and batches entries within the interval', () => {
+  it('a leader sends an entry immediately after an idle period, and batches later entries for appendIntervalMs', () => {
     const c = new TestCluster(2, { appendIntervalMs: 15, heartbeatIntervalMs: 1000, electionTimeoutMs: 2000 })
     c.elect(1)
     c.advance(15)

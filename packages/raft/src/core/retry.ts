@@ -9,7 +9,6 @@ import type { CoreState } from './state.js'
 
 const MAX_RETRIES = 2
 
-/** When the next retry is due. Infinity if retries are disabled or exhausted. */
 export function nextRetryMs(retryMs: number, retries: number, nowMs: number): number {
   return retryMs === 0 || retries >= MAX_RETRIES ? Infinity : nowMs + retryMs * 2 ** retries
 }
@@ -18,7 +17,7 @@ export function nextRetryMs(retryMs: number, retries: number, nowMs: number): nu
 export const isLongGone = ({ nowMs, options }: CoreState, { lastContactMs }: Progress): boolean =>
   nowMs - lastContactMs >= 10 * options.electionTimeoutMs
 
-/** Called after sending a request to this peer. */
+/** Starts the retry timer unless it is running or has been used up. Called after sending a request to this peer. */
 export function startRetryTimer(state: CoreState, progress: Progress): void {
   if (progress.retry.atMs === Infinity && progress.retry.count === 0)
     progress.retry.atMs = nextRetryMs(state.options.retryMs, 0, state.nowMs)
@@ -36,7 +35,6 @@ export function recordResponse(state: CoreState, progress: Progress): void {
   progress.retry.atMs = open ? nextRetryMs(state.options.retryMs, 0, state.nowMs) : Infinity
 }
 
-/** Called when the peer's retry timer expires. */
 export function retransmit(state: CoreState, progress: Progress): void {
   progress.retry.atMs = nextRetryMs(state.options.retryMs, ++progress.retry.count, state.nowMs)
   if (progress.state === 'snapshot') {

@@ -17,7 +17,7 @@ function candidate(size: number): IsolatedCore {
 }
 
 describe('an election on slow disks', () => {
-  it.each([1, 2, 3, 5])('%i members elect a leader though every write takes three timeouts', (size) => {
+  it.each([1, 2, 3, 5])('%i members elect a leader although every write takes three election timeouts', (size) => {
     const cluster = new TestCluster(size)
     for (let ms = 1; ms < 10_000; ms++) {
       cluster.advance(1)

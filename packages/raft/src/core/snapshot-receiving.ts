@@ -22,8 +22,8 @@ export function handleInstallSnapshot(state: CoreState, message: InstallSnapshot
 }
 
 /**
- * The follower needs no snapshot if it has committed that far, or if its log has the snapshot's last entry. By log matching, its log is
- * then committed up to that entry, and it keeps the later entries (paper, figure 13, step 6).
+ * Whether the follower can do without the snapshot: it has committed that far, or its log has the snapshot's last entry. In the second case
+ * it commits up to that entry (log matching), and keeps the later entries (paper, figure 13, step 6).
  */
 function alreadyCovered(state: CoreState, snapshot: SnapshotMeta): boolean {
   if (snapshot.index <= state.commitIndex) return true
@@ -61,7 +61,7 @@ export function handleChunkStored(state: CoreState, input: Extract<Input, { type
 /** Called when the whole file is durable. The log may have changed meanwhile, so check again whether to install it. */
 export function handleSnapshotReceived(state: CoreState, meta: SnapshotMeta): void {
   if (!alreadyCovered(state, meta)) {
-    // A candidate requested its votes for the old log.
+    // A candidate steps down, because it requested its votes for the old log.
     if (state.role !== 'follower') becomeFollower(state, state.term, state.leaderId, 'a snapshot replaces its log')
     state.log.reset(meta.index, meta.term)
     // The old log's configurations are discarded with it, committed or not.
@@ -96,7 +96,7 @@ export function compactLog(state: CoreState): void {
     state.keepFrom = asIndex(held + 1)
   }
   if (compactTo <= log.firstIndex) return
-  // An entry can be committed and applied before it is durable on this member.
+  // Compact only durable entries: an entry can be committed and applied before it is durable on this member.
   let keepFrom: number = Math.min(compactTo, log.stableIndex + 1)
   if (state.keepFrom > 0 && (leadership !== null || !state.isLogCostly)) keepFrom = Math.min(keepFrom, state.keepFrom)
   if (!log.compactBelow(asIndex(keepFrom))) return

@@ -25,7 +25,7 @@ const NOTHING = new Uint8Array(0)
 const MIN_RESEND_TIMEOUTS = 4
 const MAX_RESEND_TIMEOUTS = 64
 
-/** The peer needs entries that are compacted away. */
+/** Starts sending the snapshot to a peer that needs compacted entries. */
 export function beginSnapshot(state: CoreState, progress: Progress): void {
   const meta = state.snapshotMeta
   invariant(meta !== null, 'a compacted log has a snapshot below it', { firstIndex: state.log.firstIndex, peer: progress.id })
@@ -47,7 +47,6 @@ export function resendSnapshot(state: CoreState, progress: Progress): void {
   requestChunks(state, progress)
 }
 
-/** Requests chunks from storage until the window is full. */
 function requestChunks(state: CoreState, progress: Progress): void {
   const { sending } = progress
   if (sending === null) return
@@ -75,7 +74,7 @@ export const isSameSnapshot = (a: SnapshotMeta, b: SnapshotMeta): boolean =>
 export function handleSnapshotRead(state: CoreState, progress: Progress, input: Extract<Input, { type: 'snapshotRead' }>): void {
   const { sending } = progress
   if (sending === null || !isSameSnapshot(sending.meta, input.meta)) return
-  // The window has moved since this chunk was requested.
+  // Drop the chunk if the window has moved since it was requested.
   if (input.offset < sending.stored || input.offset + input.data.length > sending.offset) return
   sendChunk(state, progress, sending, input)
 }

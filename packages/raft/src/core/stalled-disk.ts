@@ -1,4 +1,4 @@
-/** A leader whose disk has stopped responding. Safety is not involved: it only starts an ordinary leadership transfer. */
+/** How a leader reacts when its disk stops responding. It only starts an ordinary leadership transfer, so safety is not affected. */
 import { canTakeOver, isReachable, NO_CALLER } from './full-disk.js'
 import type { Progress } from './progress.js'
 import { quorumValue } from './quorum.js'
@@ -6,8 +6,8 @@ import type { CoreState, Leadership } from './state.js'
 import { startTransfer } from './transfer.js'
 
 /**
- * Called when `peer` has responded. The leader cannot record a vote, so the peers with working disks must be a quorum without it.
- * Otherwise it stays, and keeps serving reads.
+ * Transfers leadership to `peer`, which has just responded, if this leader's disk is stalled. The leader cannot record a vote, so the peers
+ * with working disks must form a quorum without it. Otherwise it remains leader, and keeps serving reads.
  */
 export function transferIfStalled(state: CoreState, leadership: Leadership, peer: Progress): void {
   if (!state.isDiskStalled || leadership.transfer !== null || peer.matchIndex < state.commitIndex || !canTakeOver(state, peer)) return

@@ -30,15 +30,14 @@ export interface Leadership {
   readonly progress: Map<MemberId, Progress>
   /** The values of `progress`, for fast iteration. */
   peers: readonly Progress[]
-  /** Cluster time = base + monotonic time since the election. */
+  /** The cluster time at the election. The current cluster time is this plus the monotonic time since then. */
   readonly timeBaseMs: number
   readonly electedAtMs: number
-  /** Appended and not yet committed by this leader: last index and payload bytes of each proposal batch. */
+  /** The batches that this leader has appended but not yet committed, each with its last index, payload size and append time. */
   uncommitted: { readonly lastIndex: LogIndex; readonly bytes: number; readonly atMs: number }[]
   uncommittedBytes: number
   /** An index that the followers committed before the leader had synced it, and when that write started. */
   unsyncedCommit: { readonly index: LogIndex; readonly sinceMs: number } | null
-  /** A change of membership that a caller waits for. */
   change: { readonly ref: number } | null
   /** When a leader that is no longer a voter must step down. Null while it is a voter. */
   retiresAtMs: number | null
@@ -48,7 +47,7 @@ export interface Leadership {
   readonly rounds: RoundRecord[]
   /** The latest round whose confirmation has been processed. */
   provenRound: RoundRecord | null
-  /** Only later rounds give a lease. Until one is confirmed, an aborted transfer may still take effect. */
+  /** Only rounds above this number give a lease. Until such a round is confirmed, an aborted transfer may still take effect. */
   leaseAboveRound: number
   /** The cached check-quorum deadline. */
   quorumUntilMs: number
@@ -80,7 +79,7 @@ export class CoreState {
   role: Role = 'follower'
   term: Term
   votedFor: MemberId | null
-  /** This member helps no log whose last term is below this to win an election, its own included. See repair/fence.ts. */
+  /** This member neither votes for a candidate whose last log term is below this, nor campaigns with such a log. See repair/fence.ts. */
   readonly voteFloor: Term
   leaderId: MemberId | null = null
   readonly log: LogView
@@ -140,7 +139,7 @@ export class CoreState {
   #held: HeldMessage[] = []
   /** Writes of the term and vote that are in flight. */
   readonly #hardStates: { readonly sequence: number; readonly term: Term; readonly sinceMs: number }[] = []
-  /** How long the last of them took. */
+  /** How long the last write of the term and vote took. */
   hardStateWriteMs = 0
   #installing: SnapshotMeta | null = null
   #compactBelow: LogIndex | null = null
@@ -199,7 +198,7 @@ export class CoreState {
     return this.membership.active
   }
 
-  /** False for good once this member has received entries or a snapshot stripped for a witness. */
+  /** Whether this member has the commands and the state. False while it holds entries or a snapshot stripped for a witness. */
   get holdsData(): boolean {
     return this.strippedFrom === null && (this.snapshotMeta === null || !isStateless(this.snapshotMeta))
   }
@@ -221,11 +220,11 @@ export class CoreState {
     if (this.isWitness) return false
     if (isVoter(this.configuration, this.id)) return true
     const { membership, commitIndex } = this
-    // The previous configuration is committed, even if a restart has reset the commit index to far below it.
+    // Check only the previous configuration: it is committed, even if a restart has reset the commit index to far below it.
     return membership.activeIndex > commitIndex && isVoter(membership.at(asIndex(membership.activeIndex - 1)), this.id)
   }
 
-  /** The log is a restored copy without an entry of a new leader. See repair/accept-rollback.ts. */
+  /** Whether winning needs every vote, because the log is a restored copy with no entry from a new leader (repair/accept-rollback.ts). */
   get needsEveryVote(): boolean {
     return this.#restoredTerm !== null && !(this.log.lastTerm === this.term && this.term > this.#restoredTerm)
   }
@@ -268,7 +267,7 @@ export class CoreState {
     else this.#release(message)
   }
 
-  /** A disk may stall for days while heartbeats keep arriving, so each response then replaces the one that it repeats. */
+  /** Holds a message until its write is durable. While the disk is stalled, perhaps for days, a repeated response replaces the old one. */
   #hold(held: HeldMessage): void {
     if (this.isDiskStalled) this.#held = this.#held.filter((earlier) => !repeats(held, earlier))
     this.#held.push(held)
@@ -279,7 +278,7 @@ export class CoreState {
     else this.#push(message)
   }
 
-  /** Most iterations send one message, and an array literal allocates a tenth of what the first `push` does. */
+  /** Queues a message. Most iterations send only one, and an array literal allocates a tenth of what the first `push` does. */
   #push(message: Message): void {
     if (this.#messages.length === 0) this.#messages = [message]
     else this.#messages.push(message)
@@ -310,7 +309,6 @@ export class CoreState {
     for (const { sequence: needed, message } of this.#held) {
       if (needed > sequence) break
       released++
-      // Drop messages of past terms.
       if (message.term >= this.term) this.#release(message)
     }
     this.#held.splice(0, released)
@@ -373,7 +371,7 @@ export class CoreState {
     )
   }
 
-  /** Most lists are empty in most iterations. Those are kept, and the caller gets a shared empty list. */
+  /** Returns and clears the pending effects. Most lists are usually empty: for those, the caller gets a shared empty list. */
   takeEffects(): Effects {
     if (this.#isQuiet) return NO_EFFECTS
     const none = NO_EFFECTS

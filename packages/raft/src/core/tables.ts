@@ -40,7 +40,6 @@ type MessageTable = { readonly [R in Role]: { readonly [T in MessageType]: Messa
 
 const ignore = (): void => {}
 
-/** Runs the handler only on a leader. */
 const leading =
   <A>(handler: (state: CoreState, leadership: Leadership, argument: A) => void) =>
   (state: CoreState, argument: A): void => {
@@ -94,7 +93,6 @@ const tickCandidate: InputHandler<'tick'> = (state) => {
   else if (state.nowMs >= state.voteRetryAtMs) resendVoteRequests(state)
 }
 
-/** Inputs that do not depend on the role. */
 const everyRole = {
   persisted: (state, { sequence }) => state.persisted(sequence),
   applied: (state, { index }) => {
@@ -135,7 +133,7 @@ export const inputTable: InputTable = {
       if (state.leadership !== null) handleLeaderPersisted(state, state.leadership)
       if (state.leadership !== null) replicateToWitnesses(state, state.leadership)
     },
-    // By leader completeness, a leader already has everything in a snapshot that it received before its election.
+    // Ignore a snapshot received before the election: by leader completeness, the leader already has everything in it.
     snapshotReceived: ignore,
     tick: leading((state, leadership) => tickLeader(state, leadership)),
     propose: leading((state, leadership, { proposals }) => propose(state, leadership, proposals)),
@@ -181,7 +179,7 @@ export const messageTable: MessageTable = {
   },
 }
 
-/** The table's type pairs each handler with its input, but TypeScript loses that pairing in an indexed access. */
+/** Calls the input's handler for the current role. The cast is needed because an indexed access loses the handler's input type. */
 export function dispatchInput(state: CoreState, input: Exclude<Input, { type: 'message' }>): void {
   const handler = inputTable[state.role][input.type] as (state: CoreState, input: Input) => void
   handler(state, input)

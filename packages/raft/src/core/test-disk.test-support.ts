@@ -9,7 +9,7 @@ export const emptyConfiguration: Configuration = foundingConfiguration([])
 type WriteStep =
   /** Renames the received file to its final name. */
   | { readonly kind: 'renameSnapshot'; readonly meta: SnapshotMeta }
-  /** Records that the log starts after the snapshot. */
+  /** Writes the record which says that the log starts after the snapshot. */
   | { readonly kind: 'baseRecord'; readonly meta: SnapshotMeta }
   | { readonly kind: 'hardState'; readonly hardState: HardState }
   | { readonly kind: 'entry'; readonly entry: Entry }
@@ -141,7 +141,7 @@ export class TestDisk {
     else applyToLog(this.log, step)
   }
 
-  /** A log that does not hold the snapshot's last entry is older than the snapshot, or differs from it. */
+  /** Discards the log if it lacks the snapshot's last entry, because it is then older than the snapshot or conflicts with it. */
   #discardDisagreeingLog(): void {
     const { snapshot } = this
     if (snapshot !== null && this.log.firstIndex <= snapshot.index && this.log.termAt(snapshot.index) !== snapshot.term) {

@@ -9,7 +9,7 @@ import type { Progress } from './progress.js'
 import type { CoreState, Leadership } from './state.js'
 import { isWitness } from './witness.js'
 
-/** More rounds than a leader can start during a transfer. Skipping past them signals that the transfer was aborted. */
+/** How many round numbers a transfer reserves: more than a leader can use. Skipping past them signals that the transfer was aborted. */
 const ROUNDS_OF_TRANSFER = 2 ** 32
 
 /** Leadership transfer: thesis, section 3.10. The leader refuses proposals meanwhile, and aborts after one adaptive election timeout. */
@@ -34,7 +34,7 @@ export function startTransfer(state: CoreState, leadership: Leadership, input: E
   advanceTransfer(state, leadership)
 }
 
-/** The live voter with data and the highest match index, preferring those that are not slow. Null if there is none. */
+/** Returns the live voter with data that has the highest match index, preferring voters that are not slow. Null if there is none. */
 export function bestSuccessor(state: CoreState, leadership: Leadership): MemberId | null {
   let best: Progress | null = null
   for (const progress of leadership.progress.values()) {
@@ -47,7 +47,7 @@ export function bestSuccessor(state: CoreState, leadership: Leadership): MemberI
 const isBetter = (one: Progress, other: Progress): boolean =>
   (one.health === 'slow') === (other.health === 'slow') ? one.matchIndex > other.matchIndex : other.health === 'slow'
 
-/** Excludes witnesses, which have no data, and outgoing voters, which would have to step down at once. */
+/** Whether the member may become leader. Witnesses may not, because they have no data, nor may outgoing voters, which would step down. */
 export const mayLead = ({ configuration }: CoreState, id: MemberId): boolean =>
   configuration.voters.includes(id) && !isWitness(configuration, id)
 
@@ -71,7 +71,7 @@ export function expireTransfer(state: CoreState): void {
   const transfer = state.leadership?.transfer
   if (state.leadership !== null && transfer !== null && transfer !== undefined && state.nowMs >= transfer.deadlineMs) {
     state.leadership.transfer = null
-    // A follower that sees the next round ignores the transfer's delayed messages. There is no lease until a quorum has seen it.
+    // Skip the reserved rounds, so that followers ignore the transfer's delayed messages. No lease holds until a quorum sees the skip.
     state.reads.skipTo(transfer.untilRound)
     state.leadership.leaseAboveRound = transfer.untilRound
     state.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })

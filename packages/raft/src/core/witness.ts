@@ -13,7 +13,6 @@ const EMPTY = new Uint8Array(0)
 
 export const isWitness = (configuration: Configuration, id: MemberId): boolean => configuration.witnesses.includes(id)
 
-/** The entries as this peer receives them. */
 export function entriesTo(state: CoreState, progress: Progress, entries: readonly Entry[]): readonly Entry[] {
   return isWitness(state.configuration, progress.id) ? entries.map(stripped) : entries
 }
@@ -22,8 +21,8 @@ const stripped = (entry: Entry): Entry =>
   entry.type === EntryType.command ? { ...entry, type: EntryType.stripped, payload: EMPTY } : entry
 
 /**
- * The last index that this peer may receive. A witness gets an entry only after a voter with data has synced it. With the only copy, the
- * witness would refuse every candidate, and no member could obtain the command.
+ * The last index that this peer may receive. A witness gets an entry only after a voter with data has synced it. If the witness held the
+ * only copy, it would refuse every candidate, and no member could obtain the command.
  */
 export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
   const { configuration, log } = state
@@ -36,7 +35,6 @@ export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
   return asIndex(Math.min(held, log.lastIndex))
 }
 
-/** The snapshot as this peer receives it. */
 export function snapshotTo(state: CoreState, progress: Progress, meta: SnapshotMeta): SnapshotMeta {
   if (!isWitness(state.configuration, progress.id)) return meta
   // Omit `form`: a witness receives no data, and has no state machine that could accept a format.

@@ -1,6 +1,6 @@
 /**
- * The wire form of a barrier (see outbox.ts): a peer call with the outbox's stream id. Any response returns it, including the UNSUPPORTED
- * of a 0.2.0 leader, so barriers need no new cluster version.
+ * A barrier (see outbox.ts) is sent as a peer call with this method and the outbox's stream id. Any response counts as the barrier's
+ * return, including UNSUPPORTED from a 0.2.0 leader, so barriers need no new cluster version.
  */
 import type { Call, CallResponse } from '../wire/replica-messages.js'
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { asIndex, asTerm, EntryType } from '../types.js'
 import { EarlyResults, MAX_EARLY_RESULTS } from './early-results.js'
 
-it('EarlyResults proves absence only while its record is complete, and keeps only what is awaited', () => {
+it('EarlyResults proves a command unapplied only while no entry was evicted, and drops results that no command awaits', () => {
   const early = new EarlyResults<number>()
   const [ours, theirs] = [Uint8Array.of(1), Uint8Array.of(2)]
   const record = (index: number) =>

@@ -19,18 +19,18 @@ interface EarlyResult<Result> {
 export class EarlyResults<Result> {
   readonly #order = new Fifo<EarlyResult<Result>>()
   readonly #byIndex = new NumberMap<EarlyResult<Result>>()
-  /** Unacknowledged commands by payload length: a cheap filter that keeps most of the other members' results out. */
+  /** The number of unacknowledged commands of each payload length. Entries of other lengths are not ours, and are not recorded. */
   readonly #lengths = new NumberMap<number>()
   #bytes = 0
   /** Commands with a lower sequence number may have been applied without being recorded. */
   #completeFrom = 0
 
-  /** A command was sent. */
+  /** Notes that a command was sent, so that entries of its length are recorded. */
   expect({ length }: Uint8Array): void {
     this.#lengths.set(length, (this.#lengths.get(length) ?? 0) + 1)
   }
 
-  /** A command no longer waits for its acknowledgement, and neither does any below `floor`. */
+  /** Notes that this command, and every command below sequence number `floor`, no longer waits for its acknowledgement. */
   release({ length }: Uint8Array, floor: number): void {
     const left = (this.#lengths.get(length) ?? 0) - 1
     if (left > 0) this.#lengths.set(length, left)
@@ -47,7 +47,7 @@ export class EarlyResults<Result> {
     while (this.#order.length > MAX_EARLY_RESULTS || this.#bytes > MAX_EARLY_BYTES) this.#evict()
   }
 
-  /** Entries went unrecorded that may belong to any command below `nextSequence`. */
+  /** Notes that some applied entries are not recorded, and may belong to any command below `nextSequence`. */
   missed(nextSequence: number): void {
     this.#completeFrom = Math.max(this.#completeFrom, nextSequence)
   }
@@ -56,7 +56,7 @@ export class EarlyResults<Result> {
     return this.#byIndex.get(index)
   }
 
-  /** Returns a test for "certainly not applied so far". A hash collision only turns a refusal into an unknown outcome. */
+  /** Returns a function that is true if a command was certainly not applied yet. A hash collision only makes the outcome unknown. */
   absenceTest(): (sequence: number, payload: Uint8Array) => boolean {
     const hashes = new Set(this.#byIndex.values().map(({ entry }) => hashOf(entry.payload)))
     const completeFrom = this.#completeFrom

@@ -25,14 +25,14 @@ describe('ForwardInbox', () => {
     expect([receive(), inbox.takeResponses()]).toEqual([[], first])
   })
 
-  it('ignores commands below the sequence floor or for another term', () => {
+  it("ignores commands below the stream's lowest awaited sequence number, or for another term", () => {
     const { inbox, receive } = setUp()
     receive()
     receive({ sequence: 2 ** 40, floor: 2 ** 40 })
     expect([receive(), receive({ stream: 8, term: 1 }), inbox.takeResponses()]).toEqual([[], [], []])
   })
 
-  it('recognises duplicates from before any number of restarts of the origin', () => {
+  it('recognises duplicate commands however often their sender has restarted since', () => {
     const { receive } = setUp()
     const receiveAll = () => [1, 2, 3, 4, 5].flatMap((stream) => receive({ stream })).length
     expect([receiveAll(), receiveAll()]).toEqual([5, 0])

@@ -9,7 +9,7 @@ import { NumberMap } from '../number-map.js'
 import type { MemberId, Term } from '../types.js'
 import type { Forward, ForwardOutcome, ForwardResponse } from '../wire/replica-messages.js'
 
-/** Older streams of an origin, from before its restarts, keep only their floor. */
+/** How many streams per sender keep their outcomes. Older streams, from before the sender's restarts, keep only their `floor`. */
 const LIVE_STREAMS = 2
 
 interface Stream {
@@ -18,7 +18,7 @@ interface Stream {
   /** Lower sequence numbers are ignored. */
   floor: number
   highest: number
-  /** By sequence number; null while undecided. Refusals are kept too, or a duplicate could be appended after its refusal was reported. */
+  /** Outcomes by sequence number, null while undecided. Refusals are kept too, or a duplicate of a refused command could be appended. */
   readonly outcomes: NumberMap<ForwardOutcome | null>
   unsent: ForwardResponse['outcomes'][number][]
 }
@@ -44,7 +44,7 @@ export class ForwardInbox {
 
   /** Returns the commands that are new; the caller must `decide` each. */
   receive(origin: MemberId, message: Forward): InboundCommand[] {
-    // Not even a refusal: an earlier copy may have been appended in that term. The origin finds out from the log.
+    // Ignore another term's commands without refusing them: an earlier copy may have been appended. The sender learns from the log.
     if (message.term !== this.term) return []
     const stream = this.#streamOf(origin, message.stream)
     raiseFloor(stream, message.floor)
@@ -69,7 +69,6 @@ export class ForwardInbox {
     this.#respond(stream, sequence, outcome)
   }
 
-  /** One message for each stream that has news. */
   takeResponses(): { readonly to: MemberId; readonly response: ForwardResponse }[] {
     const streams = this.#withResponses
     this.#withResponses = []

@@ -24,7 +24,7 @@ function sending(count: number, payload = Uint8Array.of(1)) {
 }
 
 describe('ForwardOutbox', () => {
-  it('sends no more than its window, by count and by bytes', () => {
+  it('limits the unacknowledged commands in flight, by count and by bytes', () => {
     const { outbox, batches, acknowledge } = sending(MAX_UNACKNOWLEDGED + 5)
     expect([batches, outbox.takeMessages(1)]).toEqual([[MAX_UNACKNOWLEDGED], []])
     acknowledge(1, 5)
@@ -32,7 +32,7 @@ describe('ForwardOutbox', () => {
     expect(sending(3, new Uint8Array(3 * 1024 * 1024)).batches).toEqual([1, 1])
   })
 
-  it('tells equal commands apart by index, and ignores responses meant for an earlier process', () => {
+  it('distinguishes equal commands by index, and ignores responses meant for an earlier process', () => {
     const { ended, acknowledge, apply } = sending(1)
     apply(5)
     apply(6)
@@ -41,14 +41,14 @@ describe('ForwardOutbox', () => {
     expect(ended).toEqual(['result 6'])
   })
 
-  it.each([1, 3])('refuses a command whose index holds an entry of term %i', (term) => {
+  it.each([1, 3])('refuses a command of term 2 if its index holds an entry of term %i', (term) => {
     const { ended, acknowledge, apply } = sending(1)
     acknowledge(1, 5)
     apply(5, term)
     expect(ended).toEqual(['SUPERSEDED'])
   })
 
-  it('never refuses a command that a snapshot may contain', () => {
+  it('reports an unknown outcome, never a refusal, for a command that a snapshot may contain', () => {
     const { outbox, ended, acknowledge, apply } = sending(3)
     acknowledge(1, 5)
     outbox.skipped(asIndex(9))

@@ -22,10 +22,10 @@ const MAX_UNACKNOWLEDGED_BYTES = 8 * 1024 * 1024
 /** How far sequence numbers may run ahead of the oldest unacknowledged one: the leader remembers every outcome in between. */
 const MAX_SEQUENCE_SPAN = 256 * 1024
 const MAX_MESSAGE_BYTES = 256 * 1024
-/** A command ends as unknown when a leader that is still heard does not acknowledge it for this long. */
+/** A command's outcome becomes unknown if the current leader does not acknowledge it within this time. */
 export const ACKNOWLEDGE_TIMEOUT_MS = 30_000
 const MAX_RESEND_BACKOFF = 8
-/** Retransmitting this much costs no more than a barrier. */
+/** Up to this many unacknowledged bytes are retransmitted without a barrier, which would cost as much. */
 const TRIVIAL_BYTES = 128
 
 export interface Caller<Result> {
@@ -41,7 +41,7 @@ export interface OutboundCommand<Result> {
   index: number
   sentAtMs: number
   resendAtMs: number
-  /** The first barrier behind its latest transmission. */
+  /** The number of the first barrier that is sent after the command's latest transmission. */
   barrier: number
 }
 
@@ -51,7 +51,7 @@ export interface OutboxOptions {
   readonly stream: number
   /** The delay before the first retransmission. */
   readonly resendMs: number
-  /** How long commands wait, once their leader is gone, for its successor's log to decide them. */
+  /** How long commands wait, after their leader is lost, for the next leader's log to decide their outcome. */
   readonly orphanMs: number
 }
 
@@ -82,7 +82,7 @@ export class ForwardOutbox<Result> {
     return this.#pending
   }
 
-  /** Bytes that wait for room in the window. */
+  /** The bytes of queued commands that do not fit in the in-flight window yet. */
   get queuedBytes(): number {
     return this.#queuedBytes
   }
@@ -110,7 +110,7 @@ export class ForwardOutbox<Result> {
     return command
   }
 
-  /** Retransmissions that are due, then new commands as far as the window allows. Call it while the origin follows this leader. */
+  /** Returns the retransmissions that are due, then new commands that fit the window. Call it while this member follows the leader. */
   takeMessages(nowMs: number): Forward[] {
     this.#giveUpAtMs = Infinity
     const commands = nowMs >= this.#resendAtMs ? this.#takeOverdue(nowMs) : []
@@ -125,7 +125,7 @@ export class ForwardOutbox<Result> {
     return inBatches(commands).map((batch) => ({ type: 'forward', term, stream, floor: this.#floor, commands: batch }))
   }
 
-  /** The number of the barrier to send behind the messages just taken, or null. */
+  /** Returns the number of the barrier to send after the messages from `takeMessages`, or null if none is needed. */
   takeBarrier(): number | null {
     if (!this.#needsBarrier) return null
     this.#needsBarrier = false
@@ -135,13 +135,13 @@ export class ForwardOutbox<Result> {
   barrierReturned(barrier: number, nowMs: number): void {
     if (barrier <= this.#returnedBarrier) return
     for (const command of this.#sent.values()) {
-      // The leader may hold a command briefly to batch it, so its acknowledgement can follow the barrier.
+      // Wait a little before resending: the leader may hold a command to batch it, so its acknowledgement can follow the barrier.
       if (command.barrier > this.#returnedBarrier && command.barrier <= barrier) command.resendAtMs = nowMs + this.options.resendMs / 2
     }
     this.#returnedBarrier = barrier
   }
 
-  /** Call it instead of `takeMessages` while the origin does not follow this leader in this term. */
+  /** Refuses queued commands, and fails sent ones after `orphanMs`. Call it instead of `takeMessages` once the leader or term changes. */
   leaderGone(nowMs: number, commitIndex: LogIndex, refusal: () => BalsaError): void {
     if (this.#queue.length > 0) this.#refuseQueued(refusal())
     this.#giveUpAtMs = Math.min(this.#giveUpAtMs, nowMs + this.options.orphanMs)
@@ -149,7 +149,7 @@ export class ForwardOutbox<Result> {
     this.#giveUpAtMs = nowMs + this.options.orphanMs
     const error = leaderLost()
     for (const command of this.#sent.values()) this.fail(command, error)
-    // The apply loop will reach committed entries, and decide them exactly.
+    // Fail only uncommitted commands. The apply loop will reach the committed ones, and report their exact outcome.
     for (const command of this.#accepted.values()) if (command.index > commitIndex) this.fail(command, error)
   }
 
@@ -175,7 +175,7 @@ export class ForwardOutbox<Result> {
     }
   }
 
-  /** The origin applied this entry. Must see every entry while commands are pending. */
+  /** Resolves or fails the commands that this applied entry decides. Call it for every entry while commands are pending. */
   applied(entry: Entry, result: Result): void {
     const { term } = this.options
     if (entry.term > term) return this.#termEnded()
@@ -189,7 +189,7 @@ export class ForwardOutbox<Result> {
     }
   }
 
-  /** The origin passed everything up to `index` without results: it installed a snapshot, or is a witness. */
+  /** Called when this member has skipped the entries up to `index` without results: it installed a snapshot, or is a witness. */
   skipped(index: LogIndex): void {
     this.#early.missed(this.#nextSequence)
     for (const command of this.#accepted.values()) if (command.index <= index) this.fail(command, resultMissed(command.index))
@@ -201,13 +201,13 @@ export class ForwardOutbox<Result> {
     command.caller.reject(error)
   }
 
-  /** Ends every command: with `refusal` if it was never sent. */
+  /** Fails every command: with `refusal` if it was never sent, and otherwise with `unknown`. */
   stop(refusal: BalsaError, unknown: BalsaError): void {
     this.#refuseQueued(refusal)
     for (const command of [...this.#sent.values(), ...this.#accepted.values()]) this.fail(command, unknown)
   }
 
-  /** Terms never decrease along the log, so no further entry of this term can be applied. */
+  /** Fails all sent commands once a later term's entry is applied. Terms never decrease along the log, so none can still be applied. */
   #termEnded(): void {
     if (this.#sent.size === 0 && this.#accepted.size === 0) return
     const refusal = notInLog(this.options.term)

@@ -1,20 +1,20 @@
-/** Data, or a new length. `misdirectedTo` is where a faulty disk puts the data instead. */
+/** A change to a file: data or a new length. `misdirectedTo` is the position where a faulty disk puts the data instead. */
 export type FileWrite =
   | { readonly position: number; readonly data: Uint8Array; readonly misdirectedTo: number | null }
   | { readonly size: number }
 
 const SMALLEST_CAPACITY = 256
 
-/** New log segments are filled with zeros, and most of them are never overwritten. */
+/** Shared memory for writes of zeros. New log segments are filled with zeros, and most of them are never overwritten. */
 const ZEROS = new Uint8Array(1024 * 1024)
 
-/** Returns the same bytes without memory of their own if all are zero, and otherwise null. */
+/** If `data` is all zeros, returns a view of the shared zeros with the same length. Otherwise returns null. */
 export function sharedZeros(data: Uint8Array): Uint8Array | null {
   if (data.length > ZEROS.length || data.byteOffset % 4 !== 0) return null
   const words = new Uint32Array(data.buffer, data.byteOffset, data.length >>> 2)
   const { length } = words
   let at = 0
-  // Eight words at a time, because starting a cluster writes megabytes.
+  // Check eight words at a time for speed, because starting a cluster writes megabytes.
   for (; at + 8 <= length; at += 8) {
     const low = (words[at] ?? 0) | (words[at + 1] ?? 0) | (words[at + 2] ?? 0) | (words[at + 3] ?? 0)
     const high = (words[at + 4] ?? 0) | (words[at + 5] ?? 0) | (words[at + 6] ?? 0) | (words[at + 7] ?? 0)
@@ -28,7 +28,7 @@ export function sharedZeros(data: Uint8Array): Uint8Array | null {
 /** The bytes of a file. Trailing zeros take no memory. */
 export class FileImage {
   #bytes = new Uint8Array(0)
-  /** Everything from here on is zero. */
+  /** All bytes from this offset on are zero. */
   #used = 0
   size = 0
 

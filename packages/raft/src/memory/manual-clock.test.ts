@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { ManualClock } from './manual-clock.js'
 
 describe('ManualClock', () => {
-  it('runs everything in the order of time, then insertion', () => {
+  it('runs timers in order of due time, then of insertion', () => {
     fc.assert(
       fc.property(fc.array(fc.nat({ max: 20 }), { maxLength: 200 }), fc.array(fc.nat(), { maxLength: 30 }), (delays, cancelled) => {
         const clock = new ManualClock(1000)
@@ -60,7 +60,7 @@ describe('ManualClock', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('steps from event to event', () => {
+  it('step moves time to the next event, and returns false if there is none', () => {
     const clock = new ManualClock()
     clock.setTimer(7, () => undefined)
     expect(clock.step()).toBe(true)

@@ -17,7 +17,6 @@ export class ManualClock implements Clock {
   #nowMs: number
   #order = 0
   #live = 0
-  /** Binary heap: the earliest event first. */
   readonly #heap: Event[] = []
 
   constructor(startMs = 0) {
@@ -29,7 +28,7 @@ export class ManualClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    // Rounding at large times must not move a timer into the past, and NaN would never fire.
+    // Treat a negative or NaN delay as 0: rounding at large times must not move a timer into the past, and NaN would never fire.
     const event = this.#insert(this.#nowMs + (delayMs > 0 ? delayMs : 0), callback)
     return {
       cancel: () => {
@@ -44,7 +43,7 @@ export class ManualClock implements Clock {
     this.#insert(this.#nowMs, callback)
   }
 
-  /** Timers and deferred callbacks that have neither run nor been cancelled. 0 means that nothing was left running. */
+  /** The number of timers and deferred callbacks that have neither run nor been cancelled. */
   get pending(): number {
     return this.#live
   }
@@ -54,7 +53,7 @@ export class ManualClock implements Clock {
     return this.#first()?.timeMs ?? null
   }
 
-  /** Runs the next event, moving time to it. False when nothing waits. An error of the callback is thrown here. */
+  /** Advances time to the next event and runs it. Returns false if there is no event. Throws if the callback throws. */
   step(): boolean {
     return this.#runUntil(Number.POSITIVE_INFINITY)
   }
@@ -73,8 +72,7 @@ export class ManualClock implements Clock {
 
   /**
    * Like {@link advance}, for code with promises. It awaits `settle` after each event, so that the event's continuations run before the
-   * next
-   * event. The default settles a chain of about a hundred promises.
+   * next event. The default settles a chain of about a hundred promises.
    */
   async advanceAsync(ms: number, settle: () => Promise<void> = settlePromises): Promise<void> {
     const endMs = this.#nowMs + ms
@@ -133,7 +131,6 @@ export class ManualClock implements Clock {
     return event
   }
 
-  /** The earliest event that was not cancelled. */
   #first(): Event | undefined {
     for (let first = this.#heap[0]; first !== undefined; first = this.#heap[0]) {
       if (first.callback !== null) return first

@@ -25,7 +25,7 @@ function setup(conditions: Partial<StreamConditions> = {}, seed = 1) {
 }
 
 describe('MemoryStreams', () => {
-  it('carries bytes both ways, including those written before the open, and reports the close once to each end', () => {
+  it('carries bytes both ways, even if written before the connection opens, and reports a close once to each end', () => {
     const { clock, log, accepted, listen, dial } = setup({ delayMs: 3 })
     const listener = listen()
     const connection = dial()

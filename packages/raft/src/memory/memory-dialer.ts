@@ -93,17 +93,14 @@ export class MemoryListener {
     this.#onClose = onClose
   }
 
-  /** Open connections. */
   get connections(): number {
     return this.#connections.size
   }
 
-  /** Breaks all connections and keeps listening. */
   breakConnections(): void {
     for (const connection of [...this.#connections]) connection.close()
   }
 
-  /** Stops listening and breaks all connections. */
   close(): void {
     this.#onClose()
     this.breakConnections()
@@ -132,7 +129,7 @@ class MemoryConnection implements Connection {
   #handlers: ConnectionHandlers | null
   readonly #wire: Wire
   #other: MemoryConnection | null = null
-  /** Written before the connection was open. */
+  /** The bytes that were written before the connection was open. */
   #early: Uint8Array[] = []
   #buffered = 0
   closed = false

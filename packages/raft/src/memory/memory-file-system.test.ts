@@ -56,7 +56,7 @@ describe('MemoryFileSystem', () => {
     expect(garbage).toBeGreaterThan(5)
   })
 
-  it('is the same for the same seed', async () => {
+  it('leaves the same bytes after a crash with the same seed', async () => {
     const run = async (): Promise<string> => {
       const disk = await diskWith(new Uint8Array(2000))
       const handle = await disk.open(PATH, 'readwrite')
@@ -79,7 +79,7 @@ describe('MemoryFileSystem', () => {
     expect(disk.contents(PATH)).toEqual(Uint8Array.of(0))
   })
 
-  it('makes chosen operations fail, and a full disk keeps the part that fits', async () => {
+  it('fails the operations that failNext selects, and stores the part of a write that fits on a full disk', async () => {
     const disk = new MemoryFileSystem({ capacityBytes: 10 })
     await disk.makeDirectory('/data')
     const handle = await disk.open(PATH, 'create')
@@ -93,7 +93,7 @@ describe('MemoryFileSystem', () => {
     await disk.rename(PATH, '/data/x')
   })
 
-  it('lets a test hold a sync: only what was written before it becomes durable', async () => {
+  it('a delayed sync makes durable only what was written before it started', async () => {
     const disk = await diskWith(Uint8Array.of(0, 0))
     const handle = await disk.open(PATH, 'readwrite')
     let release = (): void => undefined

@@ -105,7 +105,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#volume.losePower(() => mode, random)
   }
 
-  /** Corrupts one byte of a file, both synced and unsynced. */
+  /** Flips one bit of a file, in both its synced and its unsynced contents. */
   flipBit(path: string, offset: number, bit: number): void {
     this.#volume.open(path).flip(offset, bit)
   }
@@ -128,8 +128,6 @@ export class MemoryFileSystem implements FileSystem {
     copy.#volume.copyFrom(this.#volume)
     return copy
   }
-
-  // --- the port ---
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
     this.enter(mode === 'create' ? 'create' : 'open', path)
@@ -171,8 +169,6 @@ export class MemoryFileSystem implements FileSystem {
     await this.waitForSync(path)
     this.#volume.syncNames(path, upTo)
   }
-
-  // --- for the handles ---
 
   /** Counts an operation, and throws if a fault applies to it. File handles call this. */
   enter(operation: FileOperation, path: string): void {
@@ -244,7 +240,7 @@ class MemoryFileHandle implements FileHandle {
     try {
       this.#enter('write')
     } catch (error) {
-      // A failed write may have been partly applied.
+      // Store half of the data, because a failed write may be partly applied.
       if (error instanceof BalsaError && !this.#closed && !this.#readOnly) this.#put(position, data.subarray(0, data.length >>> 1))
       throw error
     }

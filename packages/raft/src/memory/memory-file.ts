@@ -3,13 +3,13 @@ import type { Random } from '../ports/clock.js'
 import { FileImage, type FileWrite } from './file-image.js'
 
 /**
- * What a crash does to changes that were not synced. Each file, and the names of each directory, are decided on their own.
- * - `lost`: all gone.
- * - `kept`: all there, as after the death of the process alone.
- * - `prefix`: the first few are there.
- * - `subset`: any of them are there (the disk reorders).
- * - `torn`: as subset, and of each write any 512-byte sectors; a few sectors that were being written hold garbage.
- * - `mixed`: one of these for each file.
+ * What a crash does to changes that were not synced. The outcome is chosen separately for each file and each directory.
+ * - `lost`: all changes are lost.
+ * - `kept`: all changes survive, as when only the process dies.
+ * - `prefix`: the first few changes survive.
+ * - `subset`: a random subset survives, because the disk reorders writes.
+ * - `torn`: like `subset`, but only random 512-byte sectors of each write survive, and a few of them hold garbage.
+ * - `mixed`: one of these modes for each file.
  */
 export type CrashMode = 'lost' | 'kept' | 'prefix' | 'subset' | 'torn' | 'mixed'
 export const CRASH_MODES: readonly CrashMode[] = ['lost', 'kept', 'prefix', 'subset', 'torn', 'mixed']
@@ -20,9 +20,8 @@ const GARBAGE_PROBABILITY = 0.1
 export class MemoryFile {
   readonly live = new FileImage()
   readonly durable = new FileImage()
-  /** The writes that are not synced yet, in order. */
   pending: FileWrite[] = []
-  /** The number of writes before those. */
+  /** The number of writes that are no longer pending. */
   #settled = 0
 
   /** The number of writes so far, all of which a sync that starts now covers. */
@@ -34,7 +33,7 @@ export class MemoryFile {
     return this.live.read(position, length)
   }
 
-  /** Keeps `data`. */
+  /** Writes `data` without copying it. */
   write(position: number, data: Uint8Array, misdirectedTo: number | null = null): void {
     this.live.write(position, data)
     this.pending.push({ position, data, misdirectedTo })
@@ -45,12 +44,11 @@ export class MemoryFile {
     this.pending.push({ size })
   }
 
-  /** Makes the first `upTo` writes durable. */
   sync(upTo: number): void {
     for (const write of this.take(upTo)) this.durable.apply(write)
   }
 
-  /** As Linux does after a failed fsync: the pages count as clean. They stay visible, and never reach the disk. */
+  /** Drops the first `upTo` writes, as Linux does after a failed fsync: they stay visible, but never reach the disk. */
   forget(upTo: number): void {
     this.take(upTo)
   }
@@ -106,7 +104,6 @@ function settle(mode: CrashMode, random: Random): CrashMode {
   return mode === 'mixed' ? (PLAIN_MODES[Math.floor(random.next() * PLAIN_MODES.length)] ?? 'lost') : mode
 }
 
-/** Which of the changes that were not synced survive a crash, in order. */
 export function survivingChanges<Change>(changes: readonly Change[], mode: CrashMode, random: Random): Change[] {
   switch (settle(mode, random)) {
     case 'lost':

@@ -35,7 +35,7 @@ describe('MemoryNetwork', () => {
     expect(received).toEqual(['1>2 1 @0', '1>2 2 @0'])
   })
 
-  it('keeps the order of a lane under random delays, unless told otherwise', async () => {
+  it('keeps the order of a lane under random delays, unless `ordered` is false', async () => {
     const values = (received: string[]) => received.map((line) => Number(line.split(' ')[1]))
     for (const ordered of [true, false]) {
       const { clock, received, send } = await threeMembers({ minDelayMs: 1, maxDelayMs: 50, ordered })
@@ -64,7 +64,7 @@ describe('MemoryNetwork', () => {
     expect(first.counters.delivered).toBeGreaterThan(1000 - first.counters.dropped + 50)
   })
 
-  it('blocks one direction, including messages in flight, and heals', async () => {
+  it('cut blocks one direction, including messages in flight, until heal is called', async () => {
     const { clock, network, received, send } = await threeMembers({ minDelayMs: 5, maxDelayMs: 5 })
     send(one, two, 1)
     network.cut(one, two)
@@ -77,7 +77,7 @@ describe('MemoryNetwork', () => {
     expect(network.counters(one)).toMatchObject({ sent: 2, dropped: 1 })
   })
 
-  it('partitions into groups and isolates', async () => {
+  it('partitions members into groups, and isolates a single member', async () => {
     const { clock, network, received, send } = await threeMembers()
     const connectAll = () => {
       received.length = 0
@@ -106,7 +106,7 @@ describe('MemoryNetwork', () => {
     expect(received).toEqual(['1>2 1 @0', '1>2 1 @0'])
   })
 
-  it('delivers nothing to a restarted member that was sent before its restart', async () => {
+  it('drops messages that were sent to a member before it restarted', async () => {
     const { clock, network, received, send, join, transports } = await threeMembers({ minDelayMs: 5, maxDelayMs: 5 })
     send(one, two, 1)
     const before = transports.get(two)

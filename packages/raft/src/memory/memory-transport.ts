@@ -16,11 +16,10 @@ export interface NetworkConditions {
   readonly maxDelayMs: number
   /**
    * If true, a lane keeps its order as TCP does, and a duplicate arrives after the original. Otherwise messages with a shorter delay
-   * overtake
-   * others.
+   * overtake others.
    */
   readonly ordered: boolean
-  /** The most bytes in flight per sender, receiver and lane. Beyond that a message is dropped; in the control lane, the oldest one. */
+  /** The most bytes in flight per sender, receiver and lane. Beyond it, the control lane drops old messages, and other lanes new ones. */
   readonly maxQueuedBytes: number
 }
 
@@ -89,8 +88,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Creates a transport for a member. It replaces an earlier one with the same id, whose messages in flight are lost. With an `address`,
-   * only members that know it reach this one.
+   * Creates a transport for a member. It replaces an earlier transport with the same id, whose messages in flight are lost. If `address` is
+   * given, only members that know the address can reach it.
    */
   transport(id: MemberId, address: string | null = null): Transport {
     return new MemoryTransport(this, id, address)
@@ -165,7 +164,7 @@ export class MemoryNetwork {
     return transport === undefined ? undefined : (transport.address ?? '')
   }
 
-  /** @internal What `to` would announce to `sender` in a handshake now. */
+  /** @internal The version that `to` would announce to `sender` in a handshake now, or null if they cannot connect. */
   versionOf(sender: MemoryTransport, to: MemberId): number | null {
     const target = this.#transports.get(to)
     if (target === undefined || this.#cuts.has(link(sender.id, to))) return null
@@ -179,7 +178,7 @@ export class MemoryNetwork {
     counters.sentBytes += message.length
     const target = this.#transports.get(to)
     const reachable = target !== undefined && (target.address === null || target.address === address)
-    // All random numbers are drawn for every message, so that a cut does not shift those of other messages.
+    // Draw the random numbers even for an unreachable target, so that a partition does not change the numbers of other messages.
     const lost = this.#random.next() < this.conditions.dropRate
     const twice = this.#random.next() < this.conditions.duplicateRate
     const versions = this.#transports.get(from)?.versions ?? PEER_PROTOCOL

@@ -28,7 +28,7 @@ export function ioError(operation: string, path: string, code: string): BalsaErr
 
 export class MemoryVolume<File extends MemoryFile> {
   protected readonly directories = new Map<string, Directory<File>>()
-  /** Grows whenever the durable names may have changed. */
+  /** A counter that increases whenever the durable names may have changed. */
   protected namesVersion = 0
   readonly #newFile: () => File
 
@@ -36,7 +36,6 @@ export class MemoryVolume<File extends MemoryFile> {
     this.#newFile = newFile
   }
 
-  /** The size of all visible files. */
   get usedBytes(): number {
     let used = 0
     for (const directory of this.directories.values()) for (const file of directory.live.values()) used += file.live.size
@@ -47,7 +46,6 @@ export class MemoryVolume<File extends MemoryFile> {
     return this.directories.get(parentOf(path))?.live.get(nameOf(path))
   }
 
-  /** Throws unless the file exists. */
   open(path: string): File {
     const file = this.file(path)
     if (file === undefined) throw ioError('open', path, this.directories.has(path) ? 'EISDIR' : 'ENOENT')
@@ -92,13 +90,12 @@ export class MemoryVolume<File extends MemoryFile> {
     return directory.settled + directory.pending.length
   }
 
-  /** Makes the first `upTo` changes durable. */
   syncNames(path: string, upTo: number): void {
     const directory = this.directory(path)
     for (const change of this.#take(directory, upTo)) apply(directory.durable, change)
   }
 
-  /** Calls `nextMode` for each file and each directory. Returns the number of files that had unsynced writes. */
+  /** Simulates a power loss, calling `nextMode` for each file and directory. Returns the number of files that had unsynced writes. */
   losePower(nextMode: () => CrashMode, random: Random): number {
     const files = new Set<File>()
     for (const { durable, live, pending } of this.directories.values()) {
@@ -132,7 +129,6 @@ export class MemoryVolume<File extends MemoryFile> {
     }
   }
 
-  /** Throws for a missing directory, and names the path that was `wanted` in it. */
   protected directory(path: string, wanted = path): Directory<File> {
     const directory = this.directories.get(path)
     if (directory === undefined) throw ioError('open', wanted, 'ENOENT')

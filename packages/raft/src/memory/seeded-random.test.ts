@@ -17,7 +17,7 @@ describe('SeededRandom', () => {
     `)
   })
 
-  it('gives other numbers for other seeds, in the high bits too', () => {
+  it('gives different numbers for different seeds, even if only their high bits differ', () => {
     const seeds = [0, 1, 2, -1, 2 ** 32, 2 ** 32 + 1, 2 ** 53 - 1]
     const first = new Set(seeds.map((seed) => draw(new SeededRandom(seed), 2).join()))
     expect(first.size).toBe(seeds.length)
@@ -30,11 +30,11 @@ describe('SeededRandom', () => {
       const at = Math.floor(value * 16)
       buckets[at] = (buckets[at] ?? 0) + 1
     }
-    // 1000 expected, standard deviation 31: fixed seed, so this cannot flake.
+    // Each bucket expects 1000, with a standard deviation of 31. The seed is fixed, so this cannot flake.
     for (const count of buckets) expect(Math.abs(count - 1000)).toBeLessThan(150)
   })
 
-  it('keeps its helpers in range', () => {
+  it('int, bool, pick and shuffle return only valid values', () => {
     fc.assert(
       fc.property(fc.maxSafeInteger(), fc.integer({ min: 1, max: 2 ** 32 }), fc.array(fc.nat(), { minLength: 1 }), (seed, limit, items) => {
         const random = new SeededRandom(seed)

@@ -16,7 +16,7 @@ function splitmix32(seed: number): () => number {
   }
 }
 
-/** The same numbers for the same seed, on every machine: sfc32 (C. Doty-Humphrey, PractRand). Not for secrets. */
+/** A generator (sfc32, by C. Doty-Humphrey, PractRand) that gives the same numbers for a seed on every machine. Not for secrets. */
 export class SeededRandom implements Random {
   /** The seed, a safe integer. */
   readonly seed: number
@@ -67,7 +67,7 @@ export class SeededRandom implements Random {
     return shuffled
   }
 
-  /** An independent generator, so that one part's use does not shift another part's numbers. */
+  /** Returns an independent generator, so that one component's draws do not change another component's numbers. */
   fork(): SeededRandom {
     return new SeededRandom(this.int(TWO_32))
   }

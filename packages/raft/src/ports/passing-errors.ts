@@ -1,6 +1,6 @@
 /**
- * For adapters of the FileSystem port: repeats operations that failed without changing anything, for errors that tend to pass. Writes and
- * fsyncs are never repeated: after a failed fsync the system may have dropped the data, and would report success the next time.
+ * When an adapter of the FileSystem port retries an operation that failed with a transient error and changed nothing. Writes and fsyncs are
+ * never retried: after a failed fsync the system may have dropped the data, and would report success the next time.
  */
 import { codeOf } from '../is-error.js'
 
@@ -9,14 +9,14 @@ export interface RetryPolicy {
   readonly limitMs: number
 }
 
-/** On Windows, and on its drives seen from elsewhere, while a virus scanner, an indexer or a backup tool has the file open. */
+/** Retries a change that Windows refuses, also on shared drives, while a virus scanner, indexer or backup tool has the file open. */
 export const REFUSED_CHANGE: RetryPolicy = { codes: ['EPERM', 'EACCES', 'EBUSY'], limitMs: 30_000 }
 export const REFUSED_OPEN: RetryPolicy = { codes: ['EBUSY'], limitMs: 30_000 }
-/** Short, because a bad sector gives the same error and needs a repair, and because a synchronous read blocks the event loop meanwhile. */
+/** Retries a failed read. The limit is short: a bad sector gives the same error, and a synchronous read blocks the event loop. */
 export const FAILED_READ: RetryPolicy = { codes: ['EIO', 'EAGAIN', 'EBUSY', 'EINTR', 'ENOMEM', 'ETIMEDOUT'], limitMs: 2000 }
 
 const LONGEST_PAUSE_MS = 100
-/** After a read has failed for good, the next ones are not repeated for this long: a scan would otherwise wait at every bad sector. */
+/** After a read has used up its retries, reads are not retried for this long. Otherwise a scan would wait at every bad sector. */
 const NO_READ_RETRIES_MS = 10_000
 
 export interface RetryClock {
@@ -25,7 +25,7 @@ export interface RetryClock {
   block(ms: number): void
 }
 
-/** The retries of one file system. Each method is called after a first attempt has failed with `error`, and throws the last error. */
+/** Retries the operations of one file system. Call a method after a first attempt failed with `error`. It throws the last error. */
 export class Retries {
   readonly #clock: RetryClock
   #readsFailUntilMs = Number.NEGATIVE_INFINITY
@@ -56,7 +56,7 @@ export class Retries {
     }
   }
 
-  /** Returns a function that gives the pause before the next attempt, or throws the error if there is to be none. */
+  /** Returns a function that gives the pause before the next attempt, or throws the error if it must not be retried. */
   #pauses(policy: RetryPolicy): (error: unknown) => number {
     const isRead = policy === FAILED_READ
     const startMs = this.#clock.now()

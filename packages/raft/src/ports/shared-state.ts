@@ -2,7 +2,7 @@ import type { LogIndex } from '../types.js'
 
 /**
  * Transfers a durable state to another member in its on-disk form, without decoding it. Only the state machine interprets the bytes, so
- * sender and receiver must run the same kind.
+ * sender and receiver must run the same kind of state machine.
  */
 export interface StateTransfer {
   /**
@@ -11,8 +11,8 @@ export interface StateTransfer {
    */
   share(): Promise<SharedState>
   /**
-   * Starts receiving another member's state beside this one, and abandons any unfinished earlier transfer. `DISK_FULL` and `IO_ERROR`
-   * (fatal) leave this member's state unchanged.
+   * Starts receiving another member's state alongside this member's own, and abandons any unfinished earlier transfer. `DISK_FULL` and
+   * `IO_ERROR` (fatal) leave this member's state unchanged.
    */
   receive(index: LogIndex): Promise<IncomingState>
 }
@@ -23,7 +23,7 @@ export interface SharedState {
   readonly sizeBytes: number
   /** Reads exactly `length` bytes at `offset`. A range may be read again, and then gives equivalent but not always identical bytes. */
   read(offset: number, length: number): Promise<Uint8Array>
-  /** Returns a buffer from `read` that has been sent, so that its memory can be reused. */
+  /** Takes back a buffer from `read` after it has been sent, so that its memory can be reused. */
   giveBack?(data: Uint8Array): void
   /** Releases the view. May be called again. */
   close(): void

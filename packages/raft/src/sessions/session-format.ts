@@ -8,10 +8,9 @@
  */
 import { ByteReader, ByteWriter } from '../wire/bytes.js'
 
-/** Starts with a byte that no UTF-8 text contains. */
+/** Builds a tag from a name. The tag starts with 0xff, a byte that no UTF-8 text contains. */
 export const sessionTag = (name: string): Uint8Array => Uint8Array.from([0xff, ...new TextEncoder().encode(name)])
 
-/** The tag of the replica's `exactlyOnce` option. */
 export const EXACTLY_ONCE_TAG = sessionTag('BALSA1X1')
 
 export const hasTag = (bytes: Uint8Array, tag: Uint8Array): boolean => bytes[0] === tag[0] && tag.every((byte, at) => bytes[at] === byte)
@@ -37,7 +36,6 @@ export function encodeSessionCommand(tag: Uint8Array, { session, sequence, floor
   return writer.detach()
 }
 
-/** Null for a command without the tag. */
 export function decodeSessionCommand(tag: Uint8Array, bytes: Uint8Array): SessionCommand | null {
   if (!hasTag(bytes, tag)) return null
   const reader = new ByteReader(bytes.subarray(tag.length), 'session command')
@@ -58,7 +56,7 @@ export function snapshotHeader(tag: Uint8Array, table: Uint8Array): Uint8Array {
   return writer.detach()
 }
 
-/** Separates the session table, null in a snapshot without the tag, from the state machine's part. */
+/** Splits a snapshot into the session table and the state machine's part. The table is null if the snapshot lacks the tag. */
 export async function splitSnapshot(
   tag: Uint8Array,
   chunks: AsyncIterator<Uint8Array>,

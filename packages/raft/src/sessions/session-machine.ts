@@ -27,7 +27,7 @@ export class SessionMachine<Result, Query, Answer> implements StateMachine<Sessi
     return this.#applyRest(batch, [], isTimeUp)
   }
 
-  /** One command at a time, because a batch may hold a command and its duplicate. */
+  /** Applies the rest of the batch one command at a time, because a batch may hold a command and its duplicate. */
   #applyRest(
     batch: readonly AppliedCommand[],
     done: Outcomes<Result>,
@@ -69,7 +69,7 @@ export class SessionMachine<Result, Query, Answer> implements StateMachine<Sessi
   snapshot(): AsyncIterable<Uint8Array> {
     const header = snapshotHeader(this.#tag, this.#table.encode(this.#codec))
     const chunks = this.#inner.snapshot()[Symbol.asyncIterator]()
-    // An async generator captures its state at the first `next`, which must therefore happen now. Its failure is reported below.
+    // Call `next` now, because an async generator captures its state at the first call. A failure is reported below.
     const first = chunks.next()
     first.catch(() => undefined)
     return (async function* () {
@@ -106,7 +106,7 @@ export class SessionMachine<Result, Query, Answer> implements StateMachine<Sessi
   }
 }
 
-/** Stops a member without `exactlyOnce` at a command or snapshot written with it, which its state machine would misread. */
+/** Throws CONFIG if `bytes` were written with `exactlyOnce` but this member runs without it. Its state machine would misread them. */
 export function requireSessionSupport(machine: StateMachine, bytes: Uint8Array): void {
   if (!hasTag(bytes, EXACTLY_ONCE_TAG) || machine instanceof SessionMachine) return
   throw new BalsaError('CONFIG', 'this cluster uses exactlyOnce, but this member was opened without it', {

@@ -12,7 +12,7 @@ import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
 import { ByteReader, ByteWriter } from '../wire/bytes.js'
 import type { SessionCommand } from './session-format.js'
 
-/** Each running member has one session. Evicting an idle one costs it nothing. */
+/** The most sessions in the table. Each running member has one session, and loses nothing if it is evicted while idle. */
 export const MAX_SESSIONS = 64
 
 /** Carries results through snapshots. A result for which `encode` throws is left out. */
@@ -23,7 +23,7 @@ export interface ResultCodec<Result> {
   decode(bytes: Uint8Array): Result
 }
 
-/** Where a command was applied. It has no `result` after passing through a snapshot that could not hold it. */
+/** The log position and result of an applied command. `result` is missing if a snapshot could not encode it. */
 type Applied<Result> =
   | { readonly index: LogIndex; readonly term: Term }
   | { readonly index: LogIndex; readonly term: Term; readonly result: Result }
@@ -41,10 +41,10 @@ interface Session<Result> {
 
 export class SessionTable<Result> {
   readonly #sessions = new Map<number, Session<Result>>()
-  /** The last log index of any evicted session. */
+  /** The highest log index that any evicted session had used. */
   #evictedIndex = 0
 
-  /** Returns null when the command is new: the caller then applies it and calls `record`. */
+  /** Returns the outcome of a duplicate, or null for a new command. The caller then applies the new command and calls `record`. */
   check({ session: id, sequence, floor, sinceIndex }: SessionCommand, index: LogIndex): SessionOutcome<Result> | null {
     const session = this.#sessions.get(id) ?? this.#begin(id)
     session.lastIndex = index
@@ -60,7 +60,7 @@ export class SessionTable<Result> {
     return session?.applied.has(sequence) !== true
   }
 
-  /** Whether the command before this one in its session was applied, or never will be once this one is. Changes nothing. */
+  /** Whether this command is next in its session: its predecessor was applied, or is below the floor. Changes nothing. */
   isNext({ session: id, sequence, floor }: SessionCommand): boolean {
     const session = this.#sessions.get(id)
     return sequence <= Math.max(floor, session?.floor ?? 0) || session?.applied.has(sequence - 1) === true

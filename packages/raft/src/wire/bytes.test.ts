@@ -63,7 +63,7 @@ describe('ByteWriter and ByteReader', () => {
     expect([...writer.view()]).toEqual([2, 1, 4, 3, 2, 1, 0xac, 0x02])
   })
 
-  it('compute the length of a varint', () => {
+  it('varintLength equals the number of bytes that ByteWriter writes', () => {
     fc.assert(
       fc.property(safe, (value) => {
         const writer = new ByteWriter()
@@ -73,7 +73,7 @@ describe('ByteWriter and ByteReader', () => {
     )
   })
 
-  it('keeps every byte of text, a byte order mark and NUL included', () => {
+  it('round-trip text that contains a byte order mark and NUL', () => {
     const writer = new ByteWriter()
     writer.string('\ufeffa\0b\u{1f6f6}')
     expect(new ByteReader(writer.take()).string('text')).toBe('\ufeffa\0b\u{1f6f6}')

@@ -17,7 +17,7 @@ function drain(frames: FrameDecoder): Uint8Array[] {
 const bodies = fc.array(fc.uint8Array({ minLength: 1, maxLength: 200 }), { maxLength: 20 })
 
 describe('frames', () => {
-  it('consist of length, checksum and body', () => {
+  it('a frame consists of length, checksum and body', () => {
     const body = Uint8Array.of(7, 8, 9)
     const frame = encodeFrame(body, crc32)
     expect([...frame.subarray(0, 4)]).toEqual([3, 0, 0, 0])
@@ -25,7 +25,7 @@ describe('frames', () => {
     expect(frame.subarray(8)).toEqual(body)
   })
 
-  it('are identical from every encoder function', () => {
+  it('every encoder function produces the same frame', () => {
     fc.assert(
       fc.property(fc.nat({ max: 255 }), fc.uint8Array({ maxLength: 100 }), (type, content) => {
         const expected = encodeFrame(Uint8Array.of(type, ...content), crc32)
@@ -37,13 +37,13 @@ describe('frames', () => {
     )
   })
 
-  it('need a body', () => {
+  it('a frame with an empty body is refused', () => {
     expect(() => encodeFrame(new Uint8Array(0), crc32)).toThrowError(expect.objectContaining({ code: 'INVALID' }))
   })
 })
 
 describe('FrameDecoder', () => {
-  it('returns the same frames however the stream is split, with and without a magic', () => {
+  it('returns the same frames however the stream is split, with and without a magic preamble', () => {
     fc.assert(
       fc.property(bodies, fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1 }), fc.boolean(), (sent, cuts, withMagic) => {
         const frames = encodeFrames(sent, crc32)
@@ -74,7 +74,7 @@ describe('FrameDecoder', () => {
     expect(received).toEqual(sent)
   })
 
-  it('detects every flipped bit or waits for more bytes', () => {
+  it('never returns a frame with a flipped bit: it throws MALFORMED or waits for more bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 100 }), fc.nat(), (body, where) => {
         const stream = encodeFrame(body, crc32).slice()
@@ -98,7 +98,7 @@ describe('FrameDecoder', () => {
     ['one above the limit', [101, 0, 0, 0]],
     ['2^31 - 1', [0xff, 0xff, 0xff, 0x7f]],
     ['2^32 - 1', [0xff, 0xff, 0xff, 0xff]],
-  ])('refuses a length of %s before anything else arrives', (_name, header) => {
+  ])('refuses a frame length of %s before the body arrives', (_name, header) => {
     const frames = decoder(100)
     frames.push(Uint8Array.from(header))
     expect(() => frames.next()).toThrowError(expect.objectContaining({ code: 'MALFORMED' }))

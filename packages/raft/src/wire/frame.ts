@@ -15,7 +15,7 @@ export const FRAME_HEADER_BYTES = 8
 /** The length of a connection's preamble: 6 letters that identify the protocol, then its version (u16, big-endian). */
 export const MAGIC_BYTES = 8
 const MAGIC_LETTERS = 6
-/** The most that one socket read delivers. */
+/** The most bytes that one socket read delivers. */
 const CHUNK_BYTES = 64 * 1024
 const MAX_GROWTH = 16
 const NOTHING = new Uint8Array(0)
@@ -37,7 +37,6 @@ export function endFrame(writer: ByteWriter, start: number, crc32: Crc32): void 
   writer.patchU32(start + 4, checksum)
 }
 
-/** Appends a frame whose body is `type` and then `content`. */
 export function writeFrame(writer: ByteWriter, type: number, content: Uint8Array, crc32: Crc32): void {
   writer.reserve(FRAME_HEADER_BYTES + 1 + content.length)
   const start = beginFrame(writer)
@@ -56,12 +55,10 @@ export function frameHead(type: number, content: Uint8Array, crc32: Crc32): Uint
   return head
 }
 
-/** One frame with this body. */
 export function encodeFrame(body: Uint8Array, crc32: Crc32): Uint8Array {
   return encodeFrames([body], crc32)
 }
 
-/** Encodes several frames into one buffer, for a single write. */
 export function encodeFrames(bodies: readonly Uint8Array[], crc32: Crc32): Uint8Array {
   const writer = new ByteWriter(bodies.reduce((sum, body) => sum + FRAME_HEADER_BYTES + body.length, 0))
   for (const body of bodies) {
@@ -74,7 +71,6 @@ export function encodeFrames(bodies: readonly Uint8Array[], crc32: Crc32): Uint8
 
 export interface FrameDecoderOptions {
   readonly crc32: Crc32
-  /** Largest body to accept, in bytes. */
   readonly maxBodyBytes: number
   /** When given, the stream must begin with these {@link MAGIC_BYTES} bytes. */
   readonly magic?: Uint8Array
@@ -90,7 +86,7 @@ export class FrameDecoder {
   readonly #magic: Uint8Array
   #maxBodyBytes: number
   #magicMatched = 0
-  /** Not yet consumed bytes: `#buffer` from `#start` to `#end`. */
+  /** The unconsumed bytes are in `#buffer`, from `#start` to `#end`. */
   #buffer: Uint8Array = NOTHING
   #start = 0
   #end = 0
@@ -150,7 +146,7 @@ export class FrameDecoder {
     if (this.#crc32(body) !== readU32(buffer, at + 4)) this.#fail(`frame of ${length} bytes has a wrong checksum`)
     this.#start = bodyStart + length
     if (this.#start === this.#end) {
-      // Bodies were handed out as views of this memory: it must not be filled again.
+      // Drop the buffer instead of reusing it, because the returned bodies are views of it.
       this.#buffer = NOTHING
       this.#start = 0
       this.#end = 0
@@ -161,7 +157,7 @@ export class FrameDecoder {
   #append(chunk: Uint8Array): void {
     const have = this.#end - this.#start
     const needed = have + chunk.length
-    // Never compacted in place: bodies before #start may have been handed out as views.
+    // Grow into a new buffer instead of compacting in place: bodies before #start may have been returned as views.
     if (!this.#owned || this.#end + chunk.length > this.#buffer.length) {
       const larger = new Uint8Array(Math.max(needed, this.#capacityFor(have)))
       larger.set(this.#buffer.subarray(this.#start, this.#end))
@@ -176,8 +172,7 @@ export class FrameDecoder {
 
   /**
    * The buffer size for a partial frame: the whole frame plus one more chunk, so that a large frame is copied once. It is capped at a
-   * multiple
-   * of the bytes received, so that a sender cannot allocate memory just by announcing a large frame.
+   * multiple of the bytes received, so that a sender cannot allocate memory just by announcing a large frame.
    */
   #capacityFor(have: number): number {
     const length = have < 4 ? 0 : readU32(this.#buffer, this.#start)

@@ -46,7 +46,7 @@ describe('peer handshake', () => {
     )
   })
 
-  it('takes the highest common version, or none', () => {
+  it('commonVersion returns the highest version in both ranges, or null', () => {
     expect(commonVersion({ min: 1, max: 3 }, { min: 2, max: 9 })).toBe(3)
     expect(commonVersion({ min: 1, max: 3 }, { min: 4, max: 9 })).toBeNull()
     expect(commonVersion({ min: 4, max: 9 }, { min: 1, max: 3 })).toBeNull()
@@ -68,7 +68,7 @@ describe('peer handshake', () => {
     ['a reversed version range', encodeHello({ ...hello, protocol: { min: 2, max: 1 } })],
     ['an unknown refusal', Uint8Array.of(3, 99, 0, 0)],
     ['a truncated welcome', encodeWelcome({ clusterId: 1, memberId: asMemberId(1), protocol: 1, incarnation: 1 }).subarray(0, 3)],
-  ])('refuses %s', (_name, body) => {
+  ])('refuses a malformed handshake: %s', (_name, body) => {
     expect(() => decodePeerHandshake(body)).toThrowError(malformed)
   })
 
@@ -84,7 +84,7 @@ describe('peer handshake', () => {
     )
   })
 
-  it('turns a refusal into an error with both values', () => {
+  it("turns a refusal into an error that names both sides' values", () => {
     const error = refusalError({ code: 'CLUSTER_MISMATCH', ours: 'cluster 1', theirs: 'cluster 2' }, asMemberId(3))
     expect(error).toMatchObject({ code: 'CLUSTER_MISMATCH', family: 'refused', hint: expect.stringContaining('--initial-cluster') })
     expect(error.message).toContain('cluster 1')

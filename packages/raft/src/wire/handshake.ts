@@ -1,8 +1,7 @@
 /**
  * The handshake between members. Both sides send {@link PEER_MAGIC} and then frames. The dialer's first frame is a hello. The acceptor
  * responds with a welcome, or with a refusal that gives both sides' values and ends the connection. A connection carries the messages of
- * one
- * lane, from the dialer to the acceptor only.
+ * one lane, from the dialer to the acceptor only.
  */
 import { LATEST_VERSION } from '../version-rules.js'
 import { BalsaError, type ErrorCode } from '../errors.js'
@@ -16,16 +15,12 @@ const magic = (letters: string, version: number) =>
 export const PEER_MAGIC: Uint8Array = magic('BALSAP', 1)
 export const CLIENT_MAGIC: Uint8Array = magic('BALSAC', 1)
 
-/**
- * The cluster versions that this build supports; a connection uses the highest that both sides do. version-rules.ts lists
- * what each adds.
- */
+/** The cluster versions that this build supports (see version-rules.ts). A connection uses the highest that both sides support. */
 export const PEER_PROTOCOL: VersionRange = { min: 1, max: LATEST_VERSION }
 
 /**
  * The first byte of a frame's body on the peer port. The dialer sends pings along with messages and expects pongs, so that it detects a
- * dead
- * connection long before TCP does. Both consist of the type byte alone.
+ * dead connection long before TCP does. Pings and pongs consist of the type byte alone.
  */
 export const PeerFrame = { hello: 1, welcome: 2, refusal: 3, message: 4, ping: 5, pong: 6 } as const
 
@@ -38,7 +33,7 @@ export interface PeerHello {
   readonly protocol: VersionRange
   /** The dialer's client address, for redirects. Empty if it serves no clients. */
   readonly clientAddress: string
-  /** The random id of the dialer's data directory. A different one under the same member id means that its votes and log were lost. */
+  /** The random id of the dialer's data directory. If it changes for the same member id, that member has lost its votes and log. */
   readonly incarnation: number
   /** The dialer's advertised peer address, which may be newer than the one in the configuration. */
   readonly peerAddress: string
@@ -47,13 +42,12 @@ export interface PeerHello {
 export interface PeerWelcome {
   readonly clusterId: number
   readonly memberId: MemberId
-  /** The version to speak from now on. */
   readonly protocol: number
   /** The random id of the acceptor's data directory; see {@link PeerHello}. */
   readonly incarnation: number
 }
 
-/** Numbers are part of the protocol. */
+/** The wire number of each refusal. The numbers are part of the protocol. */
 const REFUSAL_CODES = {
   CLUSTER_MISMATCH: 1,
   IDENTITY_MISMATCH: 2,
@@ -91,11 +85,10 @@ export type PeerHandshakeFrame =
 /** A lane's index is its number on the wire, so only ever append. */
 const LANE_NUMBERS: readonly Lane[] = ['control', 'append', 'snapshot']
 const MAX_REFUSAL_TEXT = 200
-/** A host name has at most 253 characters. */
+/** The longest address in a hello. Its host name has at most 253 characters. */
 const MAX_ADDRESS_TEXT = 262
 const REFUSALS = new Map<number, RefusalCode>(Object.entries(REFUSAL_CODES).map(([code, number]) => [number, code as RefusalCode]))
 
-/** Highest version of both ranges, or null when they have none in common. */
 export function commonVersion(ours: VersionRange, theirs: VersionRange): number | null {
   const highest = Math.min(ours.max, theirs.max)
   return highest >= Math.max(ours.min, theirs.min) ? highest : null
@@ -160,7 +153,6 @@ export function decodePeerHandshake(body: Uint8Array): PeerHandshakeFrame {
   }
 }
 
-/** Converts a received refusal to an error. */
 export function refusalError(refusal: PeerRefusal, peer: MemberId): BalsaError {
   const text = `member ${formatId(peer)} refused the connection: it has ${refusal.ours}, this node said ${refusal.theirs}`
   const hint = 'All initial members need the same names and addresses in --initial-cluster (or members), and the same cluster token.'

@@ -238,7 +238,7 @@ describe('message codec', () => {
     expect(decoded.type === 'appendEntries' && decoded.entries[0]?.payload.buffer).toBe(bytes.buffer)
   })
 
-  it('passes on an unreadable configuration, and leaves the decision to the core', () => {
+  it('decodes an unreadable configuration entry unchanged, and leaves it to the core to refuse', () => {
     const unreadable = { ...entry(1, 1, 0, Uint8Array.of(9)), type: EntryType.configuration }
     expect(decodeMessage(encodeMessage(append({ entries: [unreadable] })))).toMatchObject({ entries: [unreadable] })
   })
@@ -318,19 +318,19 @@ describe('the same entries for several peers', () => {
   const letters = Array.from('abcdefgh', (letter, at) => entry(at + 1, 1, at, Uint8Array.of(letter.charCodeAt(0))))
   const sent = (fields: Partial<AppendEntries>) => decodeMessage(encodeMessage(append(fields)))
 
-  it('are encoded correctly when the other fields differ', () => {
+  it('cached entries are encoded correctly in a message whose other fields differ', () => {
     const first = sent({ entries: letters })
     expect(sent({ entries: [...letters], to: asMemberId(7), round: 99, leaderCommit: asIndex(8) })).toMatchObject({ entries: letters })
     expect(first).toMatchObject({ entries: letters })
   })
 
-  it('are encoded again when one entry differs, as for a witness', () => {
+  it('cached entries are encoded again when one entry differs, as for a witness', () => {
     const stripped = letters.map((from, at) => (at === 3 ? { ...from, type: EntryType.stripped, payload: new Uint8Array(0) } : from))
     for (const entries of [letters, stripped, letters, letters.slice(0, 5), letters.slice(0, 4), letters])
       expect(sent({ entries })).toMatchObject({ entries })
   })
 
-  it('are encoded relative to the preceding entry, and never exceed the term of the message', () => {
+  it("cached entries are encoded again for another prevLogTerm, and still checked against the message's index and term", () => {
     const later = letters.map((from) => ({ ...from, term: asTerm(2), index: asIndex(from.index + 10) }))
     for (const prevLogTerm of [1, 2, 1].map(asTerm))
       expect(sent({ entries: later, prevLogIndex: asIndex(10), prevLogTerm })).toMatchObject({ prevLogTerm, entries: later })
@@ -389,11 +389,11 @@ describe('invalid incoming messages', () => {
     ['an invalid boolean', message(2, 1, 2, 0), 'preVote'],
     ['a conflict term above its own', message(4, 2, 0, 0, 0, 1, 5, 3, 1, 1), 'rejected.conflictTerm'],
     ['a snapshot at index 0', message(7, 2, 0, 0), 'snapshot.index'],
-  ])('%s is malformed', (_name, bytes, field) => {
+  ])('refuses a malformed message: %s', (_name, bytes, field) => {
     refuses(bytes, field)
   })
 
-  it('snapshot chunks beyond the end, and an end too early, are malformed', () => {
+  it('a chunk is malformed if it ends beyond the snapshot, is marked as last too early, or lists no voters', () => {
     const snapshot = { index: asIndex(5), term: asTerm(1), timeMs: 0, configuration, sizeBytes: 10, checksum: 1 }
     const base = { type: 'installSnapshot', from: asMemberId(1), to: asMemberId(2), term: asTerm(1), snapshot } as const
     refuses(encodeMessage({ ...base, offset: 8, data: new Uint8Array(3), done: false }), 'data')

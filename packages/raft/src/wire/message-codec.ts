@@ -49,9 +49,9 @@ const FLAG_TRANSFER = 2
 const READ_REFUSALS = ['NOT_LEADER', 'OVERLOADED'] as const
 /** The wire code is the index in this list. */
 const HEALTH: readonly Health[] = ['unknown', 'healthy', 'slow']
-/** Slow because the disk is full. Needs cluster version 2. */
+/** The health code of a member that is slow because its disk is full. Needs cluster version 2. */
 const HEALTH_DISK_FULL = 3
-/** Type, term difference, time difference, length of the payload. */
+/** The smallest encoded entry: one byte each for type, term delta, time delta and payload length. */
 const SMALLEST_ENTRY_BYTES = 4
 /** The most bytes that an entry needs besides its payload: type, two varints of 8 bytes, and a length of 5. */
 const ENTRY_OVERHEAD_BYTES = 22
@@ -59,7 +59,7 @@ const ENVELOPE_BYTES = 128
 /** Below this size, copying out of the shared writer is cheaper than allocating a new one. */
 const COPY_LIMIT_BYTES = 16 * 1024
 
-/** Shared by all calls: encoding is synchronous and every call leaves it empty. */
+/** The writer that all calls share. Encoding is synchronous, and every call leaves it empty. */
 const scratch = new ByteWriter(COPY_LIMIT_BYTES)
 
 /**
@@ -99,13 +99,12 @@ function encoded(message: Message): Uint8Array {
 
 /** Reusable buffers of messages that carried snapshot chunks. */
 const sentMemory: Uint8Array[] = []
-/** The number of chunks that may be in flight to one peer. */
+/** The most buffers kept for reuse. It equals the number of chunks that may be in flight to one peer. */
 const MAX_SENT_BUFFERS = 16
 
 /**
  * Releases a message of the snapshot lane for reuse. No other reference to it may remain. A state transfer can be gigabytes, and a new
- * buffer
- * for every chunk causes several full garbage collections per second.
+ * buffer for every chunk causes several full garbage collections per second.
  */
 export function reuseMessage({ buffer }: Uint8Array): void {
   if (buffer.byteLength > COPY_LIMIT_BYTES && sentMemory.length < MAX_SENT_BUFFERS) sentMemory.push(new Uint8Array(buffer))
@@ -116,7 +115,6 @@ function memoryOf(size: number): number | Uint8Array {
   return memory !== undefined && memory.length >= size ? memory : size
 }
 
-/** Appends the encoded message to `writer`. */
 export function writeMessage(writer: ByteWriter, message: Message): void {
   const { type } = message
   writer.u8(MESSAGE_TYPE_CODES[type])
@@ -199,7 +197,7 @@ function writeAppendEntries(writer: ByteWriter, message: AppendEntries): void {
 let last: { readonly entries: readonly Entry[]; readonly prevLogTerm: Term; readonly bytes: Uint8Array } | null = null
 /** The offset of the entries in the most recently written message. */
 let entriesStart = 0
-/** Fewer entries than this are encoded as fast as they are copied. */
+/** The fewest entries worth caching. Fewer are encoded as fast as they are copied. */
 const MIN_REPEATED = 4
 
 function remember(message: AppendEntries, bytes: Uint8Array): void {
@@ -207,9 +205,7 @@ function remember(message: AppendEntries, bytes: Uint8Array): void {
   if (entries.length >= MIN_REPEATED) last = { entries, prevLogTerm, bytes: bytes.subarray(entriesStart) }
 }
 
-/**
- * Returns the cached encoding if the entries are those of the last message. It compares each one, because some are stripped for a witness.
- */
+/** Returns the cached encoding if these are the last message's entries, or null. Each is compared, since a witness gets stripped ones. */
 function remembered({ entries, prevLogTerm, prevLogIndex, term }: AppendEntries): Uint8Array | null {
   const count = entries.length
   if (last === null || count < MIN_REPEATED || last.entries.length !== count || last.prevLogTerm !== prevLogTerm) return null
@@ -353,7 +349,6 @@ function requirePosition(reader: ByteReader, field: string, index: LogIndex, ter
   if ((index === 0) !== (term === 0)) reader.fail(field, `index ${index} with term ${term}`)
 }
 
-/** Rejects term 0, which has no leader. */
 function requireLeaderTerm(reader: ByteReader, term: Term): void {
   if (term === 0) reader.fail('term', 'term 0 has no leader')
 }

@@ -13,7 +13,7 @@ const forward: ReplicaMessage = {
 }
 
 describe('replica messages', () => {
-  it('keeps the wire format', () => {
+  it('a forward message encodes to its fixed wire bytes', () => {
     expect([...encodeReplicaMessage(forward)]).toEqual([64, 2, 3, 4, 1, 5, 1, 6])
   })
 

@@ -16,7 +16,6 @@ import type { Random } from '../ports/clock.js'
 import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
 import { ByteReader, ByteWriter } from './bytes.js'
 
-/** The cluster version that introduced these messages. */
 export const REPLICA_MESSAGE_VERSION = RULE_VERSIONS.peerCalls
 
 export interface Forward {
@@ -24,7 +23,7 @@ export interface Forward {
   /** The only term in which the commands may be appended. */
   readonly term: Term
   readonly stream: number
-  /** The origin waits for no response below this sequence number. */
+  /** The sender no longer waits for a response to any sequence number below this. */
   readonly floor: number
   readonly commands: readonly { readonly sequence: number; readonly payload: Uint8Array }[]
 }
@@ -57,18 +56,17 @@ export interface CallResponse {
 export type ReplicaMessage = Forward | ForwardResponse | Call | CallResponse
 
 const FIRST_TYPE_CODE = 64
-/** The position is part of the protocol: only ever append. */
+/** The message types, in the order of their wire codes. Only ever append to this list. */
 const TYPES = ['forward', 'forwardResponse', 'call', 'callResponse'] as const
 const MAX_ERROR_TEXT = 1000
 const writer = new ByteWriter()
 
-/** Two draws, because one may have only 32 random bits. */
+/** Returns a random 52-bit stream id. It draws twice, because one draw may have only 32 random bits. */
 export const newStreamId = (random: Random): number => Math.floor(random.next() * 2 ** 26) * 2 ** 26 + Math.floor(random.next() * 2 ** 26)
 
 /** Whether these bytes from a transport are for the replica rather than for `decodeMessage`. */
 export const isReplicaMessage = (bytes: Uint8Array): boolean => (bytes[0] ?? 0) >= FIRST_TYPE_CODE
 
-/** The type of an encoded replica message; null for any other message. */
 export const replicaMessageType = (bytes: Uint8Array): ReplicaMessage['type'] | null =>
   isReplicaMessage(bytes) ? (TYPES[(bytes[0] ?? 0) - FIRST_TYPE_CODE] ?? null) : null
 
@@ -117,7 +115,7 @@ function writeError({ code, message, hint = '', leaderId = 0, leaderAddress = ''
   writer.string(leaderName)
 }
 
-/** The result may hold views of `bytes`. Throws MALFORMED (refused). */
+/** Decodes a replica message, which may hold views of `bytes`. Throws MALFORMED (refused). */
 export function decodeReplicaMessage(bytes: Uint8Array): ReplicaMessage {
   const reader = new ByteReader(bytes, 'replica message')
   const message = readMessage(reader)
@@ -154,7 +152,7 @@ function readOutcome(reader: ByteReader): ForwardResponse['outcomes'][number] {
   return { sequence, outcome: index === 0 ? readError(reader) : asIndex(index) }
 }
 
-/** An unknown code from a newer release leaves the outcome unknown. */
+/** Reads an error. An unknown code from a newer release becomes OUTCOME_UNKNOWN. */
 function readError(reader: ByteReader): BalsaError {
   const code = reader.string('code')
   return new BalsaError(isErrorCode(code) ? code : 'OUTCOME_UNKNOWN', reader.string('message'), {
