@@ -13,7 +13,7 @@ export interface AddressKeeperOptions {
   readonly status: () => Pick<ReplicaStatus, 'id' | 'configuration'>
   /** Whether another member is known to have left the address in its configuration entry. */
   readonly hasMoved: (id: MemberId) => boolean
-  /** Empty keeps the name in the configuration. */
+  /** This member's name. An empty string keeps the name that the configuration already has. */
   readonly name: string
   /** The address at which the other members reach this one. */
   readonly advertisePeer: string
@@ -24,7 +24,7 @@ export interface AddressKeeperOptions {
 const FIRST_RETRY_MS = 500
 const LONGEST_RETRY_MS = 30_000
 const CALL_DEADLINE_MS = 10_000
-/** The member that holds this address in the configuration may have moved too, and not have updated its entry yet. */
+/** Failed updates before this member frees its old address. The holder of the new address may have moved without updating its entry. */
 const FAILURES_BEFORE_VACATING = 2
 
 /** Returns the entry that the configuration should have for this member. Null if it is current, or if this is not a member. */
@@ -32,7 +32,7 @@ export function addressUpdate({ status, name: ownName, advertisePeer, advertiseC
   const { id, configuration } = status()
   const own = configuration.members.find((member) => member.id === id)
   if (own === undefined) return null
-  // Peers exchange client addresses in every handshake, so the configuration may omit it, but must not hold a wrong one.
+  // Leave an empty client address empty, because peers exchange it in every handshake. Correct it only if it is set.
   const clientAddress = own.clientAddress === '' ? '' : advertiseClient
   const name = ownName || own.name
   if (own.address === advertisePeer && own.clientAddress === clientAddress && own.name === name) return null
@@ -50,7 +50,7 @@ export class AddressKeeper {
     this.#options = options
   }
 
-  /** Call this once the member serves. */
+  /** Starts the update. Call it once the member is serving. */
   async run(): Promise<void> {
     const member = addressUpdate(this.#options)
     if (this.#stopped || member === null) return
@@ -79,9 +79,8 @@ export class AddressKeeper {
   }
 
   /**
-   * Members that have swapped addresses would wait for each other forever, because an address must be unique. So each releases its old one
-   * by temporarily listing its client address instead. This is not done if the other member has not moved: then this member's flag is
-   * wrong.
+   * Frees this member's old peer address by temporarily listing its client address instead. Addresses must be unique, so members that have
+   * swapped addresses would otherwise deadlock. Not called if the other member has not moved: then this member is misconfigured.
    */
   async #vacate(member: Member): Promise<void> {
     const { admin, advertiseClient } = this.#options

@@ -21,7 +21,7 @@ export function removed({ kind, name, id }: Subject, cause?: BalsaError): BalsaE
   return new BalsaError('REMOVED', `member ${name} (${formatId(id)}) was removed from the cluster`, { cause, hint })
 }
 
-/** `hasEntries`: the refused directory has a log of its own, so it has been part of a second history. */
+/** Builds the DISK_REPLACED error. `hasEntries` means that the refused directory has log entries, and so belongs to a second history. */
 export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: BalsaError): BalsaError {
   const { name, id, directory } = subject
   const known = `the other members know ${name} (${formatId(id)}) with another data directory than ${directory}`
@@ -42,9 +42,9 @@ export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: Bals
   })
 }
 
-/** This member has bootstrapped a cluster that never held an election, but the cluster at `peer` lists it as a member. */
+/** Thrown if this member bootstrapped a cluster that never held an election, but the cluster at `peer` lists it as a member. */
 export class InvitedError extends BalsaError {
-  /** Whether that cluster lists this member under its current id. */
+  /** Whether the peer's cluster lists this member under its current id. */
   readonly keepsId: boolean
 
   constructor({ name, directory }: Subject, peer: string, keepsId: boolean) {

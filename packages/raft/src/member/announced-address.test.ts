@@ -36,7 +36,9 @@ it.each([
   ['is of another cluster', running('new:1', 8), 'a:1'],
   ['has another member with the new name', running('new:1', 7, 'd'), 'a:1'],
   ['is starting', { type: 'starting' } as const, 'a:1'],
-])('a peer that %s', async (_name, state, address) => expect(await start('d', state)).toEqual({ address, asked: ['a:1', 'b:1', 'c:1'] }))
+])('adopts a new address only if a peer confirms it: the peer %s', async (_name, state, address) =>
+  expect(await start('d', state)).toEqual({ address, asked: ['a:1', 'b:1', 'c:1'] }),
+)
 
 it('treats the directory as a copy while the member still runs at its old address', async () => {
   const moved = running('new:1')
@@ -47,4 +49,5 @@ it('treats the directory as a copy while the member still runs at its old addres
   expect(await addressWith({ ...moved, members: successor })).toBe('new:1')
 })
 
-it('does not probe while the name stays', async () => expect(await start('a', running('new:1'))).toEqual({ address: 'a:1', asked: [] }))
+it('does not probe peers if the name is unchanged', async () =>
+  expect(await start('a', running('new:1'))).toEqual({ address: 'a:1', asked: [] }))

@@ -2,9 +2,9 @@ import type { Configuration } from '../types.js'
 import type { MemberPorts } from './options.js'
 
 /**
- * A member that was down while the cluster changed its peer address still has the old one in its log, so under a new name it looks like
- * a copy of another member's directory. Returns the logged configuration, with the new address if a running peer lists the member there.
- * If the member still responds at the old address, this directory is a copy. Probes only if the name would be refused.
+ * Returns the logged configuration, with this member's new address if a running peer lists the member there. A member that was down when
+ * its address changed still has the old one in its log, so under a new name its directory looks like a copy of another member's. It really
+ * is a copy if the member still responds at the old address. Peers are probed only if the name would otherwise be refused.
  */
 export async function withAnnouncedAddress(
   { identity, name, network, discovery }: Pick<MemberPorts, 'identity' | 'name' | 'network' | 'discovery'>,

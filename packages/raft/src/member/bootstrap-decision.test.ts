@@ -32,7 +32,7 @@ it('bootstraps at once with all members, and with a majority only after waiting 
   expect(decision(DOWN, DOWN)).toMatchObject(waits('no quorum; missing b (b:1): refused; c (c:1): refused'))
 })
 
-it('prefers to wait for a silent member even if another started alone, and always waits for one that is opening its data', () => {
+it('delays a bootstrap for an unreachable member, and indefinitely for one that is opening its data', () => {
   const waitForAll = { waitForAllMs: 20_000 }
   const alone = running({ established: false })
   expect(decision(EMPTY, DOWN, waitForAll)).toMatchObject({ afterMs: SETTLE_MS, preferredMs: 20_000 })
@@ -43,17 +43,17 @@ it('prefers to wait for a silent member even if another started alone, and alway
   expect(decision(EMPTY, { type: 'starting', hasData: true }, { aloneAfterMs: 0 })).toMatchObject(waits('c (c:1) is opening'))
 })
 
-it('does not complete a bootstrap beside a single node that is about to grow', () => {
+it('does not complete a bootstrap while a listed peer is a single node that is about to grow', () => {
   const single = running({ clusterId: 5, members: voters(false).slice(2) })
   expect(decision(running({ established: false }), single)).toMatchObject(waits('has no member a yet'))
 })
 
-it('starts alone where that is allowed, but not before every probe has ended', () => {
+it('starts alone if aloneAfterMs allows it, but only after every probe has finished', () => {
   expect(decision(DOWN, DOWN, { aloneAfterMs: 0 })).toMatchObject({ outcome: initial, afterMs: 0 })
   expect(decision(running(), null, { aloneAfterMs: 0 })).toMatchObject(waits('no response yet'))
 })
 
-it('never bootstraps beside a member that has data or other options, nor when told to join', () => {
+it('never bootstraps if a peer has data or different options, or if the member is configured to join', () => {
   const other = running({ clusterId: 5, members: voters(true).slice(1) })
   expect(decision(EMPTY, { type: 'starting' })).toMatchObject(waits('c (c:1)'))
   expect(decision(EMPTY, other)).toMatchObject(waits("addMember('a', 'a:1')"))

@@ -18,11 +18,9 @@ export interface StartPlan {
   readonly addresses: readonly string[]
   /** Whether two strings name the same address. Default: string equality. */
   readonly sameAddress?: (a: string, b: string) => boolean
-  /**
-   * The starting point that the options alone give. If it has no members, its id is the one under which this member expects to be added.
-   */
+  /** The starting point derived from the options alone. If it has no members, this member expects to be added under its id. */
   readonly initial: StartingPoint
-  /** Never bootstrap. */
+  /** If true, the member only joins an existing cluster and never bootstraps one. */
   readonly joins: boolean
   /**
    * How long to wait for a majority before starting from `initial` anyway; Infinity for never. Starting is harmless, because a minority
@@ -34,19 +32,19 @@ export interface StartPlan {
 }
 
 export interface Peer extends Pick<Member, 'name' | 'address'> {
-  /** Null until the first probe has ended. */
+  /** The result of the latest probe. Null until the first probe has finished. */
   readonly state: PeerState | null
 }
 
-/** An outcome is acted on once it has held for `afterMs`, because a peer may be about to start or to learn of a membership change. */
+/** The caller acts on `outcome` only after it has been stable for `afterMs`: a peer may be about to start or to see a membership change. */
 export interface Decision {
   readonly outcome: StartingPoint | BalsaError
   readonly afterMs: number
-  /** The longer wait to use if the caller's deadline allows it. */
+  /** A longer wait than `afterMs`, used if the caller's deadline allows it. */
   readonly preferredMs?: number
   /** Describes what the member is waiting for, for logs and errors. */
   readonly reason: string
-  /** The members that a new cluster would be bootstrapped without. */
+  /** The members that are missing if a new cluster is bootstrapped now. */
   readonly unheard?: readonly Peer[]
 }
 
@@ -71,16 +69,16 @@ export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
   return bootstraps ? waitingForAll(plan, peers, decision) : decision
 }
 
-/** Delays a bootstrap without all members. Peers that run but have held no election are still part of that bootstrap. */
+/** Delays a bootstrap while some members are missing. A running peer that has held no election counts as part of the same bootstrap. */
 function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, peers: readonly Peer[], decision: Decision): Decision {
   const agreeing = peers.filter(({ state }) => state !== null && 'clusterId' in state && state.clusterId === initial.clusterId)
-  // A member may be listed with several addresses.
+  // Count names, because a member may be listed with several addresses.
   const present = new Set(agreeing.map(({ name }) => name))
   const unheard = peers.filter(({ name }) => !present.has(name))
   const opening = unheard.find(({ state }) => state?.type === 'starting' && state.hasData === true)
   if (opening !== undefined) return { ...decision, afterMs: Infinity, reason: `${describePeer(opening)} is opening its data directory` }
   const isMajority = present.size + 1 > new Set(unheard.map(({ name }) => name)).size
-  // If no member starts alone, a running peer has already done this wait, and its own time to find a quorum is running out.
+  // If no member may start alone, a running peer has already waited. Do not wait again, or that peer may time out finding a quorum.
   const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
   if (unheard.length === 0 || !isMajority || hasPeerWaited || waitForAllMs === 0) return decision
   const reason = `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
@@ -95,9 +93,9 @@ export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMembe
   const { name } = plan
   const isHere = ({ address }: Member): boolean => isOwnAddress(plan, address)
   const named = members.filter((member) => member.name === name)
-  // The newest entry is last. A new witness has the same role as the one that it replaces.
+  // Prefer the last non-voter: the newest entry is last, and a new witness has the same role as the witness that it replaces.
   const fresh = named.filter(({ role }) => role !== 'voter')
-  // etcd's API adds a member without a name.
+  // Fall back to the address, because etcd's API adds members without a name.
   return fresh.findLast(isHere) ?? fresh.at(-1) ?? named.at(-1) ?? members.find((member) => member.name === '' && isHere(member))
 }
 
@@ -119,7 +117,7 @@ function asListed(plan: StartPlan, running: readonly Running[]): Decision | null
     return { outcome: diskReplaced({ ...plan, id: own.id }, false), afterMs: SETTLE_MS, reason }
   const isInitial = own.clusterId === initial.clusterId && own.id === initial.memberId
   const outcome = isInitial ? initial : { clusterId: own.clusterId, memberId: own.id, members: [] }
-  // A listed voter has usually run before. Wait, because the entry for its replacement may be about to appear.
+  // A member that is listed as a voter has usually run before, so wait: the entry for its replacement may be about to appear.
   return { outcome, afterMs: plan.joins && own.role === 'voter' && own.met === undefined ? SETTLE_MS : 0, reason }
 }
 

@@ -23,16 +23,16 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
   readonly logger: Pick<MemberLogger, 'info'>
   /** The members to probe. */
   readonly peers: readonly Pick<Member, 'name' | 'address'>[]
-  /** Has a timeout of its own, and never rejects. */
+  /** Asks a peer for its state. Applies its own timeout, and never rejects. */
   probe(address: string): Promise<PeerState>
   /** Tells peers that this member is undecided, until the returned function is called. */
   answerProbes?(): Promise<() => Promise<void>>
   readonly announceData?: Discovery['announceData']
-  /** After this long the wait for all members ends early, so that a bootstrap still fits into the caller's deadline. Default: never. */
+  /** Limits the wait for all members, so that the bootstrap still meets the caller's deadline. Default: no limit. */
   readonly maxWaitForAllMs?: number
   /** Called repeatedly while there is no decision. Throws to give up. */
   onWaiting?(reason: string): void
-  /** Reports a bootstrap without all members. Default: the log. */
+  /** Warns that the cluster is bootstrapped without all members. Default: write to the logger. */
   readonly warn?: ((message: string) => void) | undefined
   /** Locks the directory, if the caller has not. */
   lock?(): Promise<{ close(): Promise<void> }>
@@ -40,13 +40,13 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
 
 const PROBE_INTERVAL_MS = 100
 const POLL_MS = 50
-/** How long a member with a record of another cluster waits for that cluster's members to report that they have left it. */
+/** How long a member that once found a second cluster waits, on startup, for that cluster's members to report that they have left it. */
 const RIVAL_WAIT_MS = 10_000
 
 /** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH, CORRUPT (the identity file), or what `onWaiting` throws. */
 export async function findStartingPoint(options: BootstrapOptions): Promise<StartingPoint> {
   const { initial, peers } = options
-  // If the caller has not locked the directory, leave the peer port to the process that may hold the lock.
+  // Listen on the peer port only if the caller has locked the directory. Otherwise another process may hold the lock and need the port.
   const stopAnnouncing = peers.length > 0 && options.lock === undefined ? await options.announceData?.() : undefined
   try {
     const found = await fromDirectory(options)
@@ -58,7 +58,7 @@ export async function findStartingPoint(options: BootstrapOptions): Promise<Star
   return peers.length === 0 && !options.joins ? initial : discover(options)
 }
 
-/** Null for an empty directory. */
+/** Returns the starting point for an existing data directory, or null if the directory has no identity file. */
 async function fromDirectory(options: BootstrapOptions): Promise<StartingPoint | null> {
   const { fileSystem, directory, crc32, kind, initial, peers } = options
   const stored = await findIdentity(fileSystem, directory, crc32)
@@ -142,12 +142,12 @@ async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
   }
 }
 
-/** The configuration of a directory that has no term, vote, entry or snapshot, and so has promised nothing. Null for any other. */
+/** Returns the configuration of an unused directory, which has no term, vote, entry or snapshot. Null if the directory has been used. */
 async function unusedConfiguration(store: StoreOptions, stored: StoredIdentity): Promise<Configuration | null> {
   const { fileSystem, directory, crc32 } = store
   if (stored.repair !== undefined) return null
   try {
-    // The first records of a used log settle the question, without reading the rest.
+    // Check the first records first: they show that a log has been used without reading all of it.
     for await (const found of dumpLog(fileSystem, await findLogDirectory(fileSystem, homeOf(directory, stored.home), stored), crc32)) {
       if (found.type === 'record' && found.record.type !== 'head') return null
     }
@@ -160,13 +160,13 @@ async function unusedConfiguration(store: StoreOptions, stored: StoredIdentity):
   }
 }
 
-/** Gives an unused directory the identity that the current options and peers imply, as after a mistyped member list or a refused start. */
+/** Replaces an unused directory's identity with the one that the current options and peers imply, e.g. after a mistyped member list. */
 async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unused: Configuration): Promise<StartingPoint | null> {
   const logged = unused.members.find(({ id }) => id === stored.memberId)
   if (logged !== undefined && logged.name !== options.name) return null
   const peers = await Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
   const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, peers)
-  // Leave a refusal to the handshake: only it can tell whether the peers know this directory or another one.
+  // Do not fail here: only the peer handshake can tell whether the peers know this directory or another one.
   if (outcome instanceof BalsaError) return null
   // A directory that was created to join must not turn into a new cluster because its peers are down.
   if (afterMs > 0 && (options.joins || logged === undefined)) return null
@@ -186,7 +186,7 @@ async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unu
 /** Writes an empty log in a new folder. Replacing the identity file switches to it atomically. */
 async function replaceLog(store: StoreOptions, stored: StoredIdentity, { members, ...identity }: StartingPoint): Promise<void> {
   const { fileSystem, crc32 } = store
-  // Unchanged, so that peers that have met this directory recognize it.
+  // Keep the incarnation, so that peers that have already seen this directory recognize it.
   const { incarnation } = stored
   const home = stored.home + 1
   const directory = await makeHome(fileSystem, store.directory, home)

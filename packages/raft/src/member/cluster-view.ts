@@ -6,7 +6,7 @@ import type { Configuration, Member, MemberId } from '../types.js'
 export interface ListedMember extends Member {
   /** `voter`, `learner` or `witness`. */
   readonly role: string
-  /** Whether the responder has seen a data directory of this member. Releases up to 0.2.0 do not say. */
+  /** Whether the responder has seen a data directory of this member. Releases up to 0.2.0 omit this field. */
   readonly met?: boolean | undefined
 }
 
@@ -14,7 +14,7 @@ export interface ClusterView {
   readonly clusterId: number
   /** A `StateKind`, possibly of a later release. */
   readonly kind: string
-  /** False before the responder's first election. Until then its member list may be a mistake that is about to be corrected. */
+  /** Whether the responder has seen an election. Until then, its member list may be a mistake that is about to be corrected. */
   readonly established: boolean
   readonly members: readonly ListedMember[]
   /** Whether the responder stops if it finds another cluster for its member list. Releases up to 0.3.0 do not. */
@@ -24,7 +24,7 @@ export interface ClusterView {
 export type PeerState =
   | { readonly type: 'unreachable'; readonly reason: string }
   /**
-   * The responder is opening a directory (`hasData` true), waiting to join (false), or under repair. Releases up to 0.3.0 omit `hasData`.
+   * The responder is opening a directory (`hasData` true), waiting to join (false) or being repaired. Releases up to 0.3.0 omit `hasData`.
    */
   | { readonly type: 'starting'; readonly hasData?: boolean }
   /** The responder's directory is empty, and it would bootstrap this cluster. */

@@ -41,11 +41,11 @@ it.each([
   expect(await admitted(await directoryWith(command, hasTables))).toBe(expected)
 })
 
-it('refuses a store for commands that only share its first byte', async () => {
+it('does not open a directory as a store if its commands only share the first byte of a store command', async () => {
   expect(await admitted({ ...(await directoryWith([10, 3], false)), isStoreCommand: () => false })).toBe('replica')
 })
 
-it('trusts a label, also of an unknown kind, unless it is corrupt or of another incarnation', async () => {
+it('trusts the kind file, even for an unknown kind, unless it is corrupt or from another incarnation', async () => {
   const store = await directoryWith([123], false)
   await writeLabel(store, { kind: 'queue', incarnation: 5, owner: '' })
   expect(await admitted(store)).toBe('')

@@ -27,7 +27,7 @@ export interface KindOptions extends StoreOptions {
 export interface Label {
   readonly kind: string
   readonly incarnation: number
-  /** The options that last passed the ownership check. With the same ones, a start need not read the log twice. */
+  /** The options that last passed the ownership check. If they are unchanged, startup skips the check and its extra read of the log. */
   readonly owner: string
 }
 
@@ -41,7 +41,7 @@ const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
 export const REPLICATE_TAG = sessionTag('BALSARP1')
 /** The encoding of `['announce',`. */
 const REPLICATE_ANNOUNCEMENT = Uint8Array.from([14, 2, 7, 10, ...new TextEncoder().encode('"announce"')])
-/** The first byte of a store command is its format. */
+/** The range of format numbers that the first byte of a store command can have. */
 const STORE_FORMATS = { min: 9, max: 13 }
 /** A store's snapshot begins with a u32 length and one of these block kinds: header or reference. */
 const STORE_BLOCKS: readonly unknown[] = [1, 5]
@@ -70,7 +70,7 @@ export async function isSingleNodeDirectory(store: StoreOptions): Promise<boolea
 }
 
 /**
- * Changes nothing. `isCertain` is false if the data could also be of another kind; a label might then lock its real owner out.
+ * Checks, without writing, that the directory can hold `kind`. If `isCertain` is false, a label might lock out the real owner.
  * @throws DATA_DIRECTORY, naming both kinds.
  */
 export async function requireKind(
@@ -87,7 +87,7 @@ export async function requireKind(
   })
 }
 
-/** The possible kinds, the likeliest first. None if the directory holds no state. */
+/** Infers the possible kinds from the directory's contents, the likeliest first. Empty if the directory holds no state. */
 async function recognize(store: KindOptions, stored: StoredIdentity): Promise<readonly StateKind[]> {
   const home = { ...store, directory: homeOf(store.directory, stored.home) }
   const snapshot = await snapshotHead(home, stored).catch(nullIfDamaged)
@@ -95,13 +95,13 @@ async function recognize(store: KindOptions, stored: StoredIdentity): Promise<re
   const inTables = (name: string): Promise<boolean> => store.fileSystem.exists(`${store.directory}/tables/${name}`)
   const hasTables = (await inTables('CURRENT')) || (await inTables('MANIFEST'))
   if (sample === null) return hasTables ? ['store'] : []
-  // The tables alone prove nothing: release 0.2.0 left them behind when openStore failed on a directory of another kind.
+  // Check this before `hasTables`: release 0.2.0 left tables behind when openStore failed on a directory of another kind.
   if (hasTag(sample, REPLICATE_TAG) || hasTag(sample, REPLICATE_ANNOUNCEMENT)) return ['replicate']
   const [format = 0] = sample
   const fitsStore =
     snapshot === null ? format >= STORE_FORMATS.min && format <= STORE_FORMATS.max : sample[3] === 0 && STORE_BLOCKS.includes(sample[4])
   if (!fitsStore || (snapshot === null && !hasTables && store.isStoreCommand?.(sample) === false)) return ['replica']
-  // A custom state machine may use any bytes, and a restored store has no tables yet.
+  // Without tables, both kinds are possible: a custom state machine may use any bytes, and a restored store has no tables yet.
   if (hasTables) return ['store']
   return stored.home > 0 ? ['store', 'replica'] : ['replica', 'store']
 }

@@ -21,14 +21,14 @@ import type { MemberPorts } from './options.js'
 import { type HeldFile, parentOf, type Touch, WatchedFile } from './watched-file.js'
 
 const INTERVAL_MS = 1000
-/** Lets the other program finish: it may be removing the whole directory. */
+/** The delay before a restore. It lets the other program finish, in case it is removing the whole directory. */
 const SETTLE_MS = 250
 
 export interface FileWatchHandlers {
   onDirectoryGone(): void
-  /** The file's bytes are gone. Never rejects. */
+  /** Called when a file's contents cannot be restored. Must not reject. */
   onLost(path: string): Promise<void>
-  /** A file could not be restored. */
+  /** Called when an error prevents restoring a file. */
   onFailed(error: BalsaError): void
 }
 
@@ -40,7 +40,7 @@ export class FileWatch implements FileSystem {
   readonly #files = new Map<string, WatchedFile>()
   /** The paths that the member is renaming, replacing or removing. */
   readonly #inFlight: string[] = []
-  /** Null between two runs. */
+  /** Null while the watch is stopped. */
   #handlers: FileWatchHandlers | null = null
   #timer: Timer | null = null
   #restoring: Promise<void> | null = null
@@ -68,7 +68,7 @@ export class FileWatch implements FileSystem {
     })
   }
 
-  /** Restores every file that has been touched so far, without waiting for disk space or descriptors. */
+  /** Restores every file that another program has changed so far, without waiting for disk space or descriptors. */
   async settle(): Promise<void> {
     this.#waitsOutShortages = false
     await this.#restoring
@@ -83,7 +83,7 @@ export class FileWatch implements FileSystem {
     for (const file of this.#files.values()) this.#forget(file)
   }
 
-  /** Adds a file that the run depends on but does not open. */
+  /** Starts watching a file. Files that the member opens are added automatically. */
   watch(path: string): WatchedFile | null {
     const known = this.#files.get(path)
     if (known !== undefined) return known
@@ -109,7 +109,7 @@ export class FileWatch implements FileSystem {
     if (this.#files.get(file.path) === file) this.#files.delete(file.path)
   }
 
-  /** Starts restoring the touched files. Returns null if there are none. Never rejects. */
+  /** Starts restoring the files that another program has changed. Returns null if there are none. Never rejects. */
   #check(): Promise<void> | null {
     if (this.#restoring !== null || this.#handlers === null) return this.#restoring
     const touched = [...this.#files.values()].filter((file) => file.inspect() !== null)
@@ -180,14 +180,14 @@ export class FileWatch implements FileSystem {
     return new Promise((resolve) => this.#ports.clock.setTimer(ms, resolve))
   }
 
-  /** Waits until the file is restored, if it has been touched. */
+  /** If another program has changed the file, waits until it is restored. */
   async #intact(path: string): Promise<void> {
     const file = this.#files.get(path)
     if (file === undefined) return
     while (file.restoring !== null || (this.#handlers !== null && file.inspect() !== null)) await (file.restoring ?? this.#check())
   }
 
-  /** Repeats an operation that may have failed because its file or directory had just been removed. */
+  /** Runs an operation. If it fails and a watched file needs restoring, retries it once after the restore. */
   async #orAfterRestoring<Result>(operation: () => Promise<Result>): Promise<Result> {
     try {
       return await operation()
@@ -204,7 +204,7 @@ export class FileWatch implements FileSystem {
   }
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
-    // Check the directory first. A file created in a replaced directory would be at its path, and hide the replacement.
+    // Check the directory before creating a file. In a replaced directory, the new file would look intact and hide the replacement.
     if (mode === 'create') await this.#intact(`${this.#ports.directory}/${IDENTITY_NAME}`)
     await this.#intact(path)
     const handle = await this.#orAfterRestoring(() => {
@@ -214,7 +214,7 @@ export class FileWatch implements FileSystem {
     if (mode === 'create') this.#forget(this.#files.get(path))
     const file = this.watch(path)
     if (file === null || mode === 'read') return handle
-    // The contents of a file with two writers cannot be tracked.
+    // Stop checking a file that has two writers, because its contents cannot be tracked.
     file.isIgnored ||= file.writer !== null
     return file.writer === null ? new WritingHandle(file, handle) : handle
   }
@@ -253,7 +253,7 @@ export class FileWatch implements FileSystem {
     }
   }
 
-  /** Releases the file first: Windows does not replace an open file, and elsewhere the last close would have to free its blocks. */
+  /** Closes the held descriptor, then unlinks. Windows cannot replace an open file, and elsewhere a later close would free the blocks. */
   async #unlinking(path: string, operation: () => Promise<void>): Promise<void> {
     this.#requireDirectory(path)
     const file = this.#files.get(path)
@@ -266,7 +266,7 @@ export class FileWatch implements FileSystem {
     }
   }
 
-  /** Keeps `path` from being watched during the member's own change. Otherwise a concurrent open would add it, and the change be undone. */
+  /** Runs the member's own change to `path`. A concurrent open must not start watching the path, or the watch would undo the change. */
   async #changing(path: string, operation: () => Promise<void>): Promise<void> {
     this.#inFlight.push(path)
     try {

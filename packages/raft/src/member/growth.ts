@@ -1,9 +1,9 @@
-/** Turns a node that has always been alone into the listed cluster, in one membership change. The others join as learners first. */
+/** Turns a single node into the cluster in its member list, with one membership change. The other members join as learners first. */
 import type { MembershipChange } from '../core/membership-change.js'
 import type { Configuration } from '../types.js'
 import type { MemberPorts } from './options.js'
 
-/** Empty unless the member is to grow. */
+/** Returns the changes that grow the single node into the cluster. Empty if the member should not grow. */
 export function growthChanges(
   { growth, members, name, identity }: Pick<MemberPorts, 'growth' | 'members' | 'name' | 'identity'>,
   now: Configuration,

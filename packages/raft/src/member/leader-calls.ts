@@ -9,7 +9,6 @@ import { malformedChanges, type MembershipChanged } from '../replica/changes.js'
 import type { ChangeOptions, Replica } from '../replica/replica.js'
 import type { MemberId } from '../types.js'
 
-/** For a forwarded call without a deadline. */
 const DEFAULT_TIMEOUT_MS = 30_000
 
 const encode = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value))
@@ -36,14 +35,14 @@ export function atLeader<Request, Response>(
     try {
       return decode(await replica.callPeer(leaderId, method, encode({ request, timeoutMs }), { ...options, timeoutMs })) as Response
     } catch (error) {
-      // The leader is stopping, or runs a release without this call. The local refusal names it.
+      // The leader is stopping, or its release lacks this call. Run the call locally, which fails with an error that names the leader.
       if (error instanceof BalsaError && (error.code === 'UNSUPPORTED' || error.code === 'STOPPED')) return run(request, options)
       throw error
     }
   }
 }
 
-/** `changeMembership` for any member. */
+/** Returns a `changeMembership` that can be called on any member, and is forwarded to the leader. */
 export function changesAtLeader(replica: Replica, clock: Clock): Replica['changeMembership'] {
   type Request = { readonly changes: readonly MembershipChange[]; readonly force: boolean }
   const call = atLeader(replica, clock, 'balsa.member.change', ({ changes, force }: Request, options) =>
@@ -56,7 +55,7 @@ export function changesAtLeader(replica: Replica, clock: Clock): Replica['change
   }
 }
 
-/** `transferLeadership` for any member. */
+/** Returns a `transferLeadership` that can be called on any member, and is forwarded to the leader. */
 export const transfersAtLeader = (replica: Replica, clock: Clock): LeaderCall<MemberId | null, MemberId> =>
   atLeader(replica, clock, 'balsa.member.transfer', async (target: MemberId | null, options) =>
     target === replica.id && replica.role === 'leader' ? target : replica.transferLeadership(target, options),

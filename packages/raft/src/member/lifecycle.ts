@@ -32,7 +32,7 @@ const REOPEN_PAUSE_MS = 250
 
 const ignore = (): void => undefined
 
-/** This package cannot use the platform's AbortController. */
+/** A minimal abort signal, because this package cannot use the platform's AbortController. */
 class StopSignal implements AbortSignalLike {
   aborted = false
   readonly #listeners = new Set<() => void>()
@@ -53,7 +53,7 @@ class StopSignal implements AbortSignalLike {
 
 export class Lifecycle<Parts, Front extends MemberFront> {
   readonly health: StorageHealth
-  /** Resolves when a started member has stopped for good: to null after `close`, otherwise to the fatal error. Never rejects. */
+  /** Resolves when a started member has stopped permanently: to null after `close`, otherwise to the fatal error. Never rejects. */
   readonly stopped: Promise<BalsaError | null>
   /** Resolves when `front` has been replaced or the member has stopped. */
   superseded: Promise<unknown> = Promise.resolve()
@@ -62,7 +62,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   readonly #files: FileWatch | null
   readonly #stop = new StopSignal()
   #label: LabelStep = () => Promise.resolve()
-  /** Stops answering probes on the peer port, which the member does until its first transport listens. */
+  /** Closes the temporary listener that responds to probes on the peer port until the first transport listens there. */
   #stopAnnouncing: (() => Promise<void>) | undefined
   #onStopped: (error: BalsaError | null) => void = ignore
   #serving: { readonly run: Run; readonly front: Front } | null = null
@@ -165,7 +165,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     try {
       await run.close(options)
     } catch (error) {
-      // A last checkpoint fails on the same disk, and `stopped` already reports the cause.
+      // Ignore the error after a failure: the final checkpoint fails on the same disk, and `stopped` already reports the cause.
       if (!hasFailed) throw error
     } finally {
       await this.stopped
@@ -205,7 +205,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       if (this.#options.hidesPartialState === true) await this.#catchUp(run)
       return { run, parts }
     } catch (error) {
-      // A failure to close is a consequence of the error.
+      // Ignore a failure to close, which is only a consequence of the original error.
       await run.close().catch(ignore)
       throw error
     }
@@ -235,7 +235,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     await front.changeMembership(changes, GROW_TIMEOUT_MS)
   }
 
-  /** Moves a directory that has seen no election to the cluster that waits for it. */
+  /** Adopts the identity of the cluster that expects this member to join. Only for a directory that has seen no election. */
   async #rejoin(): Promise<void> {
     const found = await this.#options.discovery?.findAgain?.()
     if (found === undefined) return
@@ -267,7 +267,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
 
   async #supervise(): Promise<BalsaError | null> {
     for (;;) {
-      // It fails only if the replica stops first.
+      // Ignore the error: the announcement fails only if the replica stops first.
       this.#announceAddress().catch(ignore)
       const next = this.#nextRun()
       this.superseded = next
@@ -284,7 +284,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
 
   async #nextRun(): Promise<BalsaError | null | 'reopened'> {
     const { run, front } = this.#current
-    // Closing the log can take long on a failing disk, and probes must report the failure meanwhile.
+    // Notify the facade immediately: closing the log can be slow on a failing disk, and probes must report the failure meanwhile.
     run.consensus.replica.on('fatal', (event) => this.#options.clock.defer(() => front.stopping?.(event.error)))
     const error = await run.ended()
     front.stopping?.(error)

@@ -11,7 +11,7 @@ import type { SnapshotMeta } from '../types.js'
 const APPLY_TIMEOUT_MS = 3000
 const POLL_MS = 10
 
-/** The files are intact again, but the replica still expects the entries of the old log. */
+/** Ends the run after a snapshot has replaced the log. The files are intact, but the replica still expects the old entries. */
 export class LogReplacedError extends BalsaError {
   constructor(path: string) {
     super('IO_ERROR', `another program has cut or overwritten ${path}; a snapshot has replaced the log`, {
@@ -23,7 +23,7 @@ export class LogReplacedError extends BalsaError {
 export const lostFile = (path: string, cause?: unknown): BalsaError =>
   new BalsaError('CORRUPT', `${path} was cut or overwritten by another program`, { cause })
 
-/** Whether the file's loss can be ignored. A temporary file is handled once it gets its final name, and a spare holds only copies. */
+/** Whether the file's loss can be ignored. A temporary file is checked after its rename, and a spare segment holds only copies. */
 export const isDispensable = (path: string): boolean => /\.(?:tmp|part|spare)$/.test(path)
 
 /**
@@ -38,7 +38,7 @@ export async function replaceLostFile(path: string, replica: Replica, storage: D
       return null
     }
     if (!isSegmentName(name)) return lostFile(path)
-    // A failure reaches the replica through its waiting writes, so it must already be the CORRUPT that starts a repair.
+    // Convert a failure to CORRUPT here, because pending writes pass it straight to the replica, and only CORRUPT starts a repair.
     const take = (index: number) => snapshotThrough(index, replica, clock).catch((cause: unknown) => Promise.reject(lostFile(path, cause)))
     await storage.replaceLog(take, new LogReplacedError(path))
     return lostFile(path)

@@ -30,7 +30,7 @@ export interface TransportParts {
   readonly identity: Identity
   readonly incarnation: number
   readonly peers: IncarnationTable
-  /** What to tell a starting member that asks. Null while no replica is open. */
+  /** Returns the response to a starting member's probe. Null while no replica is open. */
   readonly view: () => ClusterView | null
   /** The transport must await this before it listens, because the peer port answers probes until then. */
   readonly beforeListen: () => Promise<void>
@@ -39,11 +39,11 @@ export interface TransportParts {
 }
 
 export interface MemberNetwork {
-  /** Called for each replica and for each repair. */
+  /** Creates a transport. Called once for each replica and once for each repair. */
   createTransport(parts: TransportParts): PeerTransport
   /** How long a member that is alone in its configuration waits for former peers before it elects itself. */
   aloneAfterMs(storage: DurableStorage, peers: IncarnationTable): number
-  /** The addresses that the log should have for this member. Without them it announces nothing. */
+  /** The addresses that the configuration should list for this member. If omitted, the member does not update its entry. */
   readonly advertise?: { readonly peer: string; readonly client?: string } | undefined
   /** Whether the member may take its configured name although the log has another one. Default: no. */
   readonly mayRename?: ((configuration: Configuration) => boolean) | undefined
@@ -58,10 +58,10 @@ export interface Growth {
 
 export type ListedPeer = Pick<Member, 'name' | 'address'>
 
-/** How a member and the others in its configured member list find out about each other, without being in one cluster. */
+/** Lets a member probe the peers in its configured member list, even if they are not in the same cluster. */
 export interface Discovery extends Pick<StartPlan, 'addresses' | 'sameAddress'> {
   readonly peers: readonly ListedPeer[]
-  /** Has a timeout of its own, and never rejects. */
+  /** Asks a peer for its state. Applies its own timeout, and never rejects. */
   probe(address: string): Promise<PeerState>
   /** Tells peers that this member is opening a directory, until the returned function is called. Never rejects. */
   announceData(): Promise<() => Promise<void>>
@@ -74,9 +74,9 @@ export type ReplicaSettings<Result, Query, Answer> = Omit<
   'id' | 'identity' | 'clock' | 'random' | 'transport' | 'storage'
 >
 
-/** Lasts from one opening of the member's files until they are closed. */
+/** The context of one run. A run lasts from opening the member's files until closing them. */
 export interface RunContext {
-  /** Waits for disk space and file descriptors. */
+  /** A file system whose operations wait for disk space and file descriptors instead of failing. */
   readonly fileSystem: FileSystem
   readonly space: DiskSpace
   /** Stops the member. If the error is corruption, the member is repaired and reopened. */
@@ -96,39 +96,39 @@ export interface Meters {
   transport?(inner: Transport): Transport
 }
 
-/** What serves callers on top of one replica. */
+/** The facade that serves callers on top of one replica. */
 export interface MemberFront {
-  /** Called, possibly repeatedly, with null before the leadership transfer of a graceful stop, or with the fatal error. */
+  /** Called with null before a graceful stop transfers leadership, or with the fatal error. May be called more than once. */
   stopping?(error: BalsaError | null): void
-  /** Takes a change to the leader. */
+  /** Sends a membership change to the leader. */
   changeMembership(changes: readonly MembershipChange[], timeoutMs: number): Promise<unknown>
 }
 
 type OwnRepairOptions = keyof StoreOptions | 'clock' | 'random' | 'createTransport' | 'expectsPeers' | 'segmentBytes'
 
-/** The caller holds the lock on `directory`. */
+/** The dependencies and settings of a member. The caller must hold the lock on `directory`. */
 export interface MemberPorts extends KindOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: MemberLogger
-  /** Changes when the operating system restarts. Without it, a member that crashed hides its state until it has heard a leader. */
+  /** An id that changes at every OS boot. If omitted, a member that crashed hides its state until it has heard from a leader. */
   readonly bootId?: string
   readonly kind: StateKind
   readonly identity: Identity
   readonly name: string
-  /** The id already proves whose directory it is, so another name in the log is neither refused nor corrected. */
+  /** If true, the member id alone proves ownership of the directory, and a different name in the log is neither refused nor corrected. */
   readonly acceptsAnyName?: boolean
   /** The initial members; empty for a member that joins. */
   readonly members: readonly Member[]
-  /** Null for a single node without a peer port. */
+  /** The peer network. Null for a single node without a peer port. */
   readonly network: MemberNetwork | null
-  /** Lets a node that has always been alone grow into `members`. */
+  /** Lets a single node that has never had peers grow into the cluster listed in `members`. */
   readonly growth?: Growth | undefined
-  /** Without it, the member does not notice a second cluster for its member list. */
+  /** Probes the listed peers. If omitted, the member cannot detect a second cluster with the same member list. */
   readonly discovery?: Discovery | undefined
   /** Opens a second descriptor of a file of `fileSystem`. Without it, the member notices only the removal of its whole directory. */
   readonly holdFile?: ((path: string) => HeldFile | null) | undefined
-  /** The free space for `directory`, or null if it is unknown. With it, the log gives way on a short disk (log-space.ts). */
+  /** Returns the free space for `directory`, or null if unknown. If set, the log shrinks when disk space is low (log-space.ts). */
   readonly freeBytes?: (() => number | null) | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
   readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
@@ -143,13 +143,13 @@ export interface LifecycleOptions<Parts, Front extends MemberFront> extends Memb
   open(context: RunContext): Promise<Parts>
   /** Starts serving callers. */
   serve(parts: Parts, context: RunContext): Front | Promise<Front>
-  /** Runs around each opening, including its repairs. */
+  /** Wraps each opening of the member, including any repairs. */
   whileOpening?<Result>(work: () => Promise<Result>): Promise<Result>
   /** False if `open` can be called only once: corruption then stops the member. Default true. */
   readonly reopens?: boolean
   /** Whether a repaired member catches up before it serves. Default false. */
   readonly hidesPartialState?: boolean
-  /** Whether the first opening also waits for disk space and file descriptors. Default false: it fails. */
+  /** Whether the first opening waits for disk space and file descriptors. Default false: a shortage makes it fail. */
   readonly waitsAtStart?: boolean | undefined
   /** Cancels the first opening. */
   readonly signal?: AbortSignalLike | undefined

@@ -19,7 +19,7 @@ export async function refuseForeignData({ fileSystem, directory }: StoreOptions)
       hint: 'Give another directory, and copy the keys while etcd runs: balsactl migrate --from ETCD --to BALSA.',
     })
   if (!(await fileSystem.exists(`${directory}/store-1`))) return
-  // A member writes the label at its first start.
+  // The `kind` file exists only if a member has started in this directory.
   if (await fileSystem.exists(`${directory}/${LABEL_NAME}`))
     throw new BalsaError('DATA_DIRECTORY', `${directory} was in use, but its identity file is missing`, {
       hint: 'Keep the directory: it may hold writes that no backup has. In a cluster, run balsactl member replace. Otherwise run balsactl salvage.',
@@ -29,7 +29,7 @@ export async function refuseForeignData({ fileSystem, directory }: StoreOptions)
   })
 }
 
-/** Checks the owner against the log. Ids are derived from names only at the bootstrap, so later the id alone cannot show it. */
+/** Checks the member's name against the log. The id alone is not enough, because ids are derived from names only at bootstrap. */
 export function checkOwner(
   { identity, name, network, growth, directory, acceptsAnyName }: MemberPorts,
   configuration: Configuration,
@@ -55,7 +55,7 @@ export function checkOwner(
 export type LabelStep = (incarnation: number) => Promise<void>
 
 /**
- * Changes no data. Returns the step that labels the directory once the log is open, before the first entry.
+ * Checks ownership without changing data. Returns a function that writes the `kind` file; call it after opening the log, before any entry.
  * @throws DATA_DIRECTORY, IDENTITY_MISMATCH, NEWER_VERSION, or CORRUPT for the identity file.
  */
 export async function claimDirectory(ports: MemberPorts): Promise<LabelStep> {
@@ -63,7 +63,7 @@ export async function claimDirectory(ports: MemberPorts): Promise<LabelStep> {
   const owner = [name, ...(network === null ? ['single'] : members.map(({ id }) => id))].join(' ')
   const label = (incarnation: number): Promise<void> =>
     writeLabel(ports, { kind, incarnation, owner }).catch((error: unknown) => {
-      // The next start tries again.
+      // Ignore a full disk: the next startup writes the file.
       if (!isDiskFull(error)) throw error
     })
   const keep = (): Promise<void> => Promise.resolve()

@@ -3,12 +3,12 @@ import { findIdentity, homeOf } from '../log/identity-file.js'
 import type { StoreOptions } from '../log/survey.js'
 
 export const RESTORED_SUFFIX = '.restored'
-/** The directory may also hold files of other programs. */
+/** Matches Balsa's own file names. The directory may also hold files of other programs. */
 const OWN_NAME = /^(?:identity|kind|applied|peers|peer-positions|other-cluster|wal-|snapshot-|spare-|MANIFEST|CURRENT|\d+[-.])/
 
 /**
- * A copy whose original is gone takes its place, because it may be all that is left. If it is incomplete, its checksums fail and the usual
- * repair follows. Any other copy is removed.
+ * Renames each leftover copy to its original name if the original is missing, and removes the other copies. An incomplete copy later fails
+ * its checksums, which starts the usual repair.
  */
 export async function adoptRestoredFiles({ fileSystem, directory, crc32 }: StoreOptions, walDirectory = directory): Promise<void> {
   const home = homeOf(directory, (await findIdentity(fileSystem, directory, crc32))?.home ?? 0)

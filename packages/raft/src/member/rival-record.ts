@@ -26,7 +26,7 @@ export function rivalError(directory: string, peers: readonly ListedPeer[], verb
   return new BalsaError('IDENTITY_MISMATCH', message, { hint })
 }
 
-/** Never rejects: the member stops in any case. */
+/** Writes the `other-cluster` file. Only logs a failure, because the member stops anyway. */
 export async function recordRivals({ fileSystem, directory, identity, logger }: MemberPorts, peers: readonly ListedPeer[]): Promise<void> {
   const record: RivalRecord = { clusterId: identity.clusterId, peers: peers.map(({ name, address }) => ({ name, address })) }
   await replaceFile(fileSystem, directory, NAME, new TextEncoder().encode(`${JSON.stringify(record)}\n`)).catch((error: unknown) =>
@@ -34,7 +34,7 @@ export async function recordRivals({ fileSystem, directory, identity, logger }: 
   )
 }
 
-/** The peers among `listed` that were in another cluster. All of them if the file is corrupt. */
+/** Returns the peers in `listed` that were recorded as being in another cluster, or all of them if the file is corrupt. */
 export async function recordedRivals(
   { fileSystem, directory }: StoreOptions,
   { clusterId }: Identity,
@@ -46,7 +46,7 @@ export async function recordedRivals(
   try {
     const record = JSON.parse(text) as RivalRecord
     const peers = listed.filter(({ name, address }) => record.peers.some((peer) => peer.name === name && peer.address === address))
-    // Recovery gives the directory a new cluster id.
+    // Ignore a record from before a recovery, which gives the directory a new cluster id.
     return record.clusterId === clusterId ? peers : []
   } catch {
     return listed

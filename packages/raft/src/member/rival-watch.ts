@@ -8,7 +8,7 @@ import { recordRivals, rivalError } from './rival-record.js'
 import { isLastVoter, isProvisional, verdictOf, peersToProbe, type OwnCluster, type Verdict } from './rivals.js'
 
 const INTERVAL_MS = 1000
-/** A peer that has just called may be reopening its port. */
+/** How many failed probes make a peer from another cluster count as a rival. One is not enough: the peer may be reopening its port. */
 const SILENT_PROBES = 2
 
 type Ports = MemberPorts & { readonly discovery: Discovery }
@@ -16,7 +16,7 @@ type Ports = MemberPorts & { readonly discovery: Discovery }
 export class RivalWatch {
   readonly #ports: Ports
   readonly #ownCluster: () => OwnCluster
-  /** By name: the peers that called as members of the other cluster, and how many probes they have left unanswered since. */
+  /** The peers that connected as members of the other cluster, by name, with the number of probes that have failed since. */
   readonly #callers = new Map<string, { silences: number }>()
   #timer: Timer | null = null
   #onVerdict: ((verdict: Verdict) => void) | null = null
@@ -31,12 +31,12 @@ export class RivalWatch {
     return isProvisional(this.#ports, this.#ownCluster().configuration)
   }
 
-  /** Whether this member can serve without the listed peers, and so must ask them first. */
+  /** Whether this member could serve without the listed peers. It must then probe them before it serves. */
   get servesAlone(): boolean {
     return this.yields || isLastVoter(this.#ports, this.#ownCluster().configuration)
   }
 
-  /** Calls `onVerdict` at most once. */
+  /** Starts probing. Calls `onVerdict` at most once. */
   start(onVerdict: (verdict: Verdict) => void): void {
     this.#onVerdict = onVerdict
     this.#schedule(INTERVAL_MS)
@@ -49,8 +49,8 @@ export class RivalWatch {
   }
 
   /**
-   * The transport has refused a member of another cluster. That is the only evidence if probes do not get through: behind a firewall that
-   * is open in one direction, or from release 0.1.0. It counts only for the cluster that this very member list bootstraps.
+   * Called when the transport refuses a member of another cluster. This is the only evidence if probes fail, as with a one-way firewall or
+   * a peer at release 0.1.0. It counts only if that cluster's id is the one that this member list would bootstrap.
    */
   onForeignHello({ clusterId, memberId }: Identity): void {
     const { growth, members } = this.#ports
@@ -93,7 +93,7 @@ export class RivalWatch {
 const probe = (ports: Ports, ownCluster: OwnCluster): Promise<readonly Peer[]> =>
   Promise.all(peersToProbe(ports, ownCluster).map(async (peer) => ({ ...peer, state: await ports.discovery.probe(peer.address) })))
 
-/** Throws IDENTITY_MISMATCH if the stopped member is to grow and a listed peer already belongs to a cluster. */
+/** Throws IDENTITY_MISMATCH if this member is about to grow into a cluster, but a listed peer already belongs to another one. */
 export async function refuseRivals({ discovery, ...rest }: MemberPorts, configuration: Configuration): Promise<void> {
   if (discovery === undefined || growthChanges(rest, configuration).length === 0) return
   const ports = { ...rest, discovery }

@@ -32,12 +32,12 @@ const growing = ownCluster([grown], [b, c])
 const bootstrapped = { members: [...listed('voter', false, a, b), ...listed('voter', true, c)] }
 const growingView = { clusterId: SINGLE, members: [...listed('voter', false, grown), ...listed('learner', false, b, c)] }
 
-it('stops a growing node for a cluster at a listed address, and names every member that is known to be in it', () => {
+it("stops a growing node if a listed peer is in another cluster, and names that cluster's known members", () => {
   expect(verdictOf(portsOf(grown, SINGLE), growing, [at(b, bootstrapped)])).toEqual({ type: 'rival', peers: [b, c] })
   expect(verdictOf(portsOf(grown, SINGLE), growing, [at(b, growingView)])).toBeNull()
 })
 
-it('lets a node grow beside members without an election, unless they are a majority', () => {
+it('lets a node grow if the other members have held no election, unless they are a majority', () => {
   const [atB, atC] = [at(b, { ...bootstrapped, established: false }), at(c, { ...bootstrapped, established: false })]
   expect(verdictOf(portsOf(grown, SINGLE), growing, [atB])).toBeNull()
   expect(verdictOf(portsOf(grown, SINGLE), growing, [atB, atC])).toMatchObject({ type: 'rival' })
@@ -50,7 +50,7 @@ it('distinguishes a second single node from a lagging learner, although both hav
   expect(verdictOf(portsOf(grown, SINGLE), ownCluster([member('default', 9)]), [named('default')])).toMatchObject({ type: 'rival' })
 })
 
-it('stops a bootstrapped cluster only for a growing node that does not stop itself', () => {
+it('stops a bootstrapped cluster only if the rival is a growing node that does not stop itself', () => {
   const verdict = (view: Partial<ClusterView>) => verdictOf(portsOf(b, LISTED), ownCluster([a, b, c]), [at(a, view)])
   expect(verdict({ ...growingView, yields: true })).toBeNull()
   expect(verdict(growingView)).toEqual({ type: 'rival', peers: [a] })
@@ -60,11 +60,11 @@ it.each([
   ['other names', listed('learner', false, member('x', 2))],
   ['the same names at other addresses', listed('learner', false, { ...b, address: 'elsewhere:1' })],
   ['the same list and another token', listed('voter', false, a, b, c)],
-])('ignores a stray node with %s', (_, members) => {
+])('ignores a node of an unrelated cluster that has %s', (_, members) => {
   expect(verdictOf(portsOf(b, LISTED), ownCluster([a, b, c]), [at(a, { clusterId: 5, members })])).toBeNull()
 })
 
-it('does not stop a recovered member for the cluster that it was recovered from', () => {
+it('does not stop a recovered member when it finds the cluster that it was recovered from', () => {
   const recovered = ownCluster([a], [], { removed: [b.id, c.id] })
   for (const met of [true, undefined])
     for (const role of ['voter', 'learner'])
@@ -73,7 +73,7 @@ it('does not stop a recovered member for the cluster that it was recovered from'
   expect(verdictOf(portsOf(a, 5), recovered, [at(b, bootstrapped)])).toMatchObject({ type: 'rival' })
 })
 
-it('invites a member without an election into the cluster that lists it', () => {
+it('invites a member that has seen no election to join the cluster that lists it', () => {
   const unused = { ...ownCluster([a, b, c]), established: false }
   expect(verdictOf(portsOf(b, LISTED), unused, [at(a, growingView)])).toMatchObject({ type: 'invited', id: b.id })
 })

@@ -1,16 +1,16 @@
 /**
- * Decides which of two clusters for one member list stops. They come about when empty members bootstrap without having heard from a node
- * that brings data, or when two nodes bring data.
+ * Decides which of two clusters with the same member list stops. Two clusters arise when empty members bootstrap without having heard from
+ * a node that has data, or when two nodes have data.
  *
- * A cluster is provisional while its voters are no majority of the list. Each listed member is in one cluster, so at most one of the two is
- * not provisional. Members of a provisional cluster stop when they find the other. Releases up to 0.3.0 do not, and say so by omitting
- * `yields`; then the bootstrapped cluster stops instead.
+ * A cluster is provisional while its voters are not a majority of the list. Each listed member is in only one cluster, so at least one of
+ * the two is provisional. Members of a provisional cluster stop when they find the other cluster. Releases up to 0.3.0 do not stop, and
+ * show this by omitting `yields`; the bootstrapped cluster then stops instead.
  *
- * A recovered member has removed the others, so it is not provisional. It stops for a cluster that has never met it, and never for the
- * one that it was recovered from.
+ * A recovered member has removed the others, so it is not provisional. It stops if it finds a cluster that has never seen its directory,
+ * but not if it finds the cluster that it was recovered from.
  *
  * Only a response from a listed address counts. Unless this member is a growing single node, the other cluster must also list it by name
- * and address, so a node of an unrelated cluster stops nothing.
+ * and address, so a node of an unrelated cluster cannot stop it.
  */
 import type { Configuration, Identity, MemberId } from '../types.js'
 import type { Peer } from './bootstrap-decision.js'
@@ -22,7 +22,6 @@ export type RivalPorts = Pick<MemberPorts, 'identity' | 'name' | 'members' | 'gr
   readonly discovery: Pick<Discovery, 'peers' | 'addresses' | 'sameAddress'>
 }
 
-/** What a member knows about its own cluster. */
 export interface OwnCluster {
   readonly configuration: Configuration
   /** Whether this member has seen an election. */
@@ -33,14 +32,14 @@ export interface OwnCluster {
 export type Verdict =
   /** `peers` are the listed members that are known to be in the other cluster. */
   | { readonly type: 'rival'; readonly peers: readonly ListedPeer[] }
-  /** This member has promised nothing yet, and the cluster of `peer` waits for it to join under the id `id`. */
+  /** This member has seen no election yet, and the cluster of `peer` expects it to join under `id`. */
   | { readonly type: 'invited'; readonly peer: ListedPeer; readonly id: MemberId }
 
 type Running = ListedPeer & { readonly state: ClusterView }
 
 const namesOf = (peers: readonly ListedPeer[]): ReadonlySet<string> => new Set(peers.map(({ name }) => name))
 
-/** A cluster that has removed a member has outgrown its list. */
+/** Whether the voters are not a majority of the member list. False once a member has been removed, because the list is then outdated. */
 export function isProvisional({ identity, discovery }: RivalPorts, { members, voters, removed }: Configuration): boolean {
   const listed = namesOf(discovery.peers)
   const voting = members.filter(({ id, name }) => voters.includes(id) && (id === identity.memberId || listed.has(name)))
@@ -64,14 +63,14 @@ export function peersToProbe(ports: RivalPorts, ownCluster: OwnCluster): readonl
   return peers.filter(({ name }) => unmet.some((member) => member.name === name))
 }
 
-/** All single nodes have the same cluster id and member id. Two of them differ only in the name that they give to that member id. */
+/** Whether `view` comes from a different single node. All single nodes share a cluster id and member id, so only the names differ. */
 export const isOtherSingleNode = ({ memberId }: Identity, name: string, view: ClusterView): boolean =>
   view.members.some((member) => member.id === memberId && member.name !== name)
 
 function isOtherCluster(ports: RivalPorts, configuration: Configuration, view: ClusterView): boolean {
   if (view.clusterId !== ports.identity.clusterId) return true
   if (growthChanges(ports, configuration).length > 0) return isOtherSingleNode(ports.identity, ports.name, view)
-  // A learner that lags still has the name from before the growth, which is not in the list.
+  // Compare only listed names: a lagging learner still has the single node's former name, which is not in the list.
   const listed = new Set([ports.name, ...namesOf(ports.discovery.peers)])
   const ours = configuration.members.filter(({ name }) => listed.has(name))
   return view.members.some(({ id, name }) => listed.has(name) && ours.some((own) => own.id === id && own.name !== name))
@@ -88,14 +87,14 @@ export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: read
   )
   const established = others.filter(({ state }) => state.established)
   if (isGrowing(ports, configuration)) {
-    // Members without an election can still join this cluster, unless they are enough to elect a leader.
+    // Members that have held no election can still join this cluster, so they are rivals only if they are a majority.
     const isMajority = 2 * namesOf(others).size > namesOf(ports.discovery.peers).size + 1
     return rivalVerdict(ports, isMajority ? others : established)
   }
   const expecting = established.flatMap((peer) => {
     const entry = entryIn(ports, peer.state)
-    // A cluster that knows this member's directory is the one it was recovered from. If an old release omits `met`, stop only during
-    // growth.
+    // Skip a cluster that has seen this member's directory: the member was recovered from it. If an old release omits `met`, assume that it
+    // has not seen the directory only during growth.
     const isUnmet = entry?.met === false || (entry?.met === undefined && (entry?.role === 'learner' || ports.growth !== undefined))
     return entry !== undefined && isUnmet ? [{ ...peer, entry }] : []
   })

@@ -37,7 +37,7 @@ interface Consensus {
   readonly electionTimeoutMs: number
 }
 
-/** What the runs of one member share. */
+/** The parts that outlive a run and are shared by all runs of a member. */
 export interface RunParts {
   readonly health: StorageHealth
   readonly repair: SelfRepair
@@ -53,7 +53,7 @@ const NO_NETWORK: Transport = {
   close: () => Promise.resolve(),
 }
 
-/** 48 bits from two draws, since one may have only 32. Never 0. */
+/** Returns a nonzero 48-bit random number. It uses two draws, because one draw may have only 32 bits. */
 const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2 ** 24) * 2 ** 24 + Math.floor(random.next() * 2 ** 24) || 1
 
 export const isShortage = (error: unknown): boolean => isDiskFull(error) || isOutOfDescriptors(error)
@@ -71,7 +71,7 @@ export class Run implements RunContext {
   readonly #steps: (() => unknown)[] = []
   #consensus: Consensus | null = null
   #rivals: RivalWatch | null = null
-  /** The write that makes a restart remember another cluster. */
+  /** The pending write of the `other-cluster` file (rival-record.ts). */
   #recording: Promise<void> | null = null
   /** A failure that came before the replica existed. */
   #earlyFailure: BalsaError | null = null
@@ -100,7 +100,7 @@ export class Run implements RunContext {
     this.onClose(() => this.#stopWatchingFiles())
   }
 
-  /** Must have ended before the member counts as stopped: the files may then belong to another process. */
+  /** Stops the file watch. This must finish before the member counts as stopped, because another process may then own the files. */
   #stopWatchingFiles(): Promise<void> | undefined {
     this.#filesStopped ??= this.#files?.stop()
     return this.#filesStopped
@@ -192,8 +192,8 @@ export class Run implements RunContext {
   }
 
   /**
-   * Throws IDENTITY_MISMATCH if this member has to stop for another cluster. It already answers probes, so of two single nodes that start
-   * together at least one sees the other.
+   * Throws IDENTITY_MISMATCH if this member must stop because another cluster exists. The member already responds to probes, so if two
+   * single nodes start together, at least one sees the other.
    */
   async refuseRivals(): Promise<void> {
     const verdict = this.#rivals?.servesAlone === true ? await this.#rivals.check() : null
@@ -246,17 +246,17 @@ export class Run implements RunContext {
     const reason = await replica.closed
     if (this.#recording !== null) await this.#recording
     if (this.#files !== null) await this.#stopWatchingFiles()
-    // Closing ends the wait for a shortage. Nothing was acknowledged that depends on the abandoned write.
+    // A shortage error during close is a clean stop: closing aborts the blocked write, and no acknowledgement depends on that write.
     if (reason === null || (this.#closing !== null && isShortage(reason))) return null
     const { fileSystem, directory } = this.#ports
-    // A write may fail before the watch notices why.
+    // Check whether the directory is gone, because a write may fail before the directory watch notices.
     if ((reason.code === 'IO_ERROR' || isDamage(reason)) && (await isGone(fileSystem, directory))) return directoryGone(this.#subject)
     await this.#repair.remember(reason)
     if (reason.code === 'REMOVED') return removed(this.#subject, reason)
     return reason.code === 'DISK_REPLACED' ? diskReplaced(this.#subject, replica.status().lastIndex > 0, reason) : reason
   }
 
-  /** Runs every step, and then throws the first failure. Idempotent. */
+  /** Runs every `onClose` step, and then throws the first failure. Idempotent. */
   close(options: CloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(options)
     return this.#closing
@@ -266,7 +266,7 @@ export class Run implements RunContext {
     this.#closeOptions = options
     if (this.#consensus === null) this.#health.stopWaiting()
     else if (transferLeadership) await this.#transferLeadership(this.#consensus)
-    // While the replica runs, it can still replace a lost file.
+    // Restore files before closing the replica, because only a running replica can replace a lost file.
     if (this.#files !== null) await this.#files.settle()
     const failures: unknown[] = []
     for (const step of this.#steps.toReversed()) {
@@ -274,7 +274,7 @@ export class Run implements RunContext {
         const pending = step()
         if (pending instanceof Promise) await pending
       } catch (error) {
-        // The next start applies from the log what could not be flushed.
+        // Ignore a shortage: the next startup replays from the log whatever could not be flushed.
         if (!isShortage(error)) failures.push(error)
       }
     }

@@ -72,13 +72,13 @@ export class StorageHealth {
     return { diskFull: this.#isFull, corruptions: this.#corruptions, lastCorruption: this.#lastCorruption, repairs: { ...this.#repairs } }
   }
 
-  /** From now on, file operations wait out a shortage. */
+  /** Makes file operations wait when disk space or file descriptors run out. */
   startWaiting(): void {
     this.space.start()
     this.descriptors.start()
   }
 
-  /** From now on, file operations fail during a shortage, so that a stop never hangs. */
+  /** Makes file operations fail when disk space or file descriptors run out, so that shutdown never hangs. */
   readonly stopWaiting = (): void => {
     this.space.close()
     this.descriptors.close()

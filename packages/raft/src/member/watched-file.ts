@@ -8,7 +8,7 @@ import { RESTORED_SUFFIX } from './restored-files.js'
 export interface HeldFile {
   /** Whether `path` still leads to this file, and the file's size. Null if the check fails. */
   status(path: string): { readonly isAtPath: boolean; readonly size: number } | null
-  /** Fewer bytes at the end of the file, and null if the read fails. */
+  /** Reads `length` bytes, or fewer at the end of the file. Returns null if the read fails. */
   read(position: number, length: number): Uint8Array | null
   release(): void
 }
@@ -21,9 +21,9 @@ interface Extent {
   readonly bytes: Uint8Array
 }
 
-/** A file up to this size that is not being written is kept in memory. */
+/** The maximum size of a file whose contents are kept in memory while it is not open for writing. */
 const MAX_KEPT_BYTES = 64 * 1024
-/** A file up to this size is also kept in memory while it is written, if each write replaces it as a whole. */
+/** The maximum size of a file whose contents are kept in memory while it is being written. Each write must replace the whole file. */
 const MAX_RECORD_BYTES = 64
 const SAMPLE_BYTES = 32
 const COPY_BYTES = 1024 * 1024
@@ -32,25 +32,25 @@ export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf
 
 export class WatchedFile {
   path: string
-  /** Null while the member removes or replaces the file, and if no descriptor was free. */
+  /** The second descriptor of the file. Null while the member removes or replaces the file, or if no descriptor was free. */
   held: HeldFile | null = null
-  /** The member's own renames, removals and truncations in flight. */
+  /** The number of the member's own renames, removals and truncations that are in flight. */
   busy = 0
   /** The restore in progress, from the moment that the change is detected. */
   restoring: Promise<void> | null = null
   /** Set when the file can no longer be checked or restored. */
   isIgnored = false
-  /** Some of its bytes are gone, although later writes may hide that. */
+  /** Whether some of the file's bytes are lost, even if later writes hide the loss. */
   isLost = false
   /** The handle that the member writes through. `relink` swaps it. */
   writer: FileHandle | null = null
   #size = 0
   #contents: Uint8Array | null = null
-  /** The beginnings of the last two writes. In the log, the last is a sync marker that the next batch overwrites. */
+  /** The first bytes of the last two writes. Two are kept because the log's last write is a sync marker that the next batch overwrites. */
   #recent: Extent[] = []
-  /** Byte samples from before the last inspection. An older copy of the file lacks them, whatever has been written to it since. */
+  /** Samples of the contents from before the last inspection. They detect a swap for an older copy, even one that was written to since. */
   #samples: Extent[] = []
-  /** The writes since a copy began. */
+  /** The writes made while `relink` copies the file. Null at other times. */
   #journal: Extent[] | null = null
 
   constructor(path: string) {
@@ -117,7 +117,7 @@ export class WatchedFile {
     return status.isAtPath ? null : 'unlinked'
   }
 
-  /** Writes the kept contents in place, because a reader may have the file open. */
+  /** Restores the file from the contents in memory. It writes in place, because a reader may have the file open. */
   async rewrite(fileSystem: FileSystem): Promise<void> {
     const handle = await fileSystem.open(this.path, 'readwrite')
     try {
@@ -150,7 +150,7 @@ export class WatchedFile {
       await syncOrFail(copy)
       isComplete = true
       if (await fileSystem.exists(path)) await fileSystem.rename(path, path + QUARANTINE_SUFFIX)
-      // Until the journal is replayed, the copy lacks only writes whose sync is still waiting.
+      // Renaming before the journal is replayed is safe: the copy lacks only writes whose sync is still waiting.
       await fileSystem.rename(temporary, path)
       for (const { position, bytes } of journal) copy.write(position, bytes)
       if (this.writer !== null) [spare, this.writer] = [this.writer, copy]

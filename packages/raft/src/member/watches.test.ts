@@ -14,7 +14,7 @@ import { watchDirectory, watchRemoval } from './watches.js'
 const id = asMemberId(0xabc)
 
 describe('watchDirectory', () => {
-  it('reports a removed directory once without any write, and ignores read errors', async () => {
+  it('reports a removed directory exactly once, even if nothing is written, and ignores read errors', async () => {
     const clock = new ManualClock()
     let exists = () => Promise.resolve(true)
     let reports = 0
@@ -30,7 +30,7 @@ describe('watchDirectory', () => {
 })
 
 describe('watchRemoval', () => {
-  it('reports a removal once it is committed, and not one that is truncated', () => {
+  it("reports the member's removal only once it is committed, and not if the entry is truncated", () => {
     const listeners = new Map<string, Set<(event: never) => void>>()
     let commitIndex = asIndex(0)
     const replica = {

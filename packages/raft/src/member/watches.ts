@@ -10,7 +10,7 @@ const DIRECTORY_CHECK_MS = 1000
 export const isGone = async (fileSystem: Pick<FileSystem, 'exists'>, directory: string): Promise<boolean> =>
   !(await fileSystem.exists(`${directory}/${IDENTITY_NAME}`).catch(() => true))
 
-/** Deleted files still accept writes while they are open, so the member would acknowledge data that a restart cannot find. */
+/** Calls `onGone` if the directory disappears. Open files still accept writes then, so the member would acknowledge data that is lost. */
 export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory: string, clock: Clock, onGone: () => void): () => void {
   let isCancelled = false
   const check = async (): Promise<void> => {
@@ -27,7 +27,7 @@ export function watchDirectory(fileSystem: Pick<FileSystem, 'exists'>, directory
   }
 }
 
-/** Reports the member's own committed removal after `delayMs`, in which a leader that removed itself tells its peers and its caller. */
+/** Calls `onRemoved` `delayMs` after this member's removal commits. The delay lets a removed leader notify its peers and its caller. */
 export function watchRemoval(
   replica: Pick<Replica, 'on' | 'status' | 'id'>,
   clock: Clock,

@@ -3,7 +3,7 @@ import { surveyStore } from '../log/survey.js'
 import { acceptRollback } from './accept-rollback.js'
 import { RepairCluster } from './cluster.test-support.js'
 
-/** Member 3 has the newest copy, and the cluster has changed its leader between the copies. */
+/** Restores each member from a copy taken at a different time, with a leader change between copies. Member 3 has the newest copy. */
 async function restored(seed: number): Promise<RepairCluster> {
   const cluster = new RepairCluster(3, seed)
   cluster.start()
@@ -19,7 +19,7 @@ async function restored(seed: number): Promise<RepairCluster> {
   return cluster
 }
 
-it.each([1, 2])('the older copies wait for the newest, and the cluster continues from it (seed %i)', async (seed) => {
+it.each([1, 2])('members with older copies wait for the newest copy, and the cluster continues from it (seed %i)', async (seed) => {
   const cluster = await restored(seed)
   for (const { store } of cluster.members) await acceptRollback(store)
   cluster.start(cluster.members.slice(0, 2))
@@ -48,7 +48,7 @@ it('accepting a rollback works after a failed start, whose error suggests it', a
   await cluster.converge()
 })
 
-it('does not hide the rollback of a single member from its peers', async () => {
+it('accepting the rollback of a single member does not hide that rollback from its peers', async () => {
   const cluster = new RepairCluster(3)
   const [member] = cluster.three
   cluster.start()

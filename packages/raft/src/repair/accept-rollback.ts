@@ -1,17 +1,17 @@
 /**
- * Prepares a directory for the start of a whole cluster from copies that were taken at different moments.
+ * Prepares a directory so that a whole cluster can start from copies that were taken at different times.
  *
- * The member forgets how far it has seen its peers get, so it no longer reports them as rolled back. The older copies have forgotten votes
- * and entries, and a majority of them could elect a leader that contradicts the newest copy. So until it has an entry of a new leader, the
- * member wins an election only with the votes of all voters that hold data. The winner then has the most up-to-date log of all copies, and
- * a term that none of them has led.
+ * The member discards the log positions that it recorded for its peers, so it no longer reports them as rolled back. Older copies lack
+ * votes and entries, and a majority of them could elect a leader that contradicts the newest copy. So until the member has an entry from a
+ * new leader, it needs the votes of all voters that hold data. The winner then has the most up-to-date log of all copies, and a term that
+ * none of them has led.
  */
 import { writeIdentity } from '../log/identity-file.js'
 import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { locateFiles, nullIfDamaged } from './files.js'
 import { savePositions } from './peer-positions.js'
 
-/** Changes neither log nor state, and can be repeated. Throws CORRUPT if the identity file is damaged. */
+/** Accepts the rollback without changing the log or the state. Idempotent. Throws CORRUPT if the identity file is corrupt. */
 export async function acceptRollback(store: StoreOptions): Promise<void> {
   const files = await locateFiles(store)
   const { fileSystem, directory, crc32, identity } = files

@@ -19,7 +19,7 @@ export class RepairMember {
   maxClusterVersion = 2
   machine = new DurableWordList(this.stored)
   replica: TestReplica | null = null
-  /** Resolves to the error that ended the member. */
+  /** Resolves to the error that stopped the member. */
   stopped: Promise<unknown> = Promise.resolve()
   readonly #cluster: RepairCluster
   #stop = new AbortController()
@@ -128,7 +128,7 @@ export class RepairCluster extends VirtualCluster {
     }
   }
 
-  /** Waits until these members run with exactly the acknowledged commands. */
+  /** Waits until these members know a leader and have applied exactly the acknowledged commands. */
   converge(members = this.members): Promise<void> {
     const expected = this.words.join()
     return this.until(() => members.every(({ replica, machine }) => replica?.leaderId && machine.words.join() === expected))

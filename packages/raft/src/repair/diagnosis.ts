@@ -1,4 +1,4 @@
-/** What self-repair could do for stopped members. Changes nothing. */
+/** Reports whether self-repair could fix a stopped member, without changing any file. */
 import type { BalsaError } from '../errors.js'
 import { LostLogError } from '../core/lost-log.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
@@ -12,13 +12,13 @@ import { planTrim } from './trim.js'
 
 export type Diagnosis =
   | { readonly damage: null; readonly survey: StoreSurvey }
-  /** `isRepairable`: without a leader, from its own files or from the logs of the other stores. */
+  /** `isRepairable`: the member can be repaired without a leader, from its own files or from the logs of the other stores. */
   | {
       readonly damage: BalsaError
       readonly isRepairable: boolean
-      /** It knows of no other member. Not set if its identity file is damaged. */
+      /** Whether the member knows of no other member. Not set if its identity file is corrupt. */
       readonly isAlone?: boolean
-      /** Set if its log is intact: it can fetch the state from a healthy member whose log reaches this index. */
+      /** Set if the member's log is intact. It can then fetch the state from a healthy member whose log reaches this index. */
       readonly fetchesFrom?: number
     }
 

@@ -12,7 +12,6 @@ const RETRY_MS = 250
 
 export const isDiskFull = (error: unknown): error is BalsaError => error instanceof BalsaError && error.code === 'DISK_FULL'
 
-/** The error that a client gets while the disk is full. */
 export const diskFullRefusal = (): BalsaError =>
   new BalsaError('NO_SPACE', 'write refused: the disk of the data directory is full, on this member or on one that the quorum needs', {
     hint: 'Free space on that disk, or delete keys; balsactl doctor names the member. Writes resume automatically.',
@@ -35,7 +34,7 @@ export class Shortage {
   #declared = 0
   #waits = false
 
-  /** `onChange` gets the error when the first operation is blocked, and null when the last one has succeeded. */
+  /** `onChange` is called with the error when the first operation blocks, and with null when no operation is blocked any more. */
   constructor(clock: Clock, onChange: (error: BalsaError | null) => void, matches: (error: unknown) => error is BalsaError) {
     this.#clock = clock
     this.#matches = matches
@@ -46,12 +45,12 @@ export class Shortage {
     return this.#blocked > 0
   }
 
-  /** Whether an operation is waiting, as opposed to a shortage that was only declared. */
+  /** Whether an operation is waiting for the resource. Unlike `isFull`, this ignores shortages reported with `declare`. */
   get isBlocked(): boolean {
     return this.#blocked > this.#declared
   }
 
-  /** Counts the resource as exhausted until the returned function is called, once. */
+  /** Treats the resource as exhausted until the returned function is called. Call that function only once. */
   declare(error: BalsaError): () => void {
     this.#declared++
     if (this.#blocked++ === 0) this.#onChange(error)
@@ -61,7 +60,7 @@ export class Shortage {
     }
   }
 
-  /** True between `start` and `close`. At other times the error reaches the caller, so that neither a start nor a stop hangs. */
+  /** Whether failed operations are retried: true between `start` and `close`. Otherwise they throw, so startup and shutdown never hang. */
   get waits(): boolean {
     return this.#waits
   }
@@ -111,7 +110,6 @@ export class DiskSpace extends Shortage {
   /** Whether a leader accepts this command although a disk is full. Set by a state machine that can free space. */
   admits: (command: Uint8Array) => boolean = () => false
 
-  /** `onChange` gets the error when the first write is blocked, and null when the last one has succeeded. */
   constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
     super(clock, onChange, isDiskFull)
   }

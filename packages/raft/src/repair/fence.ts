@@ -1,18 +1,18 @@
 /**
- * Lets a member X that can no longer trust its term, vote or log start again with an empty log. X acknowledges nothing meanwhile.
+ * Lets a member X that can no longer trust its term, vote or log restart with an empty log. X acknowledges nothing meanwhile.
  *
- *  1. X sends the leader a ReadIndex request with a fresh nonce. An answer in term T proves that a majority without X was still in T
- *     after X stopped. So every leader of a later term is elected after that, and has never heard from X's old log.
- *  2. X answers a heartbeat with term T + 1. The leader steps down and the others hold an election (see `isResetRequest`).
- *  3. X repeats the request. An answer in a term F > T proves that a majority without X has committed an entry of term F.
+ *  1. X sends the leader a ReadIndex request with a fresh nonce. A response in term T proves that a majority without X was still in T after
+ *     X stopped. So every leader of a later term is elected after that, and has never heard from X's old log.
+ *  2. X responds to a heartbeat with term T + 1. The leader steps down and the others hold an election (see `isResetRequest`).
+ *  3. X repeats the request. A response in a term F > T proves that a majority without X has committed an entry of term F.
  *
  * X then starts in term F with its vote given to F's leader, and with F as its vote floor. That covers all of its old promises:
  *
- *  - Acknowledgements. They all date from terms below F, so whatever they helped to commit precedes F's first entry. X votes only for
- *    logs that reach term F, and does not campaign until its own does.
+ *  - Acknowledgements. They all date from terms below F, so whatever they helped to commit precedes F's first entry. X votes only for logs
+ *    that reach term F, and does not campaign until its own log does.
  *  - Votes in terms up to F. X never votes in those terms again.
- *  - Votes in later terms. Those candidates asked before F's first entry existed. A majority accepted that entry while still in term F,
- *    and refuses them, so they cannot win whatever X does.
+ *  - Votes in later terms. Those candidates asked before F's first entry existed. A majority accepted that entry while still in term F, and
+ *    refuses them, so they cannot win whatever X does.
  *  - No leader of term F or later has a match index for the old log, and all of them ignore delayed acknowledgements of older terms.
  *
  * Only messages that release 0.1.0 knows are used. The nonce is in the range that keeps the leader from counting X in the majority.
@@ -26,7 +26,7 @@ interface Leadership {
 }
 
 export class Fence {
-  /** The result of step 3. */
+  /** The term and leader that step 3 (see above) confirmed. Null until then. */
   result: Leadership | null = null
   readonly #id: MemberId
   readonly #nonce: number
@@ -38,7 +38,7 @@ export class Fence {
     this.#nonce = FIRST_UNCOUNTED_REQUEST + (nonce % FIRST_UNCOUNTED_REQUEST)
   }
 
-  /** Step 1 is done: the cluster works without this member. */
+  /** Whether step 1 is done: a majority has confirmed a leader without this member. */
   get hasMajority(): boolean {
     return this.#confirmed !== null
   }
@@ -52,7 +52,7 @@ export class Fence {
     if (term > this.#confirmed) this.result = { term, leader }
   }
 
-  /** The message to send now, if any. `mayDepose` allows step 2. */
+  /** Returns the message to send now, if any. `mayDepose` allows step 2, which makes the leader step down. */
   next(mayDepose: boolean): Message | null {
     if (this.#heard === null || this.result !== null) return null
     const { term, leader: to } = this.#heard

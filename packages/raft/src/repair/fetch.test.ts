@@ -3,7 +3,7 @@ import { BalsaError } from '../errors.js'
 import { surveyStore } from '../log/survey.js'
 import { RepairCluster } from './cluster.test-support.js'
 
-/** Member 1 never compacts or flushes, so after a restart it knows of no committed entry. */
+/** Starts a cluster with 30 commands. Member 1 never compacts or flushes, so after a restart it knows of no committed entry. */
 async function written(prepare: (cluster: RepairCluster) => void = () => undefined): Promise<RepairCluster> {
   const cluster = new RepairCluster(3)
   cluster.three[0].maxLogBytes = -1
@@ -15,7 +15,7 @@ async function written(prepare: (cluster: RepairCluster) => void = () => undefin
 }
 
 describe('a member with a damaged state and an intact log', () => {
-  it('keeps its log, term and vote, and causes no election', async () => {
+  it('fetches the state, keeps its log, term and vote, and causes no election', async () => {
     const cluster = await written()
     const member = cluster.three[1].replica?.role === 'leader' ? cluster.three[2] : cluster.three[1]
     await member.stop()
@@ -30,7 +30,7 @@ describe('a member with a damaged state and an intact log', () => {
   it.each([
     ['the third member is down', 2],
     ['the third member is damaged too', 3],
-  ])('needs one good copy, even with a shorter log, when %s', async (_, running) => {
+  ])('fetches the state from the only healthy member, even if its log is shorter, when %s', async (_, running) => {
     const cluster = await written()
     const [good, ...damaged] = cluster.three
     await good.stop()
@@ -43,7 +43,7 @@ describe('a member with a damaged state and an intact log', () => {
     expect(damaged.flatMap(({ repairs }) => repairs)).toEqual(Array(running - 1).fill('fetch'))
   })
 
-  it('keeps its files if the only good copy ends before its log starts', async () => {
+  it('does not replace a corrupt state if the only healthy state is older than the start of the log', async () => {
     const cluster = await written()
     const [good, ...damaged] = cluster.three
     await good.stop()
@@ -76,7 +76,7 @@ describe('a member with a damaged state and an intact log', () => {
   it.each([
     ['CORRUPT', 1],
     ['UNAVAILABLE', 0],
-  ] as const)('turns to another peer if the first fails with %s', async (code, repairs) => {
+  ] as const)('fetches the state from another peer if the first peer fails with %s', async (code, repairs) => {
     const cluster = await written()
     const [first, second, member] = cluster.three
     await member.stop()
@@ -92,7 +92,7 @@ describe('a member with a damaged state and an intact log', () => {
     expect([member.repairs, first.repairs.length + second.repairs.length]).toEqual([['fetch'], repairs])
   })
 
-  it('resets if its log is an older copy', async () => {
+  it('resets the member instead of fetching the state if its log is an older copy', async () => {
     const cluster = await written()
     const [, , member] = cluster.three
     const restore = member.copy()
@@ -105,7 +105,7 @@ describe('a member with a damaged state and an intact log', () => {
     expect(member.repairs).toEqual(['reset'])
   })
 
-  it('resets if its peers are too old to send their state', async () => {
+  it('resets the member if its peers run a version that cannot send the state', async () => {
     const cluster = await written(({ three: [first, second] }) => void (first.maxClusterVersion = second.maxClusterVersion = 1))
     const [, , member] = cluster.three
     await member.stop()
@@ -115,7 +115,7 @@ describe('a member with a damaged state and an intact log', () => {
     expect(member.repairs).toEqual(['reset'])
   })
 
-  it('keeps its log through a power loss at any step, and has the term of the sender before its snapshot', async () => {
+  it("keeps the log through a power loss at any step, and stores the sender's term before the snapshot", async () => {
     const cluster = await written()
     const [, , member] = cluster.three
     await cluster.stop()

@@ -25,7 +25,7 @@ import type { StateChunk, StateNeed } from './state-messages.js'
 
 export interface IntactLog {
   readonly need: StateNeed
-  /** Where the log ends, to compare with what peers remember. */
+  /** The end of the log. It is compared with the positions that peers remember, to detect a rollback. */
   readonly position: Position
 }
 
@@ -37,7 +37,7 @@ async function readLogAlone(files: MemberFiles): Promise<RecoveredLog | null> {
   return recoverLog({ ...files, directory, cacheBytes: 0, snapshot: null, startsAnywhere: true }, await fileSystem.list(directory))
 }
 
-/** Null if the log is damaged, or is the log of a witness. */
+/** Returns the log's position and what the log requires of a fetched state. Null if the log is corrupt or belongs to a witness. */
 export async function findIntactLog(files: MemberFiles): Promise<IntactLog | null> {
   const store = await readStore(files).catch(nullIfDamaged)
   const log = store?.log ?? (await readLogAlone(files).catch(nullIfDamaged))
@@ -46,7 +46,7 @@ export async function findIntactLog(files: MemberFiles): Promise<IntactLog | nul
   const { state, place } = log
   const { term } = state.hardState
   const position = { term, sequence: place.nextSequence }
-  // After a truncation, the oldest head can lie beyond the first entry, and that entry can lack its predecessor.
+  // After a truncation, the oldest segment head may be past the first entry, and the term before that entry may be unknown.
   const start = Math.max(1, state.firstIndex - (state.previousTerm === null ? 0 : 1), place.segments[0]?.headLastIndex ?? 0)
   if (snapshot === undefined) return { position, need: { term, minIndex: asIndex(start), committedTerm: ZERO_TERM } }
   if (log.discard || start >= snapshot.index) return { position, need: { term, minIndex: snapshot.index, committedTerm: snapshot.term } }
@@ -84,7 +84,7 @@ async function adoptTerm(files: MemberFiles, { senderTerm, description }: StateC
   const { fileSystem, logDirectory: directory, identity } = files
   const { segmentBytes = DEFAULT_SEGMENT_BYTES } = options
   const log = await readLogAlone(files).catch(nullIfDamaged)
-  // The log was damaged during the transfer. The next start finds that.
+  // The log became corrupt during the transfer. Skip this step: the next startup detects the corruption.
   if (log === null) return
   const spares = new SparePool(fileSystem, directory, segmentBytes)
   await spares.removeLeftovers(await fileSystem.list(directory))

@@ -1,4 +1,4 @@
-/** The files that a repair works on, and how it sets them aside. */
+/** Locates the files that a repair works on, and quarantines corrupt ones. */
 import { BalsaError } from '../errors.js'
 import { homeOf, readIdentity, type StoredIdentity } from '../log/identity-file.js'
 import type { StoreOptions } from '../log/survey.js'
@@ -10,7 +10,7 @@ export const QUARANTINE_SUFFIX = '.damaged'
 
 export interface MemberFiles extends StoreOptions {
   readonly identity: StoredIdentity
-  /** Holds the snapshots. */
+  /** The directory that holds the snapshots. */
   readonly home: string
   readonly logDirectory: string
   readonly statePatcher?: StatePatcher | undefined
@@ -27,11 +27,11 @@ export async function locateFiles({
   return { fileSystem, directory, crc32, statePatcher, identity, home, logDirectory: await findLogDirectory(fileSystem, home, identity) }
 }
 
-/** Whether a repair can help with this error. Data of a newer version is not damage. */
+/** Whether the error reports corruption, which a repair may fix. Data in a newer format does not count. */
 export const isDamage = (error: unknown): error is BalsaError =>
   error instanceof BalsaError && (error.code === 'CORRUPT' || error.code === 'MISSING_SEGMENT')
 
-/** For `catch`: turns damage into null and rethrows everything else. */
+/** A `catch` handler that returns null for corruption and rethrows any other error. */
 export function nullIfDamaged(error: unknown): null {
   if (isDamage(error)) return null
   throw error
@@ -47,7 +47,7 @@ export async function quarantine(fileSystem: FileSystem, directory: string, matc
   await fileSystem.syncDirectory(directory)
 }
 
-/** Removes what an earlier repair set aside, so that repairs do not fill the disk. */
+/** Removes the files that an earlier repair quarantined, so that repairs do not fill the disk. */
 export async function removeQuarantined(fileSystem: FileSystem, directory: string): Promise<void> {
   for (const name of await fileSystem.list(directory)) {
     if (name.endsWith(QUARANTINE_SUFFIX)) await fileSystem.remove(`${directory}/${name}`)

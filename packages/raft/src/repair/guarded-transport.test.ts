@@ -22,7 +22,7 @@ it('the vote floor survives restarts until the member has an entry of that term'
     { term: lastTerm, leader: complete.id, configuration },
     { quarantineState, segmentBytes: 8192 },
   )
-  // The reset here has no fence, so the peer that saw the old log must not report it.
+  // This test skipped the fence, so delete the peer's record of the old log, or the peer would report a rollback.
   await complete.fileSystem.remove('/data/peer-positions')
   for (let starts = 0; starts < 2; starts++) {
     cluster.start([reset, lagging])
@@ -37,7 +37,7 @@ it('the vote floor survives restarts until the member has an entry of that term'
   expect((await openStorage(reset.fileSystem, { identity })).recovered.voteFloor).toBeUndefined()
 })
 
-it('members that never learn the cluster version, such as witnesses, rename their files once a peer has', async () => {
+it('a member that never learns the cluster version, such as a witness, renames its files after a peer does', async () => {
   const cluster = new RepairCluster(3)
   const [first, second, absent] = cluster.three
   const extensions = async ({ fileSystem }: typeof first) =>

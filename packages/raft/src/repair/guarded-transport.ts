@@ -1,10 +1,10 @@
 /**
- * The transport of a running member. It serves log entries to damaged peers and detects a rolled-back data directory.
+ * The transport of a running member. It serves log entries to corrupt peers and detects a rolled-back data directory.
  *
- * Members report how far their logs are durable, and remember the reports of their peers. After a start a member asks each peer what it
- * remembers, and reports nothing to that peer before the answer. The answer thus describes an earlier process: if it is beyond where the
- * log stood at this start, durable records are gone. A peer's other messages wait for its answer, so a member never forms a quorum
- * with a peer that knows better. Delaying or dropping a message is always safe.
+ * Members report their durable log positions, and remember those of their peers. On startup, a member asks each peer which position it
+ * remembers, and reports nothing to that peer until it responds. The response therefore describes an earlier process: if it is past the end
+ * of the log at startup, durable records are lost. A peer's other messages are held until it responds, so a member never forms a quorum
+ * with a peer that could detect its rollback. Delaying or dropping a message is always safe.
  */
 import { BalsaError, messageOf } from '../errors.js'
 import { type RepairRecord, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
@@ -19,14 +19,14 @@ import { decodeRepairMessage, isRepairMessage, type Position, type RepairMessage
 import { detectRollback, isBeyond, NO_POSITION, savePositions } from './peer-positions.js'
 import { FetchServer } from './salvage.js'
 
-/** Least time between two reports, and between two saves. An idle cluster does neither. */
+/** The minimum intervals between position reports and between saves of the peers' positions. An idle cluster does neither. */
 const REPORT_MS = 250
 const SAVE_MS = 2000
 const MAX_HELD_MESSAGES = 8
 
-/** Whether the log has made the election restriction in the identity file unnecessary. */
+/** Whether the log has advanced far enough to lift the voting restriction that a repair recorded in the identity file. */
 function isRedundant(repair: RepairRecord | undefined, { term, lastTerm }: DurablePosition): boolean {
-  // The first entry of the floor's term is committed, and is never truncated.
+  // The first entry of the vote floor's term is committed, so it is never truncated.
   if (repair?.stage === 'catchUp') return lastTerm >= repair.term
   return repair?.stage === 'restored' && lastTerm === term && term > repair.term
 }
@@ -39,7 +39,7 @@ interface GuardParts {
   readonly positions: Map<MemberId, Position>
   readonly space: DiskSpace
   readonly minPeerVersion: number
-  /** Renames the log segments and snapshots, once the identity file keeps earlier releases away. */
+  /** Renames the log segments and snapshots. Called after the identity file has been changed so that earlier releases refuse it. */
   readonly useSafeNames: () => Promise<void>
 }
 
@@ -49,7 +49,7 @@ export class GuardedTransport implements Transport {
   readonly #parts: GuardParts
   readonly #server: FetchServer
   readonly #startedAt: Position
-  /** Peers whose memory agrees with this directory. */
+  /** The peers that have responded without revealing a rollback of this directory. */
   readonly #agreed = new Set<MemberId>()
   readonly #held = new Map<MemberId, Uint8Array[]>()
   #handlers: TransportHandlers | null = null
@@ -57,7 +57,7 @@ export class GuardedTransport implements Transport {
   #ownVersion = Infinity
   #hasSafeNames = false
   #repair: RepairRecord | undefined
-  /** As last written. While a replica runs, only this class writes the identity file. */
+  /** The current contents of the identity file. While a replica runs, only this class writes that file. */
   #identity: StoredIdentity
   #reportedSequence = 0
   #reportPause: Timer | null = null
@@ -98,7 +98,7 @@ export class GuardedTransport implements Transport {
   setVersions(range: VersionRange): void {
     this.#ownVersion = range.max
     this.#inner.setVersions?.(range)
-    // Earlier releases are now refused as peers, so there is no rollback to them either.
+    // Once earlier releases are refused as peers, a downgrade to them is impossible too, so the files can be renamed.
     if (hasRule(range.min, 'logExtension') || this.#identity.hasSafeNames === true) this.#useSafeNames()
   }
 
@@ -112,7 +112,7 @@ export class GuardedTransport implements Transport {
     })
   }
 
-  /** A witness applies no commands, so only its peers can tell it that the cluster version has risen. */
+  /** Tells a peer to rename its files. A witness applies no commands, so it cannot see for itself that the cluster version has risen. */
   #announceSafeNames(peer: MemberId): void {
     if (this.#hasSafeNames) sendRepairMessage(this.#inner, peer, { kind: 'safeNames' }, RULE_VERSIONS.logExtension)
   }
@@ -143,12 +143,12 @@ export class GuardedTransport implements Transport {
     this.#save()
   }
 
-  /** A peer of unknown version counts as new. The transport drops what the peer cannot read. */
+  /** Whether the peer supports rollback detection. True if its version is unknown: the transport drops what a peer cannot read. */
   #supports(peer: MemberId): boolean {
     return Math.min(this.#ownVersion, this.peerVersion?.(peer) ?? Infinity) >= this.#parts.minPeerVersion
   }
 
-  /** Reports the position to a peer that has answered, and asks any other. */
+  /** Sends this member's position if the peer has passed the rollback check. Otherwise asks which position the peer remembers. */
   #contact(peer: MemberId): void {
     if (!this.#supports(peer)) return
     const { nonce, durable, minPeerVersion } = this.#parts
@@ -218,7 +218,7 @@ export class GuardedTransport implements Transport {
     this.#write(() => savePositions(this.#parts.files, this.#parts.positions))
   }
 
-  /** No promise depends on these writes, so a full disk skips them. Any other failure stops the member. */
+  /** Queues a write. Raft's safety does not depend on it, so it is skipped on a full disk. Any other failure stops the member. */
   #write(work: () => Promise<void>): void {
     this.#writes = this.#writes.then(work).catch((cause: unknown) => {
       if (isDiskFull(cause)) return

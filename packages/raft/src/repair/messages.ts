@@ -14,7 +14,7 @@ const TYPE = 63
 export const REPAIR_VERSION = RULE_VERSIONS.selfRepair
 const KINDS = ['position', 'recall', 'recalled', 'fetch', 'fetched', 'safeNames'] as const
 
-/** See DurablePosition. */
+/** How far a log is durable; see DurablePosition. */
 export interface Position {
   readonly term: number
   readonly sequence: number
@@ -23,7 +23,7 @@ export interface Position {
 export type RepairMessage =
   /** The sender's log is durable up to here. */
   | { readonly kind: 'position'; readonly position: Position }
-  /** Asks for the highest position that the sender has ever reported to the receiver. */
+  /** Asks the receiver for the highest position that it remembers for the sender. */
   | { readonly kind: 'recall'; readonly nonce: number }
   | { readonly kind: 'recalled'; readonly nonce: number; readonly position: Position }
   /** The sender's files have names that earlier releases refuse. From cluster version 4. */
@@ -31,7 +31,7 @@ export type RepairMessage =
   | Fetch
   | Fetched
 
-/** Asks for the readable entries among `count` from index `from` on. */
+/** Requests those of the `count` entries starting at index `from` that the receiver can read. */
 export interface Fetch {
   readonly kind: 'fetch'
   readonly from: number
@@ -45,7 +45,7 @@ export interface Fetched {
   readonly from: number
   /** The sender is itself waiting for a repair. */
   readonly isDamaged: boolean
-  /** The configuration below the sender's log. */
+  /** The configuration in effect before the first entry of the sender's log. */
   readonly base: Configuration | null
   readonly entries: readonly Entry[]
   readonly values: Uint8Array
@@ -91,7 +91,7 @@ function writeFetched(writer: ByteWriter, { isDamaged, base, entries }: Fetched)
   }
 }
 
-/** Null if the bytes are malformed. Requests are repeated, so such a message is simply dropped. */
+/** Decodes a message, or returns null if it is malformed. Dropping it is safe, because requests are retried. */
 export function tryDecode<Message>(decode: (bytes: Uint8Array) => Message, bytes: Uint8Array): Message | null {
   try {
     return decode(bytes)
@@ -129,7 +129,7 @@ function readFetched(reader: ByteReader): Fetched {
     index: asIndex(reader.varint('index')),
     term: asTerm(reader.varint('term')),
     timeMs: reader.varint('timeMs'),
-    // An entry is used only if it reproduces the checksum in the receiver's own log.
+    // The type needs no validation: an entry is used only if it reproduces the checksum in the receiver's own log.
     type: reader.u8('type') as EntryType,
     payload: reader.bytes('payload'),
   }))

@@ -9,7 +9,7 @@ import { salvageEntries } from './salvage.js'
 
 const SEGMENT = '/data/wal-0000000000000001.log'
 const ENTRIES = entriesOf(1, 4, 1, 9)
-/** The batch of entries 2 to 4: a header of 56 bytes and three records of 50. */
+/** The file offset of the batch with entries 2 to 4, which has a 56-byte header and three 50-byte records. */
 const BATCH_AT = 1536
 const filesOf = (fileSystem: MemoryFileSystem) => locateFiles({ fileSystem, directory: '/data', crc32 })
 
@@ -39,14 +39,14 @@ describe('a patch', () => {
     }
   })
 
-  it('refuses another entry at the same index', async () => {
+  it('refuses a peer entry that has the same index but another term', async () => {
     const disk = await written(200)
     const others = entriesOf(1, 4, 2, 9)
     expect(await patch(disk, others)).toBe(false)
     expect(await patch(disk, ENTRIES, others)).toBe(true)
   })
 
-  it('combines the intact entries of peers with damage in the same batch', async () => {
+  it('combines intact entries from several peers whose copies of the batch are corrupt too', async () => {
     const salvaged = async (at: number) =>
       (await salvageEntries(await filesOf(await written(at)), { kind: 'fetch', from: 2, count: 3 })).entries
     const disk = await written(100, 150)

@@ -28,13 +28,12 @@ import { intactHeader, intactRecord } from './salvage.js'
 const CHECKSUMS_AT = [0, 48]
 
 interface BatchSite {
-  /** The whole segment. */
   readonly bytes: Uint8Array
   readonly place: BatchPlace
   readonly firstSequence: number
-  /** The end of the log before this batch. */
+  /** The last log index before this batch. */
   readonly lastIndex: number
-  /** Null if the batch header is damaged. */
+  /** The number of records in the batch. Null if the batch header is corrupt. */
   readonly records: number | null
 }
 
@@ -43,7 +42,7 @@ export interface DamagedBatch extends BatchSite {
   readonly request: Fetch
 }
 
-/** The first batch that is unreadable but has kept a checksum to verify a repair against. Null if the log opens. */
+/** Returns the first unreadable batch that still has a checksum to verify a repair against. Null if the log is intact. */
 export async function nextPatch(files: MemberFiles): Promise<DamagedBatch | null> {
   if ((await readStore(files).catch(nullIfDamaged)) !== null) return null
   const names = await files.fileSystem.list(files.logDirectory)
@@ -73,7 +72,7 @@ async function findInvalidBatch(
     const bytes = await readFile(fileSystem, handle.path)
     const place = { segment, salt: header.salt, number: scanner.nextBatch, offset: scanner.offset }
     const stored = decodeBatchHeader(bytes, place.offset, crc32)
-    // A valid header of another batch is stale or misdirected. Its checksums say nothing about this one.
+    // A valid header of another batch is stale or misdirected, so its checksums cannot verify a repair.
     if (stored !== null && (stored.segment !== segment || stored.number !== place.number)) return null
     return { bytes, place, firstSequence: scanner.nextSequence, lastIndex, records: stored?.records ?? null }
   } finally {
@@ -97,7 +96,7 @@ function endOfBatch({ bytes, bodyStart, header }: ScannedBatch, before: number, 
   return lastIndex
 }
 
-/** The original bytes of the batch, or null. Each damaged record is assumed to be the next entry; the checksum decides. */
+/** Re-encodes the batch, assuming that each corrupt record is the next entry. Returns null unless a stored checksum matches. */
 function rebuild(site: BatchSite, crc32: Crc32, copyOf: (index: number) => Entry | undefined): Uint8Array | null {
   const { bytes, place, records } = site
   const encoder = new BatchEncoder(crc32, SECTOR_BYTES)
@@ -130,7 +129,7 @@ type Sources = readonly (readonly Entry[])[]
 
 /** The original bytes of the batch, or null if `sources` do not suffice. */
 export function restoreBatch(damaged: DamagedBatch, sources: Sources, crc32: Crc32): Uint8Array | null {
-  // Peers may differ in uncommitted entries, so each one takes precedence once.
+  // Peers may have different uncommitted entries, so try once per peer, preferring that peer's entries.
   for (const preferred of sources.length === 0 ? [[]] : sources) {
     const copies = new Map<number, Entry>([...sources.flat(), ...preferred].map((entry) => [entry.index, entry]))
     const batch = rebuild(damaged, crc32, (index) => copies.get(index))

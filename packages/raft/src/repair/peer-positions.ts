@@ -16,12 +16,11 @@ import { type Position, readPosition, writePosition } from './messages.js'
 const NAME = 'peer-positions'
 const FORMAT = 1
 
-/** The position of a peer that has never reported. */
 export const NO_POSITION: Position = { term: 0, sequence: 0 }
 
 export const isBeyond = (a: Position, b: Position): boolean => (a.term - b.term || a.sequence - b.sequence) > 0
 
-/** The error for a log that ended at `own` although `peer` remembers more, or null. */
+/** Returns a rollback error if `peer` remembers a position past `own`, the end of this member's log. Otherwise null. */
 export function detectRollback(directory: string, own: Position, peer: MemberId, remembered: Position): LostLogError | null {
   if (!isBeyond(remembered, own)) return null
   const text = ({ term, sequence }: Position): string => `term ${term}, record ${sequence}`

@@ -1,4 +1,4 @@
-/** Reads what it can of a log that recovery refuses, even without the identity file or the snapshot. For a salvage only. */
+/** Reads the intact entries of a corrupt log, even if the identity file or the snapshot is missing. Used only for salvage. */
 import { homeOf } from '../log/identity-file.js'
 import { BATCH_HEADER_BYTES, peekRecordBytes } from '../log/record.js'
 import { isSegmentName } from '../log/segment.js'
@@ -7,7 +7,7 @@ import { asMemberId, type Entry } from '../types.js'
 import { locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
 import { intactRecord, salvageSegments } from './salvage.js'
 
-/** The entries that follow `index` without a gap. In a cluster, an unreadable record may have replaced the last of them. */
+/** Returns the consecutive entries after `index`. In a cluster, an unreadable record may have overwritten the last of them. */
 export async function readableTail(store: StoreOptions, index: number): Promise<Entry[]> {
   const entries: Entry[] = []
   for await (const { bytes, batches } of salvageSegments(await findFiles(store))) {

@@ -37,7 +37,7 @@ it.each([
   expect(await findRebuildSource(await locateFiles({ ...OPTIONS, fileSystem: await written(bytes, first) }))).toBe(source)
 })
 
-it('a power loss at any step of a reset leaves the whole old log, or a vote floor that 0.1.0 refuses to open', async () => {
+it('a power loss during a reset leaves the old log intact, or an empty log that release 0.1.0 cannot open', async () => {
   const disk = await written(6, 6)
   const moments: MemoryFileSystem[] = []
   disk.beforeOperation = () => void moments.push(disk.fork())

@@ -9,16 +9,16 @@ import { SparePool } from '../log/spare-pool.js'
 import { readStore } from '../log/survey.js'
 import { type MemberFiles, nullIfDamaged, quarantine, removeQuarantined } from './files.js'
 
-/** A snapshot of at most this size is taken for a reference to the durable state. A wrong guess only selects a slower repair. */
+/** A snapshot up to this size is assumed to be only a reference to the durable state. A wrong guess just selects a slower repair. */
 const MAX_REFERENCE_BYTES = 32
 
 export interface RebuildOptions {
-  /** Durably sets the state machine's own files aside, so that it opens empty. May be repeated after a crash. */
+  /** Durably quarantines the state machine's own files, so that it opens empty. May be repeated after a crash. */
   quarantineState(): Promise<void>
   readonly segmentBytes?: number | undefined
 }
 
-/** What the state can be rebuilt from without a peer: a complete snapshot, a log that starts at index 1, or nothing. */
+/** Returns the local source for rebuilding the state: a complete snapshot, or a log that starts at index 1. Null if neither exists. */
 export async function findRebuildSource(files: MemberFiles): Promise<'snapshot' | 'log' | null> {
   const { fileSystem, logDirectory: directory } = files
   if ((await verifySnapshot(files).catch(nullIfDamaged)) === true) return 'snapshot'
@@ -34,7 +34,7 @@ export async function verifySnapshot(files: MemberFiles): Promise<boolean> {
   return snapshot !== null && holdsState(files, snapshot.path)
 }
 
-/** Reads a whole snapshot file. Returns false for a reference. Throws CORRUPT (fatal). */
+/** Verifies a snapshot file. Returns true if it contains the state, false if it only refers to it. Throws CORRUPT (fatal). */
 export async function holdsState(files: MemberFiles, path: string): Promise<boolean> {
   const handle = await files.fileSystem.open(path, 'read')
   try {
@@ -47,7 +47,7 @@ export async function holdsState(files: MemberFiles, path: string): Promise<bool
 }
 
 /**
- * Sets the state aside if the next start can compute it again. Returns whether it did.
+ * Quarantines the state if the next startup can rebuild it. Returns whether it did.
  *
  * Safety: the term, the vote and every log entry stay as they are, and the state is a function of the log.
  */

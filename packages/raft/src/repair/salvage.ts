@@ -1,4 +1,4 @@
-/** Reads what is intact in a log that may be damaged, or in use. Entries that later ones replaced are among the results. */
+/** Reads the intact records of a log that may be corrupt or in use. The results may include entries that were later overwritten. */
 import {
   alignToSector,
   BATCH_HEADER_BYTES,
@@ -48,13 +48,13 @@ export function intactHeader(bytes: Uint8Array, path: string, crc32: Crc32): Seg
 export interface SalvagedSegment {
   readonly number: number
   readonly bytes: Uint8Array
-  /** Its header is intact, and the file has its full length. */
+  /** Whether the segment header is intact and the file has its full length. */
   readonly isComplete: boolean
-  /** The intact batch headers and marks. */
+  /** The intact headers of batches and sync markers. */
   readonly batches: readonly BatchHeader[]
 }
 
-/** Oldest first, one segment in memory at a time. */
+/** Yields the log segments, oldest first, with only one in memory at a time. */
 export async function* salvageSegments({ fileSystem, logDirectory, crc32, identity }: MemberFiles): AsyncGenerator<SalvagedSegment> {
   const names = await fileSystem.list(logDirectory)
   for (const number of segmentNumbers(names)) {
@@ -72,7 +72,7 @@ export async function* salvageSegments({ fileSystem, logDirectory, crc32, identi
   }
 }
 
-/** Visits heads and the wanted entries in the order of writing. `wants` sees unverified fields, which saves most checksums. */
+/** Visits head records and the entries that `wants` selects, in write order. `wants` runs before the checksum is verified, for speed. */
 async function scan(
   files: MemberFiles,
   wants: (index: number, type: number) => boolean,
@@ -94,9 +94,9 @@ async function scan(
 }
 
 export interface SalvagedMembership {
-  /** From the oldest readable head: the initial configuration or a committed one. */
+  /** The configuration in the oldest readable segment head. It is either the initial or a committed configuration. */
   base: Configuration | null
-  /** The newest readable one. It only says which peers to ask. */
+  /** The newest readable configuration. It is used only to find the peers to ask. */
   newest: Configuration | null
 }
 
@@ -151,7 +151,7 @@ export class FetchServer {
   serve(peer: MemberId, request: Fetch): void {
     if (this.#serving.has(peer)) return
     const served = this.#answer(peer, request)
-      // Compaction may remove a segment during the scan. The peer asks again.
+      // Ignore failures: compaction may remove a segment during the scan, and the peer retries.
       .catch(() => undefined)
       .finally(() => this.#serving.delete(peer))
     this.#serving.set(peer, served)

@@ -32,7 +32,7 @@ async function member(hasNetwork: boolean) {
 }
 
 describe('SelfRepair', () => {
-  it('changes nothing if a newer format lies behind the damage', async () => {
+  it('changes nothing if a segment after the corrupt one has a newer format', async () => {
     const { fileSystem, repair, events, open } = await member(true)
     const newer = fileSystem.contents('/data/wal-0000000000000002.log').slice()
     newer[8] = 2
@@ -68,7 +68,7 @@ describe('SelfRepair', () => {
     expect(events).toEqual([])
   })
 
-  it('stops with a hint, without disturbing the leader, if its only log head is corrupt at cluster version 1', async () => {
+  it('stops with a hint, and keeps the leader, if the only stored membership is corrupt at cluster version 1', async () => {
     const cluster = new RepairCluster(3)
     for (const each of cluster.members) each.maxClusterVersion = 1
     cluster.start()
@@ -89,7 +89,7 @@ describe('SelfRepair', () => {
     expect(cluster.leader?.status().term).toBe(term)
   })
 
-  it('gives up on damage that keeps coming back', async () => {
+  it('gives up if the corruption returns after 5 repairs', async () => {
     const { repair } = await member(false)
     await expect(repair.open(() => Promise.reject(new BalsaError('CORRUPT', 'again')))).rejects.toThrow(/came back after 5 repairs/)
   })

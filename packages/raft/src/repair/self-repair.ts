@@ -47,15 +47,15 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly clock: Clock
   readonly random: Random
   readonly statePatcher?: StatePatcher
-  /** Opens the state machine's own files for the duration of `use`. Without it, a trim relies on the snapshot alone. */
+  /** Opens the state machine's own files for the duration of `use`. If omitted, a trim relies on the snapshot alone. */
   readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
-  /** Returns the closed state of a single node to an intact checkpoint that the log continues, if there is one. */
+  /** Rolls a single node's closed state back to an intact checkpoint from which the log can be replayed. Returns whether it did. */
   readonly rewindState?: () => Promise<boolean>
   /** Drops damaged history from the closed state of a single node, and returns whether the rest is intact. */
   readonly dropDamagedHistory?: () => Promise<boolean>
   /** Reads the whole closed state, and returns its applied index or null if there is none. Throws CORRUPT. */
   readonly verifyState?: () => Promise<number | null>
-  /** Whether the member is configured as one of several. Counts only if the log no longer tells. */
+  /** Whether the member is configured with peers. Used only if the membership cannot be read from the log. */
   readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
   /** A new transport for this member, not yet started. Null for a member without a network. */
@@ -65,7 +65,7 @@ export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
 
 const ROUND_MS = 250
 const REMINDER_ROUNDS = 40
-/** More repairs than this, patches aside, within the window mean a failing disk or a bug. Each reset costs the cluster an election. */
+/** The limit on repairs, other than patches, within WINDOW_MS. More indicate a failing disk or a bug, and each reset costs an election. */
 const MAX_REPAIRS = 5
 const WINDOW_MS = 600_000
 
@@ -98,7 +98,7 @@ export class SelfRepair {
   ): Promise<Opened> {
     let mayReopen = true
     for (let found = damage; ; ) {
-      // If the damage outlasts a reopening, it is not in what was written after the checkpoint.
+      // Reopen only once: corruption that survives reopening is not in the data written after the checkpoint.
       if (found !== undefined && (await this.#repair(found, mayReopen, signal)) === 'reopen') mayReopen = false
       try {
         return await open()
@@ -158,7 +158,8 @@ export class SelfRepair {
     const options = this.#options
     const { fileSystem, directory, crc32, clock } = options
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
-      // An interrupted first start looks the same as a store that has lost most of its files, which must not be replaced by an empty one.
+      // Refuse: this may be an interrupted first startup, but also a store that has lost its files and must not be replaced by an empty
+      // one.
       const otherwise = options.createTransport === null ? '' : ' A member of a cluster needs balsactl member replace.'
       const hint = `${this.#fallbackHint} If this member has never finished starting, move the directory away and start it again.${otherwise}`
       throw unrepairable(damage, 'the identity file is missing', hint)
@@ -172,7 +173,7 @@ export class SelfRepair {
     return method
   }
 
-  /** Only a store can be salvaged. */
+  /** The hint for a failed repair. It suggests a salvage only for a key/value store, because nothing else supports one. */
   get #fallbackHint(): string {
     return this.#options.dropDamagedHistory === undefined ? KEEP_HINT : SALVAGE_HINT
   }
@@ -184,7 +185,7 @@ export class SelfRepair {
     if (repair?.stage === 'reset') return this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')
     await this.#withSpace(() => this.#markLost(damage), signal)
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
-    // This reads every segment header, so a newer format behind the damage ends the repair before it changes anything.
+    // This reads every segment header, so a segment in a newer format aborts the repair before anything is changed.
     const membership = await salvageMembership(files)
     const { createTransport } = options
     const hasPeers = membership.newest === null ? options.expectsPeers === true : membership.newest.members.length !== 1
@@ -219,7 +220,7 @@ export class SelfRepair {
     throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
   }
 
-  /** The methods of a single node. Those that lose nothing come first. */
+  /** Tries the repair methods for a single node, the lossless ones first. Returns null if none applies. */
   async #fromOwnFiles(files: MemberFiles, mayReopen: boolean): Promise<RepairMethod | null> {
     const { rewindState, dropDamagedHistory } = this.#options
     if (await this.#trim(files)) return 'trim'
@@ -228,7 +229,7 @@ export class SelfRepair {
     return (await dropDamagedHistory?.()) === true ? 'compact' : null
   }
 
-  /** Whether the checkpoint and the log verify, and continue each other. */
+  /** Whether the checkpoint and the log are both intact, and the log can be replayed from the checkpoint. */
   async #isIntactAtRest(files: MemberFiles): Promise<boolean> {
     const applied = (await this.#options.verifyState?.()) ?? null
     if (applied === null) return false
@@ -248,7 +249,7 @@ export class SelfRepair {
       const chunks = session.states.chunks(peer, log.need, signal)
       isInstalled ||= await installState(files, log, chunks, this.#options, (step) => this.#withSpace(step, signal))
     }
-    // A peer may report the rollback during the transfer, and the new term would hide it from the next start.
+    // Record a rollback that a peer reported during the transfer, because the new term would hide it from the next startup.
     await this.#withSpace(() => this.#markLost(session.rollback), signal)
     return isInstalled
   }

@@ -1,4 +1,4 @@
-/** The peer link of a member that waits for its repair. It takes no part in consensus, but serves its intact entries to others. */
+/** The peer connections of a member that is being repaired. The member takes no part in consensus, but serves its intact entries. */
 import { voteResult } from '../core/quorum.js'
 import { BalsaError } from '../errors.js'
 import type { ResetPoint } from '../log/identity-file.js'
@@ -27,13 +27,13 @@ import { FetchServer, type SalvagedMembership } from './salvage.js'
 import { StateClient } from './state-client.js'
 import { STATE_METHOD } from './state-messages.js'
 
-/** An answer costs a peer a scan of its log, so a peer that has answered is asked again only every so many rounds. */
+/** The number of rounds before a peer that has responded is asked again. Each response costs the peer a scan of its log. */
 const REFRESH_ROUNDS = 8
-/** Rounds that a patch gets, once a majority is known, before the member settles for a reset. */
+/** How many rounds the member keeps trying a patch after it has found a healthy majority. It then falls back to a reset. */
 const PATCH_ROUNDS = 8
-/** Rounds that a fetch gets while a peer may be able to send its state. Time spent in a transfer does not count. */
+/** How many rounds the member keeps trying to fetch the state before a reset. Time spent in a transfer does not count. */
 const FETCH_ROUNDS = 40
-/** Rounds that the other damaged members get to repair themselves. */
+/** How many rounds the member waits for other corrupt members to repair themselves before it gives up. */
 const GIVE_UP_ROUNDS = 60
 export const NO_ENTRIES: Fetch = { kind: 'fetch', from: 0, count: 0 }
 
@@ -42,7 +42,7 @@ interface SessionOptions {
   readonly random: Random
   readonly membership: SalvagedMembership
   readonly ownVersion: number
-  /** Where the log ends if it is intact, so that only the state is needed. */
+  /** The end of the log if the log is intact and only the state is needed. Otherwise null. */
   readonly position: Position | null
 }
 
@@ -52,7 +52,7 @@ export class RepairSession {
   rollback: BalsaError | null = null
   readonly #nonce: number
   readonly #position: Position | null
-  /** Peers whose memory agrees with this log. */
+  /** The peers that have responded to the rollback check. */
   readonly #agreed = new Set<MemberId>()
   readonly #id: MemberId
   readonly #files: MemberFiles
@@ -61,7 +61,7 @@ export class RepairSession {
   readonly #ownVersion: number
   readonly #fence: Fence
   readonly #server: FetchServer
-  /** The newest answer of each known peer. */
+  /** The latest fetch response from each known peer. */
   readonly #peers = new Map<MemberId, Fetched | null>()
   #positions: ReadonlyMap<MemberId, Position> = new Map()
   #expelled: BalsaError | null = null
@@ -106,7 +106,7 @@ export class RepairSession {
     } else if (isReplicaMessage(bytes)) {
       const message = tryDecode(decodeReplicaMessage, bytes)
       if (message?.type === 'callResponse') this.states.receive(from, message)
-      // A member that began a transfer before this one found its own damage need not wait for a timeout.
+      // Refuse explicitly, so that a peer that was fetching the state from this member does not wait for a timeout.
       if (message?.type === 'call') this.#refuse(from, message)
     } else {
       const message = tryDecode(decodeMessage, bytes)
@@ -139,7 +139,7 @@ export class RepairSession {
     return [...this.#agreed].filter((peer) => this.#peers.get(peer)?.isDamaged === false && !this.states.unsupported.has(peer))
   }
 
-  /** An intact log is given up only if a majority works without it and no peer sends a state that it continues. */
+  /** Whether a reset must wait. An intact log is discarded only if a majority works without it and no peer sends a usable state. */
   get #keepsLog(): boolean {
     if (this.#position === null || this.rollback !== null) return false
     const mayFetch = [...this.#agreed].some((peer) => !this.states.unsupported.has(peer))
@@ -161,7 +161,7 @@ export class RepairSession {
     if (message !== null) this.#transport.send(message.to, 'control', encodeMessage(message))
   }
 
-  /** Every peer has answered, and too few voters are healthy. A silent peer may still bring what is missing. */
+  /** Whether every peer has responded and the healthy voters are not a majority. A silent peer might still have the missing data. */
   #lacksMajority(): boolean {
     const { newest } = this.#membership
     if (newest === null || newest.voters.length === 0 || this.#fence.hasMajority) return false
@@ -174,7 +174,7 @@ export class RepairSession {
     return voteResult(newest, healthy) === 'lost'
   }
 
-  /** A reset needs a base configuration. This log has lost it, and cluster version 1 has no message that fetches one. */
+  /** Whether a reset is impossible because the log has lost its base configuration, which cannot be fetched at cluster version 1. */
   get lacksBase(): boolean {
     if (this.#base !== null) return false
     const versions = [...this.#peers.keys()].flatMap((peer) => assumedVersion(this.#transport, peer) ?? [])
@@ -189,7 +189,7 @@ export class RepairSession {
     return this.#giveUpRounds > GIVE_UP_ROUNDS
   }
 
-  /** Whether the peers have had several rounds to show a majority, and have not. */
+  /** Whether several rounds have passed without the peers confirming a majority. */
   get isStuck(): boolean {
     return !this.#fence.hasMajority && this.#rounds >= REFRESH_ROUNDS - 1
   }
@@ -203,8 +203,8 @@ export class RepairSession {
   }
 
   /**
-   * Any member's base configuration will do. If the membership has never changed, they are all equal. Otherwise the entries or the
-   * snapshot that lift the vote floor replace it, and until then the member does not campaign.
+   * The base configuration for a reset, from this member or any peer. If the membership has never changed, all are equal. Otherwise the
+   * entries or the snapshot that lift the vote floor replace it, and until then the member does not campaign.
    */
   get #base(): Configuration | null {
     return this.#membership.base ?? [...this.#peers.values()].find((answer) => answer?.base)?.base ?? null

@@ -1,4 +1,6 @@
-/** A snapshot file that a repair writes, and that then replaces all others, newer ones too. Each call can be repeated after DISK_FULL. */
+/**
+ * Writes a snapshot file during a repair, and installs it in place of all others, even newer ones. Calls can be retried after DISK_FULL.
+ */
 import { SnapshotFileWriter } from '../log/snapshot-file.js'
 import { installedName, isSnapshotName, LOCAL_NAME } from '../log/snapshot-store.js'
 import type { SnapshotDescription } from '../log/storage.js'
@@ -16,7 +18,7 @@ export class StagedSnapshot {
     this.#path = `${files.home}/${LOCAL_NAME}`
   }
 
-  /** `data` has at most 1 MiB, so that it is a single write. */
+  /** Appends `data`, which must be at most 1 MiB so that it takes a single write. */
   async append(description: SnapshotDescription, data: Uint8Array): Promise<void> {
     const { fileSystem, crc32, identity } = this.#files
     if (this.#handle === null && (await fileSystem.exists(this.#path))) await fileSystem.remove(this.#path)
@@ -32,7 +34,7 @@ export class StagedSnapshot {
 
   async install(description: SnapshotDescription): Promise<void> {
     const { fileSystem, home, identity } = this.#files
-    // A damaged snapshot at the same index is replaced atomically, whichever extension it has.
+    // Reuse the name of an existing snapshot at this index, whichever extension it has, so that the rename replaces it atomically.
     const renamed = installedName(description, 'snapshot')
     const isRenamed = identity.hasSafeNames === true || (await fileSystem.exists(`${home}/${renamed}`))
     const name = isRenamed ? renamed : installedName(description)

@@ -12,20 +12,20 @@ import { decodeStateChunk, encodeStateRequest, STATE_METHOD, type StateChunk, ty
 const POLL_MS = 250
 const MIN_RESEND_MS = 1000
 const MAX_RESEND_MS = 8000
-/** A peer is given up after this long without a response. */
+/** The client gives up on a peer after this long without a response. */
 const SILENCE_MS = 20_000
-/** A peer is also given up after this long without a chunk. It verifies its files before it sends the first one. */
+/** The client gives up on a peer after this long without a chunk. It is long because the peer first verifies its files. */
 const STALL_MS = 600_000
 
 export class StateClient {
-  /** Witnesses, and releases without the call. */
+  /** The peers that cannot send their state: witnesses, and members that run an older release. */
   readonly unsupported = new Set<MemberId>()
   readonly #transport: Transport
   readonly #clock: Clock
   readonly #random: Random
   readonly #stream: number
   #sequence = 0
-  /** Follows the duration of the previous request, so that a slow link does not carry every chunk twice. */
+  /** The resend interval. It adapts to the duration of the previous request, so that a slow link does not carry every chunk twice. */
   #resendMs = MIN_RESEND_MS
   #onResponse: ((message: CallResponse) => void) | null = null
 
@@ -42,7 +42,7 @@ export class StateClient {
     this.#onResponse?.(message)
   }
 
-  /** The chunks of one snapshot, in order. Ends before the last one if the peer cannot deliver or `signal` aborts. */
+  /** Yields the chunks of one snapshot, in order. Ends early if the peer fails to deliver or `signal` aborts. */
   async *chunks(peer: MemberId, need: StateNeed, signal?: AbortSignalLike): AsyncGenerator<StateChunk, void, undefined> {
     const attempt = drawNonce(this.#random)
     let snapshotId: number | undefined

@@ -14,11 +14,11 @@ import { ByteReader, ByteWriter } from '../wire/bytes.js'
 export const STATE_METHOD = 'balsa.state'
 export const STATE_CHUNK_BYTES = 512 * 1024
 
-/** What the caller's log requires of a state. */
+/** The conditions that a fetched state must meet to fit the caller's log. */
 export interface StateNeed {
   /** The caller's current term. */
   readonly term: Term
-  /** The caller's log continues any state at this index or later. */
+  /** The lowest applied index that the state may have for the caller's log to be replayed on top of it. */
   readonly minIndex: LogIndex
   /** The term of the entry at `minIndex` if the caller knows that it is committed, otherwise 0. */
   readonly committedTerm: Term
@@ -27,7 +27,7 @@ export interface StateNeed {
 export interface StateRequest extends StateNeed {
   /** A random number, the same for all chunks of one transfer. */
   readonly attempt: number
-  /** Chunks count from 0. Only the newest may be requested again. */
+  /** The chunk number, starting at 0. Only the latest chunk may be requested again. */
   readonly number: number
 }
 

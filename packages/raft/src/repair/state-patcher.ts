@@ -5,9 +5,9 @@
  * is the damaged part). The state is then what it was, at its own applied index, however far the peer has advanced.
  */
 export interface StatePatcher {
-  /** Null if no value is damaged, or if the damage is of another kind. Called only while the state is closed. */
+  /** Scans the closed state for corrupt values. Returns null if there are none, or if the corruption is of another kind. */
   findDamage(): Promise<StateDamage | null>
-  /** The intact copies that this member has for a peer's request. The state may be damaged, or open. */
+  /** Returns this member's intact copies of the values that a peer requests. The local state may be corrupt or open. */
   copiesFor(request: Uint8Array): Promise<Uint8Array>
 }
 

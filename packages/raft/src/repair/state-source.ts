@@ -13,7 +13,7 @@ import { ByteWriter } from '../wire/bytes.js'
 import { drawNonce } from './messages.js'
 import { decodeStateRequest, encodeStateChunk, STATE_CHUNK_BYTES, STATE_METHOD, type StateRequest } from './state-messages.js'
 
-/** An open snapshot holds disk space, so it is closed when the peer stops asking. */
+/** A transfer is closed after this long without a request, because its open snapshot holds disk space. */
 const IDLE_MS = 30_000
 
 interface SourceParts {
@@ -35,10 +35,10 @@ type Chunks = AsyncGenerator<Uint8Array, void, undefined>
 
 interface Transfer {
   readonly attempt: number
-  /** Null until the state machine is between two batches. */
+  /** The snapshot's chunks. Null until the apply loop is idle and the snapshot can be taken. */
   chunks: Chunks | null
   number: number
-  /** The encoded chunk with that number; null while it is being read. */
+  /** The encoded chunk `number`. Null while it is being read. */
   response: Uint8Array | null
   expiry: Timer | null
 }
@@ -80,7 +80,7 @@ export class StateSource {
     if (number !== 0) throw unavailable('the transfer has ended')
     if (core.isWitness || core.configuration.witnesses.includes(peer)) throw new BalsaError('UNSUPPORTED', 'a witness holds no state')
     if (applyLoop.appliedIndex < minIndex) {
-      // After a restart without a quorum, no leader tells this member how much of its log is committed.
+      // Tell the core that this entry is committed. After a restart without a quorum, there is no leader to do so.
       if (committedTerm > 0) this.#driver.input({ type: 'commitHint', index: minIndex, term: committedTerm, senderTerm: term })
       throw unavailable(`entry ${minIndex} is not applied yet`)
     }
@@ -124,7 +124,7 @@ export class StateSource {
     return next.value
   }
 
-  /** This member may have the only good state, so a refusal ends the transfer and nothing else. */
+  /** Handles a failed snapshot. A non-fatal BalsaError ends only the transfer, because this member may have the only intact state. */
   #failed(error: unknown): undefined {
     if (!(error instanceof BalsaError)) this.#driver.fail(machineFailure('snapshot', error))
     else if (error.family === 'fatal') this.#driver.fail(error)

@@ -49,7 +49,7 @@ describe('a single node with a damaged log', () => {
     expect(await member.fileSystem.list('/data')).toContain('wal-0000000000000001.log.damaged')
   })
 
-  it.each([20, 21, 22, 'segment'] as const)('changes nothing if the only copy of a write is damaged: %s', async (lost) => {
+  it.each([20, 21, 22, 'segment'] as const)('changes no file if the only copy of a write is corrupt or missing: %s', async (lost) => {
     const { cluster, member } = await stopped(3)
     const segments = (await member.fileSystem.list('/data')).filter(isSegmentName).sort()
     await damage(member, 2)

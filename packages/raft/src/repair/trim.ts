@@ -34,7 +34,7 @@ import { StagedSnapshot } from './staged-snapshot.js'
 /** The log after a trim. */
 interface TrimPlan {
   readonly base: SnapshotDescription
-  /** False if a reference to the state must be written first. */
+  /** Whether a snapshot at `base` exists. If not, a reference to the state must be written first. */
   readonly hasSnapshot: boolean
   readonly entries: readonly Entry[]
   readonly term: number
@@ -42,15 +42,14 @@ interface TrimPlan {
   readonly nextSequence: number
 }
 
-/** Folds the readable records into the log after `index`. */
+/** Reconstructs the log entries after `index` from the readable records. */
 class LogTail {
   readonly entries: Entry[] = []
-  /** Configuration entries, ascending. */
   readonly configurations: { readonly index: number; readonly configuration: Configuration }[] = []
   headConfiguration: Configuration | null = null
   /** The term and time of the last readable entry up to `index`. */
   base = { term: ZERO_TERM, timeMs: 0 }
-  /** Upper bounds, which count each unreadable record as both an entry and a new term. */
+  /** Upper bounds on the last index and the term. Each unreadable record counts as both an entry and a new term. */
   lastIndex = 0
   term = 0
   nextSequence = 1
@@ -60,14 +59,14 @@ class LogTail {
     this.#index = index
   }
 
-  /** Whether every entry after `index` is here. */
+  /** Whether `entries` contains every entry after `index`. */
   get isComplete(): boolean {
     return this.lastIndex === this.#index + this.entries.length
   }
 
   skipTo(sequence: number): void {
     const lost = Math.max(0, sequence - this.nextSequence)
-    // A lost record may have replaced them.
+    // Discard the entries read so far, because a lost record may have overwritten them.
     if (lost > 0) this.entries.length = 0
     this.lastIndex += lost
     this.term += lost
@@ -104,7 +103,7 @@ class LogTail {
   }
 }
 
-/** Null unless the member is alone, its log is damaged, and the state at `appliedIndex` or the snapshot covers the damage. */
+/** Plans a trim. Null unless the member is alone, its log is corrupt, and the state at `appliedIndex` or the snapshot covers the damage. */
 export async function planTrim(files: MemberFiles, appliedIndex: number): Promise<TrimPlan | null> {
   const { identity } = files
   if ((await readStore(files).catch(nullIfDamaged)) !== null) return null
@@ -116,7 +115,7 @@ export async function planTrim(files: MemberFiles, appliedIndex: number): Promis
   const configuration = changed?.configuration ?? snapshot?.configuration ?? tail.headConfiguration
   if (index === 0 || segment === null || configuration === null || !tail.isComplete) return null
   const { members, removed } = tail.configurations.findLast((each) => each.index > index)?.configuration ?? configuration
-  // A member that an unreadable entry added is in this table if it has ever connected.
+  // An unreadable entry may have added a member. If that member has ever connected, it is in this table.
   const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
   if (members.length !== 1 || members[0]?.id !== identity.memberId || peers.hasOthersThan(removed)) return null
   const hasSnapshot = snapshot?.index === index
@@ -131,7 +130,7 @@ async function usableSnapshot(files: MemberFiles, appliedIndex: number): Promise
   return found !== null && (found.meta.index <= appliedIndex || (await holdsState(files, found.path))) ? found.meta : null
 }
 
-/** Returns the number of the newest segment, or null if the end of the log is unknown. */
+/** Adds all readable records to `tail`. Returns the number of the newest segment, or null if the end of the log is unknown. */
 async function readTail(files: MemberFiles, tail: LogTail): Promise<number | null> {
   let newest: number | null = null
   for await (const segment of salvageSegments(files)) {
@@ -149,7 +148,7 @@ async function readTail(files: MemberFiles, tail: LogTail): Promise<number | nul
 function readBatch({ crc32 }: MemberFiles, { bytes, batches }: SalvagedSegment, batch: BatchHeader, tail: LogTail): void {
   const start = batch.offset + BATCH_HEADER_BYTES
   const end = start + batch.bodyBytes
-  // A torn write was never acknowledged.
+  // Skip a torn last batch, which was never acknowledged.
   if (batch === batches.at(-1) && crc32(bytes.subarray(start, end)) !== batch.bodyCrc) return
   for (let at = start, sequence = batch.firstSequence; at < end; at += peekRecordBytes(bytes, at) ?? end, sequence++) {
     const decoded = intactRecord(bytes, at, crc32)
@@ -157,7 +156,7 @@ function readBatch({ crc32 }: MemberFiles, { bytes, batches }: SalvagedSegment, 
   }
 }
 
-/** Returns whether it replaced the log. `state` is null for a state machine without files. */
+/** Trims the log if that loses nothing, and returns whether it did. `state` is null for a state machine without files. */
 export async function trimLog(files: MemberFiles, state: DurableState | null, options: RebuildOptions): Promise<boolean> {
   const plan = await planTrim(files, state?.appliedIndex ?? 0)
   if (plan === null) return false

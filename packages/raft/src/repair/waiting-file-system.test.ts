@@ -38,7 +38,7 @@ describe('the log on a full disk', () => {
     expect((await blockedAt('datasync')).outcome).toMatchObject([{ code: 'SYNC_FAILED' }])
   })
 
-  it('can be closed', async () => {
+  it('fails the blocked write when the log is closed on a full disk', async () => {
     const { space, storage, outcome } = await blockedAt('write')
     space.close()
     await storage.close()

@@ -26,7 +26,7 @@ export function waitingForDescriptors(inner: FileSystem, descriptors: Shortage):
       return descriptors.retry(async () => {
         attempts++
         await inner.makeDirectory(directory)
-        // An earlier attempt may have created the directory and then failed to open its parent for the fsync.
+        // Sync the parent on a retry: an earlier attempt may have created the directory and then failed before that fsync.
         if (attempts > 1) await inner.syncDirectory(directory.slice(0, directory.lastIndexOf('/')) || '/')
       })
     },
@@ -36,10 +36,10 @@ export function waitingForDescriptors(inner: FileSystem, descriptors: Shortage):
   }
 }
 
-/** `write` is synchronous, so blocked writes queue up and every other call waits behind them. Writers sync every few MiB at most. */
+/** Queues writes while the disk is full, since `write` cannot wait. Other calls wait for the queue. Writers sync at least every few MiB. */
 class WaitingHandle implements FileHandle {
   readonly path: string
-  /** Does not see queued writes. */
+  /** Reads directly from the file, and so does not see queued writes. */
   readonly readSync?: (position: number, into: Uint8Array) => number
   readonly #inner: FileHandle
   readonly #space: DiskSpace
@@ -59,7 +59,7 @@ class WaitingHandle implements FileHandle {
     } catch (error) {
       if (!isDiskFull(error) || !this.#space.waits) throw error
     }
-    // Callers reuse their buffers.
+    // Copy the data, because callers reuse their buffers.
     const copy = new Uint8Array(data)
     const queue = this.#afterWrites(async () => {
       await this.#space.retry(() => this.#inner.write(position, copy))
@@ -95,7 +95,7 @@ class WaitingHandle implements FileHandle {
     try {
       await this.#queue
     } catch (error) {
-      // The member is stopping, and these bytes were never synced.
+      // Ignore a full disk: the member is stopping, and these bytes were never synced.
       if (!isDiskFull(error)) throw error
     } finally {
       await this.#inner.close()
