@@ -7,8 +7,8 @@ type LookupAll = (host: string, options: LookupOptions) => Promise<LookupAddress
 const systemLookup: LookupAll = (host, options) => lookup(host, { ...options, all: true })
 
 /**
- * A `lookup` for sockets that starts each connection to a name at its next address. Node.js moves on only from an address that accepts
- * no connection, but a frozen or repairing member still does.
+ * Returns a socket `lookup` that rotates through a host's addresses, one per connection. Node.js tries the next address only if a
+ * connection fails, but a frozen or repairing member still accepts connections.
  */
 export function rotatingLookup(lookupAll: LookupAll = systemLookup): LookupFunction {
   const connections = new Map<string, number>()

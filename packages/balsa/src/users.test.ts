@@ -130,7 +130,7 @@ describe.each(['balsa', 'etcd'] as const)('over the protocol %s', (protocol) => 
 })
 
 describe('balsactl', () => {
-  it('shows users and roles', async () => {
+  it('balsactl lists users and roles, and shows the auth status', async () => {
     expect(await done('user list')).toBe('ann\tkeys\nroot\troot\n')
     expect(await done('role list')).toBe('keys\tread config, read and write k/ up to k0\n')
     expect(await done('auth status')).toMatch(/^enabled/)
@@ -150,7 +150,7 @@ describe('balsactl', () => {
     expect(await run(['get', 'k/balsa'], { environment })).toMatchObject({ code: 0 })
   })
 
-  it('runs watch, lock and elect with permission for only their keys', async () => {
+  it('watch, lock and elect need permission only for their own keys', async () => {
     await done('put k/watched 1')
     expect(await balsactl('watch --prefix k/ --rev 2 --limit 1', '', ANN)).toMatchObject({ code: 0, err: '' })
     expect(await balsactl('watch secret --rev 2 --limit 1', '', ANN)).toMatchObject({ code: 5 })

@@ -1,13 +1,13 @@
 /**
- * Makes the members agree on one state: when the cluster switches to replicating changes, and whenever a periodic check finds different
- * hashes. The leader drives it, and a new leader starts over.
+ * Makes the members agree on one state. This happens when the cluster switches from replicating calls to replicating changes, and when a
+ * periodic check finds different hashes. The leader drives these steps, and a new leader starts over:
  *
  *  1. A `freeze` entry stops all changes, and every member hashes its state.
- *  2. The leader collects the hashes. It picks the state of a majority of the voters, or else its own.
- *  3. A member with that state appends all of it as `adopt`. A member with another one keeps its copy aside.
+ *  2. The leader collects the hashes. It picks the state that a majority of the voters have, or else its own.
+ *  3. A member that has that state appends it as an `adopt` entry. A member with a different state saves a backup of its own.
  *
- * The state goes through the log even if all hashes are equal. A member that later replays the old calls, perhaps with other code, then
- * still arrives at the state that the following changes were computed on.
+ * The state goes through the log even if all hashes are equal. A member that later replays the old calls, perhaps with different code, then
+ * still reaches the state that the following changes were computed on.
  */
 import { BalsaError, type Member, type MemberId, messageOf } from '@balsa/raft'
 import type { LogEntry } from './entries.js'
@@ -15,20 +15,20 @@ import type { MemberContext } from './member-context.js'
 import { collect } from './state/slices.js'
 import { decodeValue, encodeValue } from './values.js'
 
-/** [log index] -> the hash at that entry, '' if the member does not have it yet, or null if it has skipped the entry. */
+/** Peer call that takes a log index. Returns the state's hash there, '' if it is not ready yet, or null if the member skipped the entry. */
 const HASH = 'balsa.replicate.hash'
-/** [state version, hash] -> whether the member is appending that state. */
+/** Peer call that asks a member to append its state, given the state version and hash. Returns whether the member is doing so. */
 const PUBLISH = 'balsa.replicate.publish'
 
 const POLL_MS = 20
 const IDLE_MS = 250
 const CALL_TIMEOUT_MS = 1000
-/** How long the leader waits for hashes, in addition to twice the time for its own. */
+/** How long the leader waits for the members' hashes, in addition to twice the time that computing its own hash took. */
 const VOTE_TIMEOUT_MS = 10_000
-/** The same while the outcome is open and a connected voter has yet to respond. */
+/** The longer wait for hashes that applies while there is no majority yet and a connected voter has not responded. */
 const OPEN_VOTE_TIMEOUT_MS = 120_000
 const CHECK_INTERVAL_MS = 60_000
-/** Checks are at least this many times as far apart as hashing takes. */
+/** The interval between periodic checks is at least this multiple of the time that hashing takes. */
 const CHECK_SPACING = 100
 
 interface Poll {
@@ -55,18 +55,18 @@ export class Auditor {
     void this.#watch()
   }
 
-  /** On the leader, starts the switch or a periodic check if one is due. */
+  /** On the leader, starts the switch to replicating changes, or a periodic hash check, if either is due. */
   async tick(): Promise<void> {
     const context = this.#context
     if (this.#isBusy || !context.isLeader || this.#due() === null) return
     this.#isBusy = true
     try {
-      // A new leader may still be applying an earlier switch.
+      // Catch up first, because a new leader may still be applying an earlier switch to replicating changes.
       await context.replica.readIndex()
       const due = this.#due()
       if (due === 'agree' || (due === 'check' && (await this.#findsDivergence()))) await this.#agree()
     } catch (error) {
-      // After a leader change or a timeout, a later tick starts over.
+      // Do not log a BalsaError, such as a leader change or a timeout: a later tick starts over.
       if (!(error instanceof BalsaError)) context.ports.logger.error({ error: messageOf(error) }, 'comparing the states failed')
     } finally {
       this.#isBusy = false
@@ -87,7 +87,7 @@ export class Auditor {
     return version !== this.#checkedVersion && ports.clock.now() >= this.#checkAtMs && this.#holders().length > 1 ? 'check' : null
   }
 
-  /** The members that hold a state. */
+  /** Returns the members that store the state, which excludes witnesses. */
   #holders(): Member[] {
     const { members, witnesses } = this.#context.replica.status().configuration
     return members.filter(({ id }) => !witnesses.includes(id))
@@ -124,7 +124,7 @@ export class Auditor {
     return votes.find((hash) => 2 * votes.filter((other) => other === hash).length > dataVoters.length)
   }
 
-  /** Appends the entry and collects the members' hashes at it. A freeze blocks commands, so its poll ends as soon as a majority agrees. */
+  /** Appends a `check` or `freeze` entry and collects the hashes at it. A freeze blocks commands, so it waits only for a majority. */
   async #poll(type: 'check' | 'freeze'): Promise<Poll> {
     const context = this.#context
     const { replica, ports } = context
@@ -157,12 +157,12 @@ export class Auditor {
     const context = this.#context
     const machine = context.machine()
     if (this.#publishing === version) return true
-    // After a restart, the replay may have given this member another state.
+    // Decline if this member no longer has the requested state. Replaying the log after a restart may have produced a different one.
     if (machine.data.version !== version || machine.check?.hash !== hash) return false
     this.#publishing = version
     collect(machine.encodeShared())
       .then((payload) => context.append('adopt', version, hash, payload))
-      // The leader will repeat its request.
+      // After a failure, allow another attempt: the leader will repeat its request.
       .catch(() => (this.#publishing = null))
     return true
   }

@@ -1,5 +1,5 @@
 /**
- * The state in a backup of `replicate`. The file around it is that of the store's backups (restore/saved-snapshot.ts).
+ * The format of the state in a backup of `replicate`. The enclosing file format is the same as the store's (restore/saved-snapshot.ts).
  *
  *   0xff "BALSARB1" | u64be log index | a snapshot of the state machine, without sessions and members
  */
@@ -15,6 +15,6 @@ export async function* backupState(index: number, snapshot: AsyncIterable<Uint8A
   yield* snapshot
 }
 
-/** Null if the file that begins with `first` is not a backup of `replicate`. */
+/** Reads the log index from a file's first bytes. Returns null if the file is not a backup of `replicate`. */
 export const backupIndex = (first: Buffer): number | null =>
   first.subarray(0, TAG.length).equals(TAG) ? Number(first.readBigUInt64BE(TAG.length)) : null

@@ -6,7 +6,7 @@ import type { MemberContext } from './member-context.js'
 export interface Backup {
   readonly index: number
   readonly state: AsyncIterable<Uint8Array>
-  /** The entries of this member's log after `index`. */
+  /** The number of entries in this member's log after `index`, which the backup does not include. */
   readonly omittedEntries: number
 }
 
@@ -16,7 +16,7 @@ export function backUpApplied({ replica, machine }: MemberContext): Backup | nul
   return { index: appliedIndex, state: machine().backup(), omittedEntries: lastIndex - appliedIndex }
 }
 
-/** Applies the rest of the log to a copy of the state. Throws UNAVAILABLE if a leader replaces part of that log meanwhile. */
+/** Backs up a copy of the state with all unapplied log entries applied. Throws UNAVAILABLE if the log is truncated meanwhile. */
 export async function backUpWholeLog({ replica, machine }: MemberContext): Promise<Backup | null> {
   const { appliedIndex, lastIndex } = replica.status()
   let isTruncated = false

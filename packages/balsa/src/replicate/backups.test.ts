@@ -9,7 +9,7 @@ async function* state() {
   yield new Uint8Array(100)
 }
 
-it('waits until a diverged state can be saved, unless the member stops, and may save it twice', async () => {
+it('retries saving a diverged state until it succeeds or the member stops, and can save the same state twice', async () => {
   const parent = await temporaryDirectory()
   onTestFinished(() => rm(parent, { recursive: true, force: true }))
   const directory = join(parent, 'missing')

@@ -15,8 +15,8 @@ export async function saveState(path: string, index: number, state: () => AsyncI
 }
 
 /**
- * Returns the hook that saves a diverged state. The member applies nothing until the file is written, for example on a full disk. A replay
- * rewrites the same file.
+ * Returns the hook that saves a diverged state. It retries until the file is written, for example while the disk is full, and the member
+ * applies no entries meanwhile. Replaying the log rewrites the same file.
  */
 export function stateSaverIn(dataDir: string, logger: InstancePorts['logger'], isStopping: () => boolean): MachineHooks['keepAside'] {
   const directory = resolve(dataDir)

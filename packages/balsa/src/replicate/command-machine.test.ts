@@ -31,7 +31,7 @@ function machineWith(commands: Commands<{ n: number }> = { next }) {
     n: () => decodeValue(machine.query(({ n }) => n)),
     async call(name: string, sequence: number) {
       if ((await applyBytes(Uint8Array.of(...REPLICATE_TAG, 1, sequence, 0, 0, ...encodeValue(['call', name, []])))) === null) return null
-      // Cloned, as after passing through a snapshot.
+      // Clone the result, to simulate one that was restored from a snapshot.
       return settle(structuredClone(last as { result: CommandResult }).result)
     },
     announce: (id: number, names: string[], removed: number[] = []) =>
@@ -52,7 +52,7 @@ function machineWith(commands: Commands<{ n: number }> = { next }) {
 }
 
 describe('CommandMachine', () => {
-  it('takes the first initial state, and refuses a command until the member without it is removed', async () => {
+  it('uses the first announced initial state, and refuses a command until the member that lacks it is removed', async () => {
     const [first, restored] = [machineWith({ other: next }), machineWith()]
     await first.announce(1, [])
     await first.announce(2, ['next'])
@@ -62,7 +62,7 @@ describe('CommandMachine', () => {
     expect(await restored.call('next', 2)).toBe(11)
   })
 
-  it('keeps the name, message and simple properties of an error', async () => {
+  it('preserves the name, message and primitive properties of an error that a command throws', async () => {
     const member = machineWith({
       fail: () => {
         throw Object.assign(new RangeError('no'), { status: 409, retry: () => 1 })
@@ -72,7 +72,7 @@ describe('CommandMachine', () => {
     await expect(member.call('fail', 1)).rejects.toMatchObject({ name: 'RangeError', message: 'no', status: 409 })
   })
 
-  it('ignores a call after the switch, a repeated command, and changes for another version', async () => {
+  it('in the mode `changes`, ignores a call entry, a duplicate command and a batch for an old state version', async () => {
     const member = machineWith()
     await member.announce(1, ['next'])
     await member.call('next', 1)
@@ -83,7 +83,7 @@ describe('CommandMachine', () => {
     expect(member.n()).toBe(11)
   })
 
-  it('applies staged parts at once, across a snapshot, and never mixes two payloads', async () => {
+  it('applies a multi-part batch atomically, even across a snapshot, and never mixes the parts of two batches', async () => {
     const [member, restored] = [machineWith(), machineWith()]
     await member.announce(1, ['next'])
     const [version, bytes] = [await member.switch(), member.record(1)]
@@ -101,7 +101,7 @@ describe('CommandMachine', () => {
     expect([await restored.apply(part(7, 2)), restored.n()]).toEqual([1, 11])
   })
 
-  it('captures a snapshot at once, before and after the switch', async () => {
+  it('a snapshot holds the state at the time of the call, in the modes `calls` and `changes`', async () => {
     const [member, restored] = [machineWith(), machineWith()]
     await member.announce(1, ['next'])
     const early = member.machine.snapshot()
@@ -113,7 +113,7 @@ describe('CommandMachine', () => {
     ])
   })
 
-  it.each([1, 2])('keeps a frozen state aside if a snapshot brings another (%i)', async (id) => {
+  it.each([1, 2])('saves a frozen state aside only if a restored snapshot has a different state (member %i)', async (id) => {
     const [winner, lagging] = [machineWith(), machineWith()]
     await winner.announce(1, ['next'])
     await winner.switch()

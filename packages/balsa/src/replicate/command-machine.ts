@@ -43,15 +43,15 @@ import { decodeValue, valueCodec } from './values.js'
 interface Replicated extends SharedState {
   members: Map<number, KnownMember>
   mode: 'calls' | 'frozen' | 'changes'
-  /** Increases with every entry that invalidates earlier computed batches. */
+  /** The state version. It increases with every entry that invalidates batches computed before it. */
   version: number
-  /** How long this version is reserved for; 0 if it is not. */
+  /** How long one member has reserved this state version for its own batch, in ms; 0 if it is not reserved. */
   reservedMs: number
-  /** The parts of an incomplete payload for this version. */
+  /** The parts received so far of a multi-part `batch` or `adopt` payload for this state version. */
   staged: { readonly id: Part[0]; readonly parts: readonly Uint8Array[] } | null
   /** The hash of the last adopted state. */
   adopted: string
-  /** Present from cluster version 4. */
+  /** The state's required migrations and known fields. Present from cluster version 4. */
   schema?: Schema
 }
 
@@ -68,9 +68,8 @@ const empty = (): Replicated => ({
 
 export interface MachineHooks {
   readonly pause: Pause
-  /** Called when a call's outcome is known. For a call that has just failed, the state is still the one that it ran on. */
+  /** Called when a call's outcome is known. If the call has just failed, the state is still exactly as the call saw it. */
   onOutcome(call: SessionCommand, outcome: SessionOutcome<CommandResult>, entry: AppliedCommand): void
-  /** Called after entries were applied. */
   onApplied(): void
   isWatched(): boolean
   /** Reports a command's misuse of the state when its caller can no longer get the error, such as a late write. */
@@ -79,18 +78,18 @@ export interface MachineHooks {
   keepAside(backup: () => AsyncIterable<Uint8Array>, index: number, hash: string): Promise<void>
 }
 
-/** This member's hash at a `check` or `freeze` entry. */
+/** This member's state hash at a `check` or `freeze` entry. */
 interface Check {
   readonly index: number
-  /** Empty while it is being computed. */
+  /** Empty while the hash is being computed. */
   hash: string
 }
 
-/** Null if the entry had no effect. The last part of a batch gives the number of records applied; any other entry, the state version. */
+/** An entry's result: null if it had no effect, the number of records applied for a batch's last part, otherwise the state version. */
 export type EntryResult = number | null
 
 export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Array> {
-  /** Setting it to null cancels the computation. */
+  /** The latest hash check. Setting it to null cancels the hash computation. */
   check: Check | null = null
   readonly initial: object
   readonly #program: Program
@@ -146,7 +145,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return runReader(this.#data.state ?? this.initial, reader)
   }
 
-  /** Whatever `use` changes through the draft is undone before this returns. */
+  /** Calls `use` with a draft of the state, and rolls back its changes before returning. */
   withDraft<Value>(use: (draft: Draft, state: object) => Value): Value {
     const draft = new Draft()
     this.#isDrafting = true
@@ -159,7 +158,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     }
   }
 
-  /** Runs a command, and returns what it would do. */
+  /** Runs a call on the draft. Returns its result or error, and the changes that it would make. */
   run({ command }: SessionCommand, draft: Draft): { result: CommandResult; changes: Changes } {
     try {
       const [, name, args] = decodeValue(command) as CallEntry
@@ -171,7 +170,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     }
   }
 
-  /** Throws what `code` throws. */
+  /** Runs `code` on the draft, and returns its result and changes. Errors from `code` propagate. */
   runCode(
     name: string,
     code: InspectingCode,
@@ -190,18 +189,18 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#hooks.isWatched()
   }
 
-  /** After the switch, a snapshot keeps the next start from running old commands again. */
+  /** Requests a snapshot after the switch to replicating changes, so that the next startup does not run old commands again. */
   wantsSnapshot(): boolean {
     return this.#hasRunCalls && this.#data.mode === 'changes'
   }
 
-  /** Admits a batch of one part that shrinks the state, and the announcement without which a restarted member serves no call. */
+  /** Whether to admit an entry on a full disk: a single-part batch that shrinks the state, or the announcement of a restarted member. */
   freesSpace(command: Uint8Array): boolean {
     if (decodeSessionCommand(TAG, command) !== null) return false
     const entry = decodeValue(command) as LogEntry
     if (entry[0] !== 'batch') return entry[0] === 'announce'
     const [, base, , , parts, payload] = entry
-    // A batch on an earlier version has no effect, and its commands run again.
+    // Admit a batch for an earlier state version: it has no effect, and its commands are run again.
     if (base !== this.#data.version) return base < this.#data.version
     if (parts > 1) return false
     let growth = 0
@@ -217,7 +216,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#encode({ ...this.#data, members: new Map(this.#data.members) }, this.#sessions)
   }
 
-  /** A snapshot from which a new cluster starts with the current state. */
+  /** Returns a snapshot without members and sessions, from which a new cluster can start with the current state. */
   backup(): AsyncIterable<Uint8Array> {
     const { state, migrated, mode, schema } = this.#data
     return this.#encode(
@@ -226,7 +225,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     )
   }
 
-  /** An independent machine with the current state, to apply entries that may not be committed. */
+  /** Returns an independent copy of this machine, for applying entries that may not be committed. */
   async fork(): Promise<CommandMachine> {
     const ignore = (): void => undefined
     const silent = { onOutcome: ignore, onApplied: ignore, onMistake: ignore, keepAside: () => Promise.resolve() }
@@ -235,7 +234,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return copy
   }
 
-  /** What members compare, and the payload of `adopt`. */
+  /** Encodes the part of the state that members hash and compare. It is also the payload of an `adopt` entry. */
   encodeShared({ state, migrated }: SharedState = this.#data): AsyncIterable<Uint8Array> {
     return this.#captures.encode({ state, migrated })
   }
@@ -245,7 +244,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const decoded = (await decodeInSlices(await collect(rest), this.#hooks.pause)) as Partial<Replicated> | undefined
     const { format, ...data } = { format: 1, ...empty(), ...decoded }
     if (format > 3) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
-    // The snapshot takes the place of an `adopt` entry.
+    // While frozen, a snapshot acts like an `adopt` entry, so first save this member's state if it differs.
     if (this.#data.mode === 'frozen') await this.#keepUnless(data.mode === 'frozen' ? await hashOf(this.encodeShared(data)) : data.adopted)
     this.#sessions = table === null ? new SessionTable() : SessionTable.decode(table, valueCodec())
     this.#data = data
@@ -294,12 +293,12 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return ++this.#data.version
   }
 
-  /** Returns the parts so far, or null if an earlier one is missing. A part may be in the log twice. */
+  /** Stores one part of a payload, and returns all parts so far, or null if an earlier part is missing. Duplicate parts are ignored. */
   #stage([id, position, , bytes]: Part): readonly Uint8Array[] | null {
     const { staged } = this.#data
     const earlier = staged?.id === id ? staged.parts : []
     if (position > earlier.length) return null
-    // A new array, because a snapshot may be reading the old one.
+    // Append to a copy, because a snapshot in progress may be reading the existing array.
     const parts = position < earlier.length ? earlier : [...earlier, bytes]
     this.#data.staged = { id, parts }
     return parts
@@ -310,7 +309,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const data = this.#data
     let count = 0
     for (const record of readRecords(Buffer.concat(parts))) {
-      // An earlier record has evicted or advanced the session. The later ones depend on this one, so all of them run again.
+      // Stop if an earlier record has evicted or advanced this call's session. Later records depend on this one, so they all run again.
       if ('call' in record && this.#sessions.isNew(record.call) !== (record.result !== null)) break
       invariant(!('migration' in record && data.migrated.includes(record.migration)), 'a migration takes effect once')
       applyChanges(data.state as object, record.changes, DIRECT, this.#captures.beforeChange)
@@ -319,12 +318,12 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
       else this.#conclude(record.call, entry, () => ({ index, term, result: record.result as CommandResult }))
       count++
     }
-    // Last, so that nothing computed on a half-applied batch can take effect.
+    // Advance the version last, so that a batch computed on a half-applied state cannot take effect.
     this.#nextVersion()
     return count
   }
 
-  /** Records and reports a call's outcome. Calls `first` only if the session table does not know the call yet. */
+  /** Records and reports a call's outcome. `first` computes the outcome, and is skipped if the session table already has the call. */
   #conclude(call: SessionCommand, entry: AppliedCommand, first: () => Exclude<SessionOutcome<CommandResult>, string>): void {
     let outcome = this.#sessions.check(call, entry.index)
     if (outcome === null) this.#sessions.record(call, (outcome = first()))
@@ -344,7 +343,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#nextVersion()
   }
 
-  /** Keeps the frozen state aside unless it has this hash, and returns whether it did. */
+  /** Saves a backup of the frozen state if its hash differs from `hash`. Returns whether it differed. */
   async #keepUnless(hash: string): Promise<boolean> {
     const own = this.check?.hash || (await hashOf(this.encodeShared()))
     if (own !== hash) await this.#hooks.keepAside(() => this.backup(), Math.max(1, this.#lastIndex), own)
@@ -360,7 +359,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return data.version
   }
 
-  /** Null if every announced member has the command, but this program does not. */
+  /** Returns the command's code, or code that throws if an announced member lacks it. Returns null if only this program lacks it. */
   #codeOf(name: string, args: readonly unknown[]): Code | null {
     const { commands } = this.#program
     for (const member of this.#data.members.values()) {
@@ -375,7 +374,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     this.#conclude(call, entry, () => {
       const [, name, args] = decodeValue(call.command) as CallEntry
       const code = this.#codeOf(name, args)
-      // The other members have run it. Stopping is the only alternative to diverging.
+      // Stop this member: the other members have run the command, so continuing without it would diverge.
       if (code === null) throw new Error(`the cluster has run command "${name}", which this instance lacks: deploy a version that has it`)
       const onLateWrite = lateWriteHandler(name, this.#hooks.onMistake)
       try {

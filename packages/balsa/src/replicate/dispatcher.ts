@@ -1,11 +1,11 @@
 /**
- * Takes this member's calls to an executor, normally the leader's (routing.ts). An attempt succeeds when this member applies its outcome,
- * so the caller's next stale read sees it. Any doubt ends the attempt with an unknown outcome, and the `SessionProposer` repeats it.
+ * Sends this member's calls to an executor, normally the leader's (routing.ts). An attempt succeeds once this member has applied its
+ * outcome, so the caller's next stale read sees it. If in doubt, the attempt fails with an unknown outcome, and `SessionProposer` retries.
  *
- *   peer call  [encoded session commands, the `Caution` of each, `ProgramId`, whether to run them without leading]
- *   response   for each, null once the runner has applied it, or [code, message, `Verdict`]
+ *   peer call  [encoded session commands, the `Precaution` of each, `ProgramId`, whether to run them even on a follower]
+ *   response   for each call, null once the runner has applied it, or [code, message, `Verdict`]
  *
- * Release 0.3.0 has another method, whose request is only the array of commands.
+ * Release 0.3.0 uses a different method, whose request is only the array of commands.
  */
 import {
   type AppliedCommand,
@@ -50,11 +50,11 @@ const APPLY_WAIT_MS = 50
 const MAX_IN_FLIGHT = 8
 const MESSAGE_BYTES = 256 * 1024
 const MAX_SENT_BYTES = MAX_CALL_BYTES - 2 * MESSAGE_BYTES
-/** A peer call is repeated after this time, plus that for its bytes on a slow link. Each timeout in a row doubles it. */
+/** The timeout before a peer call is resent, plus an allowance for its size on a slow link. It doubles with each consecutive timeout. */
 const RESEND_MS = 500
 const MAX_RESEND_MS = 4000
 const SLOW_BYTES_PER_MS = 100
-/** These concern the leader or the link to it, so the caller waits for another leader. */
+/** Errors about the leader or the connection to it. They become NO_LEADER, so that the caller waits for another leader. */
 const LEADER_GONE: readonly ErrorCode[] = ['STOPPED', 'UNAVAILABLE', 'UNSUPPORTED']
 
 export class Dispatcher {
@@ -66,7 +66,7 @@ export class Dispatcher {
   /** The pending attempts, by sequence number. */
   readonly #attempts = new Map<number, Attempt>()
   readonly #queue = new Fifo<Attempt>()
-  /** The messages that the current runner has not responded to. */
+  /** The messages that the current runner (the member that executes the calls) has not responded to. */
   readonly #inFlight = new Map<Attempt[], Delivery>()
   /** Messages that the runner has responded to, but whose outcomes this member may not have applied yet. */
   readonly #unapplied: Attempt[][] = []
@@ -100,10 +100,10 @@ export class Dispatcher {
     return this.#attempts.size
   }
 
-  /** One attempt, with the errors of `Replica.propose`. */
+  /** Makes one attempt to run a call. Throws the same errors as `Replica.propose`. */
   propose(bytes: Uint8Array, options: CallOptions): Promise<Outcome> {
     const { program, replica, isClosed } = this.#context
-    // The replica refuses these itself, with the reason.
+    // Pass an oversized call, or a call after closing, to the replica, which rejects it with the right error.
     if (isClosed || bytes.length > program.maxEntryBytes) return replica.propose(bytes, options) as Promise<never>
     const refusal = this.#guards.refusal(options) ?? replica.stall?.refusal
     if (refusal) return Promise.reject(refusal)
@@ -138,8 +138,8 @@ export class Dispatcher {
     if (attempt?.call.session !== session) return
     const machine = this.#context.machine()
     if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && machine.data.mode === 'changes') {
-      // A class cannot be sent. Running the command again here, without effect, gives the caller an error of its own class.
-      // That holds for a member that lacks a migration too: its callers' handlers must keep working during the deploy.
+      // An error's class cannot be replicated, so run the command again locally, without effect, to get an error of the right class. Do so
+      // even on a member that lacks a migration: its callers' error handlers must keep working during a deploy.
       adoptError(outcome.result, attempt.failure ?? machine.withDraft((draft) => machine.run(attempt.call, draft).result))
     }
     attempt.end({ index, term, result: outcome })
@@ -147,14 +147,14 @@ export class Dispatcher {
 
   #explain({ call, verdict }: Attempt, error: BalsaError): BalsaError {
     if (verdict === 'interrupted') this.#suspects.confirm(call.sequence)
-    // An unknown outcome must not become a refusal.
+    // Keep an unknown outcome as it is: reporting a refusal would imply that the command did not run.
     return verdict === undefined || verdict === 'unfit' || error.family === 'unknown' ? error : this.#suspects.refusal(call)
   }
 
   #lose(attempts: readonly Attempt[], delivery: Delivery, error: BalsaError): void {
     for (const attempt of attempts) {
       if (attempt.isAbandoned === true) continue
-      // A lookup does not run the command, so it cannot have caused the loss.
+      // Suspect the call of crashing the runner, unless it was only a result lookup, which does not run the command.
       if (attempt.precaution !== 'lookup' && !this.#routing.isLegacy(delivery.member)) this.#suspects.lost(attempt.call.sequence, delivery)
       attempt.end(error)
     }
@@ -173,7 +173,7 @@ export class Dispatcher {
       this.#isScheduled = false
       this.#flush()
     }
-    // A follower collects the calls of one iteration into a message. On the leader, the executor does the batching.
+    // A follower batches the calls of one event-loop iteration into one message. On the leader, the executor does the batching.
     if (this.#context.isLeader) void Promise.resolve().then(flush)
     else this.#context.ports.clock.defer(flush)
   }
@@ -260,7 +260,8 @@ export class Dispatcher {
   }
 
   /**
-   * Retries calls that the leader has applied but that are still pending after this member has caught up: a snapshot skipped their entries.
+   * Retries calls that the leader has applied but that are still pending after this member has caught up. This happens when a snapshot
+   * skipped their entries.
    */
   async #retryUnapplied(): Promise<void> {
     await this.#context.sleep(APPLY_WAIT_MS)

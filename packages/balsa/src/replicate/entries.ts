@@ -29,21 +29,21 @@ import { decodeValue, encodeValue } from './values.js'
 export interface KnownMember {
   readonly name: string
   readonly commands: readonly string[]
-  /** The highest cluster version that it supports. Release 0.2.0 leaves it out. */
+  /** The highest cluster version that the member supports. Release 0.2.0 does not send it. */
   readonly version?: number | undefined
 }
 
 export interface Announcement extends KnownMember {
   readonly id: number
-  /** Members whose announcements no longer count. */
+  /** The IDs of removed members, whose announcements are discarded. */
   readonly removed: readonly number[]
   /** The encoded initial state. */
   readonly initial: Uint8Array
-  /** The migrations that `initial` does not need. */
+  /** The names of the migrations that `initial` already reflects, so that a new cluster skips them. */
   readonly migrations?: readonly string[]
 }
 
-/** `id` is random for a batch, and the hash of the payload for `adopt`. */
+/** One part of a payload. `id` is random for a batch, and is the payload's hash for `adopt`. */
 export type Part = readonly [id: number | string, position: number, count: number, bytes: Uint8Array]
 export type CallEntry = readonly ['call', string, readonly unknown[]]
 
@@ -60,11 +60,11 @@ export interface SharedState {
   migrated: readonly string[]
 }
 
-/** What the state knows about the programs that have run on it. */
+/** The replicated record of the migrations and `initial` fields of the programs that have run on the state. */
 export interface Schema {
   /** The migrations that a program must have to run commands. */
   readonly required: readonly string[]
-  /** The ids of the fields that `initial` has had (fields.ts). Null until they are first recorded. */
+  /** The IDs of all fields that any version of `initial` has had (fields.ts). Null until they are first recorded. */
   readonly fields: readonly string[] | null
 }
 
@@ -107,7 +107,7 @@ export function* readRecords(payload: Uint8Array): Generator<BatchRecord> {
     const kind = reader.u8('kind')
     if (kind > KIND.schema) reader.fail('kind', 'unknown')
     const subject = kind === KIND.schema ? null : kind === KIND.migration ? reader.string('migration') : readCall()
-    // A copy, because the session table outlives the payload.
+    // Copy the bytes, because the session table keeps the result longer than the payload lives.
     const value = new Uint8Array(reader.bytes('result'))
     const changes = { paths: reader.bytes('paths'), operations: reader.bytes('operations') }
     if (subject === null) yield { schema: decodeValue(value) as Schema, changes }

@@ -5,7 +5,7 @@ type State = { n: number; visits?: number }
 const add = (state: State) => ++state.n
 
 describe('commands', () => {
-  it('that arrive together share one entry, and a failed one does not disturb the others', async () => {
+  it('concurrent commands share one log entry, and a failing command does not affect the others', async () => {
     const commands = { add, fail: (state: State) => JSON.parse(`${add(state)}!`) }
     const { cluster, call, follower, switched } = await simulate<State>(() => ({ initial: { n: 0 }, commands }))
     await switched()
@@ -15,7 +15,7 @@ describe('commands', () => {
     expect([results, cluster.status(member).lastIndex]).toEqual([[1, 'SyntaxError', 2], lastIndex + 1])
   })
 
-  it("throw the caller's own error class on every member, with the values of the run that counts", async () => {
+  it("a command's error keeps its class on every member, with the properties from the committed run", async () => {
     let runs = 0
     class SoldOut extends Error {
       readonly details = { left: [0] }
@@ -27,7 +27,7 @@ describe('commands', () => {
     const { cluster, call } = await simulate<State>(() => ({ initial: { n: 0 }, commands: { add, buy } }))
     for (const member of cluster.members) {
       const run = runs + 1
-      // The next command of the batch removes the cause.
+      // `add` follows in the same batch, and changes the state so that `buy` would no longer throw.
       const [error] = await Promise.all([call(member, 'buy').catch((thrown: unknown) => thrown), call(member, 'add')])
       expect(error).toBeInstanceOf(SoldOut)
       expect(error).toMatchObject({ message: `run ${run}`, run, details: { left: [0] } })
@@ -35,7 +35,7 @@ describe('commands', () => {
     }
   })
 
-  it('return on a follower without waiting for a heartbeat', async () => {
+  it('a command called on a follower returns without waiting for a heartbeat', async () => {
     const { cluster, call } = await simulate<State>(() => ({ initial: { n: 0 }, commands: { add } }), { core: { commitNotifyMs: 45 } })
     await call(1, 'add')
     for (const member of cluster.members) {
@@ -45,7 +45,7 @@ describe('commands', () => {
     }
   })
 
-  it('keep their effect when their code changes', async () => {
+  it('past commands keep their effect when a member restarts with changed code', async () => {
     let step = 1
     const { cluster, call, restart, states } = await simulate<State>(() => ({
       initial: { n: 0 },
@@ -64,7 +64,7 @@ describe('a new field', () => {
   const commands = { add, visit: (state: State) => ++(state.visits as number) }
   const migrations = { addVisits: (state: State) => (state.visits = state.n), double: (state: State) => ((state.visits as number) *= 2) }
 
-  it('is added once, in order, by the first member that has the migrations', async () => {
+  it('migrations run once and in order, when the first member that has them starts', async () => {
     let release: object = {}
     const { cluster, call, restart, follower, states, errors } = await simulate<State>(
       () => ({ initial: { n: 5 }, commands, ...release }),
@@ -78,12 +78,12 @@ describe('a new field', () => {
     expect([(await states()).map(({ visits }) => visits), errors]).toEqual([[14, 14, 14], []])
   })
 
-  it('needs no migration in a new cluster', async () => {
+  it('a new cluster starts from initial and skips the migrations', async () => {
     const { call } = await simulate<State>(() => ({ initial: { n: 5, visits: 0 }, commands, migrations }))
     expect(await call(1, 'visit')).toBe(1)
   })
 
-  it('is migrated after the switch, and until then the member serves', async () => {
+  it('migrations wait for the switch to replicating changes, and the member serves calls until then', async () => {
     let [release, isHeldBack] = [{}, true]
     const { cluster, call, restart, instance } = await simulate<State>(() => ({ initial: { n: 5 }, commands, ...release }), {
       isHeldBack: () => isHeldBack,

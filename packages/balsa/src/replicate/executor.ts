@@ -1,14 +1,14 @@
 /**
- * Runs commands and appends what they did. It runs a batch on a draft of the applied state, undoes it, and proposes changes and results.
- * One batch is in flight at a time; the calls that arrive meanwhile form the next, and share its fsync.
+ * Runs commands and replicates their changes. It runs a batch of calls on a draft of the applied state, rolls the draft back, and proposes
+ * the changes and results. One batch is in flight at a time; calls that arrive meanwhile form the next batch and share its fsync.
  *
  * Safety does not depend on which member runs a batch, or on how stale its state is. The entry names the state version that it was computed
- * on, and has no effect on any other. Errors and results without changes go through the log too, so they are linearizable.
+ * on, and has no effect at any other version. Errors and read-only results go through the log too, so they are linearizable.
  *
- * Normally the leader runs everything. But a command that blocks it for an election timeout would depose each leader in turn, and lose to
- * the next one's batches. So a member that has lost a slow batch reserves the next version, runs the batch again and forwards the entry.
- * The others wait for it, up to the reserved time. Migrations are reserved from the start, because the leader may not have them, and so are
- * calls that the leader's program may not run (routing.ts).
+ * Normally the leader runs everything. But a command that blocks for an election timeout would depose each leader in turn, and the next
+ * leader's batches would outdate its batch. So a member whose slow batch was outdated reserves the next version, runs the batch again and
+ * forwards the entry. Other members wait for it, up to the reserved time. Migrations always reserve a version, because the leader may lack
+ * them. So do calls that the leader's program may not run (routing.ts).
  */
 import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@balsa/raft'
 import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
@@ -22,7 +22,7 @@ import type { Draft } from './state/draft.js'
 import type { Precaution } from './suspects.js'
 import { decodeValue } from './values.js'
 
-/** Why a runner did not run a call: it lacks a migration, it had to interrupt the command, or it may only look the call up. */
+/** Why a call was not run. `unfit`: the runner's program does not fit. `interrupted`: it timed out. `withheld`: lookup only. */
 export type Verdict = 'unfit' | 'interrupted' | 'withheld'
 
 export interface Request {
@@ -32,9 +32,9 @@ export interface Request {
   /** The member on which the call was made. */
   readonly origin: MemberId
   readonly precaution?: Precaution | undefined
-  /** Set before `done` is called with a refusal. */
+  /** Why the call was not run. Set before `done` is called with a refusal. */
   verdict?: Verdict
-  /** Runs on this member even if it does not lead. */
+  /** Whether the call must run on this member, even if it is not the leader. */
   isPinned?: boolean
   /** Set for calls from release 0.3.0, whose retries do not arrive in order. */
   readonly isUnordered?: boolean
@@ -44,13 +44,13 @@ export interface Request {
   isAbandoned?: boolean
   /** The result of the call's last failed run on this member. */
   failure?: CommandResult
-  /** Called with null once this member has applied the outcome. */
+  /** Called with null once this member has applied the call's outcome, or with an error. */
   done(error: BalsaError | null): void
 }
 
 const MAX_BATCH_MS = 10
 const MIN_RESERVATION_MS = 1000
-/** A reservation lasts this many times as long as the lost attempt. */
+/** A reservation lasts this multiple of the time spent on the outdated batch, on top of the minimum. */
 const RESERVATION_FACTOR = 3
 const SLOW_MS = 50
 const POLL_MS = 5
@@ -66,18 +66,17 @@ export class Executor {
   readonly #migrator: Migrator
   readonly #writer = new ByteWriter()
   #queue: Request[] = []
-  /** The calls that this member has interrupted. Their retries do not block it again. */
+  /** The calls that this member has interrupted. It refuses their retries, so that they cannot block it again. */
   readonly #interrupted = new Set<string>()
-  /** The call whose command is running. */
   #current: Request | undefined
-  /** The calls that ran in this event-loop iteration. An unhandled rejection from one of them would end the process before the next. */
+  /** The calls that ran in this event-loop iteration. If one leaves an unhandled rejection, the process exits before the next iteration. */
   #recent: readonly Request[] = []
   #isRunning = false
   #mayMigrate = false
   #leaderFirstUntilMs: number | undefined
   #lostMs = 0
   #caughtUpTerm = 0
-  /** The last reservation seen, and when this member stops respecting it. */
+  /** The latest reservation of a state version that this member has seen, and the time when it expires here. */
   #reservation = { version: 0, untilMs: 0 }
 
   constructor(context: MemberContext, migrator: Migrator) {
@@ -85,13 +84,13 @@ export class Executor {
     this.#migrator = migrator
   }
 
-  /** The calls to blame if the process exits now. */
+  /** Returns the calls that may be causing the process to exit now with `exitCode`. */
   callsToBlame(exitCode: number): readonly Request[] {
     return this.#current !== undefined ? [this.#current] : exitCode === 0 ? [] : this.#recent
   }
 
   submit(requests: readonly Request[]): void {
-    // While a batch is stuck, callers keep timing out and calling again.
+    // Drop abandoned calls, or the queue would grow while a batch is stuck and callers keep timing out and retrying.
     if (this.#queue[0]?.isAbandoned === true) this.#dropAbandoned()
     for (const request of requests) this.#queue.push(request)
     if (!this.#isRunning) void this.#run()
@@ -121,7 +120,7 @@ export class Executor {
         for (const request of this.#queue.splice(0)) refuse(request, error)
         await context.sleep(POLL_MS)
       }
-      // Lets the callers that have just got their results join the next batch.
+      // Yield once, so that callers that have just received their results can join the next batch.
       if (this.#queue.length > 0) await new Promise<void>((resolve) => context.ports.clock.defer(resolve))
     }
     this.#isRunning = false
@@ -135,7 +134,7 @@ export class Executor {
     const needsReservation = this.#isMigrationDue || this.#queue.some(({ isPinned }) => isPinned === true)
     if (!needsReservation && !context.isLeader) throw new BalsaError('NO_LEADER', 'the leader changed before the command ran')
     if (replica.term !== this.#caughtUpTerm) {
-      // A batch on an old state would be wasted, and might ignore a reservation.
+      // Catch up once per term: a batch computed on an old state would be wasted, and might ignore a reservation.
       const { term } = replica
       await retryCall(context.ports.clock, {}, () => replica.readIndex())
       this.#caughtUpTerm = term
@@ -154,8 +153,8 @@ export class Executor {
   }
 
   /**
-   * Whether a follower should briefly let the leader write the first schema. All members notice at once that it is due, and each would
-   * reserve a version.
+   * Whether a follower should briefly wait for the leader to write the first schema. Otherwise all members would notice at the same time
+   * that it is due, and each would reserve a version.
    */
   #leavesStepToLeader(): boolean {
     if (this.#queue.length > 0 || this.#context.isLeader || !this.#migrator.isFirstSchemaNext) return false
@@ -163,7 +162,7 @@ export class Executor {
     return nowMs < (this.#leaderFirstUntilMs ??= nowMs + LEADER_FIRST_MS)
   }
 
-  /** Refuses the queued calls that this member may not run. Call it on the state that they would run on. */
+  /** Refuses the queued calls that this member may not run. The current state must be the state that they would run on. */
   #refuseUnrunnable(): void {
     const { lacking } = this.#migrator
     if (lacking === undefined && this.#queue.every(({ precaution }) => precaution === undefined)) return
@@ -178,9 +177,7 @@ export class Executor {
     }
   }
 
-  /**
-   * Refuses calls that would overtake an earlier call of their session. Their member retries in order, with a floor above abandoned calls.
-   */
+  /** Refuses calls that would overtake an earlier call of their session. The caller's member retries in order, skipping abandoned calls. */
   #refuseEarly(): void {
     const machine = this.#context.machine()
     const lastQueued = new Map<number, number>()
@@ -234,7 +231,7 @@ export class Executor {
     }
     if (applied !== null) step?.report()
     const parts = Math.floor(payload.length / context.partBytes)
-    // The time for appending is estimated, because the measured one may include a partition. Each further loss adds to the estimate.
+    // Add up the time spent on outdated slow batches. The append time is estimated, because a measurement could include a partition.
     this.#lostMs = applied === null && (runMs >= SLOW_MS || parts > 0) ? this.#lostMs + runMs + parts * SLOW_MS : 0
     const lost = requests.splice(applied ?? 0)
     for (const request of requests) request.done(null)
@@ -245,7 +242,7 @@ export class Executor {
     if (lost.length > 0) this.#queue = [...lost, ...this.#queue]
   }
 
-  /** Takes requests from the queue, and writes one record for each. */
+  /** Runs a batch of queued requests, writes one record for each, and returns the requests that ran. */
   #runCommands(untilMs: number): Request[] {
     const { clock, supervisor } = this.#context.ports
     this.#dropAbandoned()
@@ -269,7 +266,7 @@ export class Executor {
     return requests
   }
 
-  /** Runs requests from the front of the queue, all with a time limit or all without, and returns how many. */
+  /** Runs requests from the front of the queue, and returns how many ran. A batch never mixes time-limited and unlimited requests. */
   #writeRecords(draft: Draft, state: object, untilMs: number): number {
     const { partBytes, ports } = this.#context
     const machine = this.#context.machine()
@@ -309,7 +306,7 @@ export class Executor {
     return []
   }
 
-  /** A member whose migration fails stops, because its commands expect the new state. */
+  /** Computes the next migration step. If it fails, the member stops, because its commands expect the migrated state. */
   #runStep(): Step {
     try {
       const step = this.#migrator.nextStep()
@@ -323,7 +320,7 @@ export class Executor {
   }
 }
 
-/** Appends the call itself, for every member to run. */
+/** Appends the call itself instead of its changes, so that every member runs it. */
 export function proposeCall({ replica }: MemberContext, request: Request): void {
   const options = { forward: true, [AWAITED_BY]: [request.origin] }
   replica.propose(request.bytes, options).then(

@@ -1,9 +1,9 @@
-/** The fields of `initial`: the properties that can be reached through plain objects alone. Entries of arrays and collections are data. */
+/** A field of `initial`: a property that is reachable through plain objects only. Entries of arrays, Maps and Sets are not fields. */
 import { DIRECT } from './state/editor.js'
 import { isObject, isRecord } from './values.js'
 
 export interface Field {
-  /** The path as JSON. Part of the format of `Schema`. */
+  /** The field's path as JSON. It is stored in `Schema`, so its format must not change. */
   readonly id: string
   readonly parent: readonly string[]
   readonly key: string
@@ -11,13 +11,13 @@ export interface Field {
 
 type Fields = Record<string, unknown>
 
-/** A UUID, a hash or a timestamp. Such a key differs at each start, so it is data. */
+/** Matches keys that look like a UUID, hash or timestamp. They differ on each startup, so they are not treated as fields. */
 const GENERATED_KEY = /^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16,}|\d{10,})$/i
 
-/** Lists the fields, each before those nested in it. */
+/** Lists the fields of `initial`, each before the fields nested in it. */
 export function fieldsOf(initial: object): Field[] {
   const fields: Field[] = []
-  // The map grows during the loop, and holds each object once.
+  // A work queue: the loop also visits entries that it adds, and each object only once.
   const pending = new Map<unknown, readonly string[]>([[initial, []]])
   for (const [object, parent] of pending) {
     for (const [key, value] of isRecord(object) ? Object.entries(object) : []) {
@@ -36,13 +36,13 @@ function objectAt(root: unknown, path: readonly string[]): Fields | null {
   return isRecord(value) ? value : null
 }
 
-/** The object that lacks the field. Null also if a command has deleted or replaced that object. */
+/** Returns the field's parent object in `state` if it lacks the field. Null if it has the field, or a command removed the parent. */
 function objectLacking({ parent, key }: Field, state: unknown): Fields | null {
   const object = objectAt(state, parent)
   return object === null || Object.hasOwn(object, key) ? null : object
 }
 
-/** The names of those fields that `addFields` would add. */
+/** Returns the dotted names of the fields that `addFields` would add. */
 export const missingFields = (fields: readonly Field[], state: unknown): string[] =>
   fields.filter((field) => objectLacking(field, state) !== null).map(({ parent, key }) => ['state', ...parent, key].join('.'))
 
@@ -53,9 +53,9 @@ export function addFields(fields: readonly Field[], initial: unknown, state: obj
   }
 }
 
-/** A new cluster starts from `initial` below version 4, where a Buffer becomes a Uint8Array. This turns those back. */
+/** Restores the Buffers of `initial` in `state`. A new cluster starts below version 4, which stores each Buffer as a Uint8Array. */
 export function restoreBuffers(initial: object, state: object): void {
-  // The map grows during the loop, and holds each object once.
+  // A work queue: the loop also visits entries that it adds, and each object only once.
   const pending = new Map<object, object>([[initial, state]])
   const restored = new Map<object, Buffer>()
   for (const [expected, stored] of pending) {

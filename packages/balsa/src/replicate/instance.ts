@@ -37,10 +37,10 @@ export type CommandCalls<Defined> = {
 
 const MAX_PENDING = 100_000
 const POLL_MS = 5
-/** A result above these sizes is reported. A Map or Set is mostly returned by accident. */
+/** A command result above these sizes is logged. The limit for a Map or Set is lower, because those are usually returned by accident. */
 const LARGE_COLLECTION_BYTES = 16 * 1024
 const LARGE_RESULT_BYTES = 1024 * 1024
-/** How long the first member of a new cluster looks for peers with a state before a stale read gets `initial`. */
+/** How long the first member of a new cluster waits for peers that have a state, before a stale read returns `initial`. */
 const ALONE_MS = 1000
 const CALL_OPTIONS: OptionKinds<CallOptions> = { signal: 'signal', timeoutMs: 'number', untilMs: 'number' }
 
@@ -52,12 +52,12 @@ export function commandCalls<Defined>(
 }
 
 export interface Assembly {
-  /** Creates the state machine, at the start and after each repair. */
+  /** Creates a state machine, on startup and after each repair. */
   newMachine(): CommandMachine
   start(replica: InstanceReplica, ports: InstancePorts): Instance
 }
 
-/** Connects a member's state machines to its instance, which can exist only once the replica is open. */
+/** Links a member's state machines to its `Instance`. The two are created separately, as the instance needs an open replica. */
 export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'keepAside' | 'onMistake'>): Assembly {
   let instance: Instance | undefined
   let machine: CommandMachine
@@ -73,7 +73,7 @@ export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'k
   }
 }
 
-/** One member's commands and reads. The same code runs on Node.js and in a test cluster. */
+/** Serves one member's commands and reads. The same code runs on Node.js and in a test cluster. */
 export class Instance {
   readonly dispatcher: Dispatcher
   readonly subscriptions: Subscriptions
@@ -85,7 +85,7 @@ export class Instance {
   readonly #executor: Executor
   readonly #auditor: Auditor
   readonly #proposer: SessionProposer<CommandResult>
-  /** Calls that wait for the announcement and the migrations, oldest first; null afterwards. */
+  /** The calls that wait for this member's announcement and migrations, oldest first. Null once the member is ready. */
   #waiting: Set<() => void> | null = new Set()
   /** The commands whose large result has been reported. */
   readonly #warned = new Set<string>()
@@ -158,16 +158,16 @@ export class Instance {
     return decodeValue(await retryCall(this.#clock, limited, attempt))
   }
 
-  /** The state for a backup at the applied index, or with `uncommitted` at the end of the log. */
+  /** Captures the state for a backup: at the applied index, or at the end of the log if `uncommitted` is set. */
   async backup(options: ReadOptions, uncommitted: boolean): Promise<Backup> {
     if (!uncommitted) await this.read(() => null, options)
     const backup = await (uncommitted ? backUpWholeLog(this.#context) : backUpApplied(this.#context))
-    // An empty state must not replace a real backup.
+    // Fail instead of writing an empty state, which could overwrite a real backup.
     if (backup === null) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
     return backup
   }
 
-  /** `initial` may stand in for the state only if no member that this one can reach has one. NO_LEADER makes the caller wait. */
+  /** Throws unless a read may return `initial`, which requires that no reachable member has a state. NO_LEADER makes the caller retry. */
   #requireNewCluster({ untilMs = Infinity, signal }: CallOptions): void {
     const { lastIndex, leaderId, configuration } = this.#replica.status()
     const nowMs = this.#clock.now()
@@ -211,20 +211,20 @@ export class Instance {
     this.#isAnnounced = true
     this.onApplied()
     void this.#auditor.tick()
-    // Migrations wait for the switch. Waiting with them would stall a rolling upgrade.
+    // Wait for migrations, unless the cluster cannot switch to replicating changes yet. Waiting then would stall a rolling upgrade.
     while (!context.isClosed && !context.isHeldBack && this.#migrator.hasStep) await context.sleep(POLL_MS)
     if (this.machine.data.schema === undefined && this.#replica.status().state === 'running') this.#migrator.warnOfMissingFields()
     const { lacking } = this.#migrator
     if (lacking !== undefined)
       context.ports.logger.error({ hint: LACKING_HINT }, `${lackingMessage(lacking)}; this member runs no commands`)
-    // Once the replica has stopped, the waiting calls proceed and get its error.
+    // Release the waiting calls even if the replica has stopped: they then fail with its error.
     const waiting = this.#waiting ?? []
     this.#waiting = null
     this.subscriptions.notify()
     for (const resume of waiting) resume()
   }
 
-  /** Announcing twice is harmless, so every failure is retried until the replica stops. */
+  /** Appends this member's command names and initial state. Repeating that is harmless, so it retries until the replica stops. */
   async #announce(): Promise<void> {
     const { program, ownVersion: version } = this.#context
     const code = { initial: program.initial, commands: Object.keys(program.commands), migrations: [...program.migrations.keys()], version }

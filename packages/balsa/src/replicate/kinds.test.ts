@@ -8,13 +8,13 @@ const commands = { put: (state: State, value: unknown) => (state.value = value),
 const initial = { value: null, key: Buffer.from('ab12', 'hex'), nested: new Map([[1, [Buffer.of(1)]]]) }
 
 describe('kindOf', () => {
-  it('accepts an object whose prototypes are empty, which 0.2.0 refused', () => {
+  it('kindOf accepts an object whose prototypes have no properties, which release 0.2.0 refused', () => {
     const query = Object.assign(Object.create(Object.create(null) as object) as object, { q: '1' })
     expect([kindOf(query), kindOf(Object.create({}) as object)]).toEqual(['bareObject', 'object'])
     expect(() => legacyKindOf(query)).toThrow('an unnamed class')
   })
 
-  it('refuses subclasses, and classes with the name of a built-in one', () => {
+  it("kindOf refuses subclasses of built-in classes, and classes that only share a built-in's name", () => {
     const classes = {
       Map: class {
         readonly keys = []
@@ -27,7 +27,7 @@ describe('kindOf', () => {
 })
 
 describe('in a cluster', () => {
-  it.each([3, 4])('a Buffer stays one from cluster version 4, also in a snapshot (%i)', async (maxClusterVersion) => {
+  it.each([3, 4])('a Buffer stays a Buffer from cluster version 4, even in a snapshot (version %i)', async (maxClusterVersion) => {
     const { call, follower, restart, states } = await simulate<State>(() => ({ initial, commands, maxClusterVersion }), {
       snapshots: { maxLogBytes: 1, trailingEntries: 0 },
     })
@@ -38,7 +38,7 @@ describe('in a cluster', () => {
     expect(String(result)).toBe(maxClusterVersion === 4 ? 'hi' : '104,105')
   })
 
-  it.each([false, true])('a faked date is a date (fake timers: %s)', async (fakesTimers) => {
+  it.each([false, true])('a Date created under a mocked system time is stored as a Date (fake timers: %s)', async (fakesTimers) => {
     const { call, states } = await simulate<State>(() => ({ initial, commands }), { size: 1 })
     onTestFinished(() => void vi.useRealTimers())
     if (fakesTimers) vi.useFakeTimers({ toFake: ['Date'] })
@@ -52,7 +52,7 @@ describe('in a cluster', () => {
     ['the getter or setter "port"', Object.defineProperty({}, 'port', { get: () => 80, enumerable: true }), { port: 80 }],
     ['the non-enumerable property "__esModule"', Object.defineProperty({ port: 80 }, '__esModule', { value: true }), { port: 80 }],
     ['a property on a Map', Object.assign(new Map([[1, 2]]), { id: 1 }), new Map([[1, 2]])],
-  ])('initial with %s is copied as earlier releases did, with a warning, and a command cannot store it', async (what, value, copy) => {
+  ])('%s is accepted in initial with a warning, as in earlier releases, but a command cannot store it', async (what, value, copy) => {
     const program = { initial: { ...initial, value }, commands: { store: (state: State) => void (state.value = value) } }
     const { call, errors, states } = await simulate<State>(() => program, { size: 1 })
     await expect(call(1, 'store')).rejects.toThrow(what)

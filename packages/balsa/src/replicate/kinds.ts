@@ -4,7 +4,7 @@ import { BalsaError } from '@balsa/raft'
 
 export type Kind = 'date' | 'bytes' | 'buffer' | 'object' | 'bareObject' | 'array' | 'map' | 'set'
 
-/** Looked up by class name, so that values from another realm, as in some test runners, are accepted. */
+/** Maps class names to kinds. Matching by name also accepts values from another realm, as some test runners create. */
 export const BUILT_INS = new Map<unknown, Kind>([
   ['Object', 'object'],
   ['Array', 'array'],
@@ -36,7 +36,7 @@ export function kindOf(value: object): Kind {
   if (prototype === null) return 'bareObject'
   const known = KNOWN.get(prototype)
   if (known !== undefined) return known
-  // An empty prototype adds nothing. Fastify's `query` and `params` have one.
+  // Look through a prototype that has no properties, such as that of Fastify's `query` and `params`.
   if (Reflect.ownKeys(prototype).length === 0) {
     const inherited = kindOf(prototype)
     if (inherited === 'object' || inherited === 'bareObject') return inherited
@@ -51,12 +51,12 @@ export function kindOf(value: object): Kind {
 }
 
 const SHOWN = { maxArrayLength: 0, customInspect: false, depth: 0 }
-/** Above this length, listing every index of a Uint8Array costs more than printing it. */
+/** Above this length, `hasProperties` inspects a Uint8Array instead of listing its keys, which would include every index. */
 const MAX_LISTED_BYTES = 256
 
 /** Whether a Map, Set, Date or Uint8Array has been given a property. */
 export function hasProperties(object: object, countsHidden: boolean): boolean {
-  // Fake timers give each of their dates a hidden `constructor`.
+  // Ignore the non-enumerable `constructor` property that fake timers give to each Date.
   if (types.isDate(object) && Reflect.ownKeys(object).every((key) => key === 'constructor')) return Object.keys(object).length > 0
   const bytes = types.isUint8Array(object) ? object : null
   if (bytes === null || bytes.length <= MAX_LISTED_BYTES)
@@ -66,7 +66,7 @@ export function hasProperties(object: object, countsHidden: boolean): boolean {
   return inspect(bytes, options) !== inspect(plain, options)
 }
 
-/** The kind by the object's internal slots, whatever its prototype is. */
+/** Classifies an object by its internal slots, ignoring its prototype. */
 function slotsOf(object: object): Kind {
   if (Array.isArray(object)) return 'array'
   if (ArrayBuffer.isView(object)) return 'bytes'
@@ -75,7 +75,7 @@ function slotsOf(object: object): Kind {
 
 function requireGenuine(object: object, kind: Kind): void {
   if (kind === 'object' || slotsOf(object) === (kind === 'buffer' ? 'bytes' : kind === 'bareObject' ? 'object' : kind)) return
-  // The reactive collections of user interface libraries are proxies, and work.
+  // Allow proxies: the reactive collections of UI libraries are proxies, and they serialize correctly.
   if (!types.isProxy(object)) throw unserializable('an object with the prototype of another kind')
 }
 

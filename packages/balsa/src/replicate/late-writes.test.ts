@@ -9,19 +9,16 @@ function importAll(state: State, items: number[]): void {
   for (const item of items) void Promise.resolve().then(() => [state.items.push(item), state.items.shift(), state.tags.add(item)])
 }
 
-it.each([2, 4])(
-  'a late write is dropped, and reported once with the name of the command (cluster version %i)',
-  async (maxClusterVersion) => {
-    const initial = { items: [0], tags: new Set<number>() }
-    const { call, follower, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll }, maxClusterVersion }))
-    await call(await follower(), 'importAll', [1, 2])
-    expect(await states()).toEqual([initial, initial, initial])
-    const named = expect.stringContaining('command "importAll" changed the state after it had returned')
-    expect(errors).toEqual(maxClusterVersion === 2 ? [named, named, named] : [named])
-  },
-)
+it.each([2, 4])('a write after a command has returned is dropped and reported once (cluster version %i)', async (maxClusterVersion) => {
+  const initial = { items: [0], tags: new Set<number>() }
+  const { call, follower, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll }, maxClusterVersion }))
+  await call(await follower(), 'importAll', [1, 2])
+  expect(await states()).toEqual([initial, initial, initial])
+  const named = expect.stringContaining('command "importAll" changed the state after it had returned')
+  expect(errors).toEqual(maxClusterVersion === 2 ? [named, named, named] : [named])
+})
 
-it('a late write of a command that was interrupted is dropped too', async () => {
+it("a write from an interrupted command's callback is dropped and reported", async () => {
   const initial = { items: [0], tags: new Set<number>() }
   const { instance, errors, states } = await simulate<State>(() => ({ initial, commands: { importAll } }), { size: 1 })
   const { machine } = instance(1)
@@ -37,7 +34,7 @@ it('a late write of a command that was interrupted is dropped too', async () => 
   expect(errors).toContainEqual(expect.stringContaining('command "hang" changed the state after it had returned'))
 })
 
-it('a loop that waits for its late writes ends', () => {
+it('lateWriteHandler eventually throws, to end a loop that waits for dropped writes to take effect', () => {
   const write = lateWriteHandler('drain', () => undefined)
   expect(() => {
     for (;;) write()

@@ -1,11 +1,11 @@
 import { BalsaError } from '@balsa/raft'
 
-/** Late writes throw after this many, because a loop such as `while (list.length > 0) list.pop()` would never end if all were dropped. */
+/** How many late writes are dropped before they throw. Otherwise a loop like `while (list.length > 0) list.pop()` would never end. */
 const MAX_DROPPED = 1_000_000
 
 /**
- * Returns the handler for a command's writes after it has returned. It reports the first one instead of throwing, which would end the
- * process.
+ * Returns the handler for writes that a command makes after it has returned. It reports the first write instead of throwing, because an
+ * uncaught error would end the process.
  */
 export function lateWriteHandler(name: string, report: (error: BalsaError) => void): () => void {
   let count = 0

@@ -1,4 +1,4 @@
-/** What the parts of one member share: its replica and state machine, its ports, and the ways to wait and to append. */
+/** The context that one member's components share: its replica, state machine and ports, and helpers to sleep and to append. */
 import { BalsaError, type Clock, type MemberId, type Random, type Replica, retryCall } from '@balsa/raft'
 import { AWAITED_BY, hasRule, isLeaderChange, RECOVERY } from '@balsa/raft/internal'
 import type { Logger } from '@balsa/server'
@@ -11,7 +11,7 @@ import { encodeValue } from './values.js'
 
 export type InstanceReplica = Replica<EntryResult, Code, Uint8Array>
 
-/** What the process can do about a command that does not return. */
+/** Process-level hooks for handling a command that hangs or makes the process exit. */
 export interface Supervisor {
   /** Calls `run`. Returns false if it was interrupted after `limitMs`, without running its `catch` or `finally` blocks. */
   runLimited(run: () => void, limitMs: number): boolean
@@ -57,24 +57,24 @@ export class MemberContext {
     return Math.min(this.program.maxClusterVersion, this.replica.peerVersion(this.replica.id) ?? 1)
   }
 
-  /** Also checks `isClosed`, because a failed replica keeps its last role. */
+  /** Whether this member is the leader. It also checks `isClosed`, because a failed replica keeps its last role. */
   get isLeader(): boolean {
     return !this.isClosed && this.replica.role === 'leader'
   }
 
-  /** Whether this member has a stored state, and it is no older than any that it has shown before. */
+  /** Whether this member has a state that is at least as new as any state that it has returned to the application before. */
   get mayShowState(): boolean {
     return this.machine().data.state !== null && this.replica[RECOVERY].isComplete
   }
 
-  /** Whether a member that may not support change replication holds the cluster in the mode `calls`. */
+  /** Whether the cluster must stay in the mode `calls`, because some member may not support replicating changes. */
   get isHeldBack(): boolean {
     return this.machine().data.mode === 'calls' && !this.allMembersHave('replicatedChanges')
   }
 
   /**
-   * Whether all members support the rule. An absent member counts with the version that it last announced, so a new cluster does not wait
-   * for members that never started.
+   * Whether all members support the feature `rule`. For a disconnected member, its last announced version counts, so a new cluster does not
+   * wait for members that never started.
    */
   allMembersHave(rule: 'replicatedChanges' | 'guardedCommands'): boolean {
     const { replica, ownVersion } = this
@@ -85,7 +85,7 @@ export class MemberContext {
     return replica.status().configuration.members.every(({ id }) => supports(replica.peerVersion(id) ?? ownVersion))
   }
 
-  /** Ends early when the member stops, so that no timer keeps the process alive. */
+  /** Sleeps for `ms`, or until the member stops, so that no timer keeps the process alive. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -99,8 +99,8 @@ export class MemberContext {
   }
 
   /**
-   * Appends a payload in parts, through whichever member leads, and returns the last part's result. Retries are safe because of `base`.
-   * @throws A refusal only if the payload can never take effect.
+   * Appends a payload in parts through the leader, and returns the last part's result. Retries are safe: it applies only at version `base`.
+   * @throws An error of the family `refused` only if the payload can never take effect.
    */
   async append(
     type: 'batch' | 'adopt',
@@ -119,7 +119,7 @@ export class MemberContext {
     return result
   }
 
-  /** Retries across leader changes, so the entry may be applied more than once. */
+  /** Proposes an entry, and retries across leader changes, so the entry may be applied more than once. */
   async propose(entry: LogEntry, awaitedBy?: readonly MemberId[]): Promise<EntryResult> {
     const bytes = encodeValue(entry)
     const options = { forward: true, [AWAITED_BY]: awaitedBy }

@@ -19,7 +19,7 @@ async function deployed(first: Release, size = 1) {
 }
 
 describe('a new field of initial', () => {
-  it('is added once for the cluster, and a deleted key stays deleted', async () => {
+  it('a new field of initial is added to the state once, and is not added again after a command deletes it', async () => {
     const { call, deploy, errors } = await deployed({ initial: { apple: 3, stats: { n: 1 }, gone: { a: 1 }, map: new Map() } }, 3)
     for (const key of ['apple', 'gone']) await call(1, 'drop', key)
     const initial = {
@@ -36,21 +36,21 @@ describe('a new field of initial', () => {
     expect([await call(3, 'mean'), errors]).toEqual([[0, NaN], []])
   })
 
-  it('is not added if each start generates a different key', async () => {
+  it('a key of initial that is generated anew on each startup is not added to the state', async () => {
     const release = () => ({ initial: { users: { [crypto.randomUUID()]: { name: 'admin' } } } })
     const first = release()
     const { deploy, errors } = await deployed(first)
     expect([await deploy(release()), errors]).toEqual([first.initial, []])
   })
 
-  it('yields to a migration, and may reuse a name that an incompatible migration removed', async () => {
+  it('a new field of initial does not overwrite a migrated value, and may reuse a name that a migration removed', async () => {
     const { deploy } = await deployed({ initial: { first: 'ann' } })
     const migrations = { rename: (state: State) => (state['name'] = state['first']) && delete state['first'] }
     expect(await deploy({ initial: { name: '' }, migrations })).toEqual({ name: 'ann' })
     expect(await deploy({ initial: { name: '', first: true }, migrations })).toEqual({ name: 'ann', first: true })
   })
 
-  it('is only reported, once, for a state from before cluster version 4', async () => {
+  it('a missing field of initial is logged once, and not added, in a state from before cluster version 4', async () => {
     const { deploy, errors } = await deployed({ initial: { n: 0 }, maxClusterVersion: 3 })
     for (let starts = 0; starts < 2; starts++) expect(await deploy({ initial: { n: 0, visits: 0 } })).toEqual({ n: 0 })
     expect(errors).toEqual([expect.stringContaining('state.visits')])
@@ -60,7 +60,7 @@ describe('a new field of initial', () => {
 
 describe('a migration', () => {
   it.each<(state: State) => unknown>([({ first }) => ({ name: first }), (state) => delete state['first'] && { ...state, name: 'ann' }])(
-    'that returns a new state fails, and is not recorded (%#)',
+    'a migration that returns a new state fails, and is not recorded as applied (case %#)',
     async (rename) => {
       const { deploy, instance } = await deployed({ initial: { first: 'ann', list: [] } })
       await expect(deploy({ migrations: { rename } })).rejects.toThrow('migration "rename" failed: it returned a new state')
@@ -68,7 +68,7 @@ describe('a migration', () => {
     },
   )
 
-  it('may return an object by accident, as an arrow function does', async () => {
+  it('a migration may return an object by accident, as an arrow function without braces does', async () => {
     const { deploy } = await deployed({ initial: { list: [] } })
     const migrations = {
       stored: (state: State) => (state['nested'] = { list: 1 }),

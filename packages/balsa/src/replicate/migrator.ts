@@ -1,8 +1,8 @@
 /**
- * Brings the state up to this member's program: first its migrations, then the new fields of its `initial`. Each step is one batch.
+ * Migrates the state to this member's program: first runs its migrations, then adds the new fields of its `initial`. Each step is a batch.
  *
- * From cluster version 4 the state has a `Schema`, and writing the first one raises the cluster to that version. A step computes the whole
- * next schema. Like any batch, it takes effect only on the state version that it was computed on, so a field is added once.
+ * From cluster version 4 the state has a `Schema`, and writing the first schema raises the cluster to that version. A step computes the
+ * whole next schema. Like any batch, it takes effect only at the state version that it was computed on, so a field is added only once.
  */
 import { BalsaError, messageOf } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
@@ -24,7 +24,7 @@ const union = (a: readonly string[], b: readonly string[]): string[] => [...new 
 export class Migrator {
   readonly #context: MemberContext
   readonly #fields: readonly Field[]
-  /** The last schema that was found to cover this program. */
+  /** The last schema found to include all of this program's migrations and fields, cached to skip that check. */
   #covering: Schema | undefined
 
   constructor(context: MemberContext) {
@@ -78,7 +78,7 @@ export class Migrator {
     return migration === undefined ? this.#fieldStep() : this.#migrationStep(migration)
   }
 
-  /** Without a record of the fields, a new one cannot be told from a key that a command has deleted. */
+  /** Logs the fields of `initial` that the state lacks. They are not added: without a schema, a command may have deleted them. */
   warnOfMissingFields(): void {
     const { machine, ports } = this.#context
     const fields = missingFields(this.#fields, machine().data.state)
@@ -114,7 +114,8 @@ export class Migrator {
     const records: BatchRecord[] = [{ migration, changes: this.#runMigration(migration) }]
     if (schema !== undefined || context.allMembersHave('guardedCommands')) {
       const own = new Set(this.#fields.map(({ id }) => id))
-      // Programs from before an incompatible migration can no longer add their fields, so a later program may reuse those names.
+      // After an incompatible migration, older programs cannot run, so drop their fields from the schema. A later program may reuse the
+      // names.
       const isKept = (id: string): boolean => own.has(id) || context.program.migrations.get(migration)?.compatible === true
       const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
       records.push({ schema: next, changes: NO_CHANGES })
@@ -157,7 +158,7 @@ export class Migrator {
   }
 }
 
-/** An arrow function may return an object by accident: `(state) => state.items.map(...)`, or the items that `splice` removed. */
+/** Whether a migration's return value looks like a replacement state, not an accidental result such as that of `map` or `splice`. */
 function isNewState(returned: object, state: object, hasChanged: boolean): boolean {
   if (isRecord(state)) return isRecord(returned) && (!hasChanged || Object.keys(returned).some((key) => Object.hasOwn(state, key)))
   const isEmpty = (container: object): boolean => (container as unknown[])[Symbol.iterator]().next().done === true

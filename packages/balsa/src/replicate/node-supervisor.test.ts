@@ -7,12 +7,12 @@ import { applyChanges } from './state/changes.js'
 import { runCommand } from './state/transaction.js'
 import { encodeValue } from './values.js'
 
-it('passes on the result of code that ends in time', () => {
+it('runLimited returns true for code that finishes in time, and propagates its errors', () => {
   expect(nodeSupervisor.runLimited(() => undefined, 60_000)).toBe(true)
   expect(() => nodeSupervisor.runLimited(() => JSON.parse('!'), 60_000)).toThrow(SyntaxError)
 })
 
-it('the state is intact after a rollback, wherever the commands were interrupted', () => {
+it('a rollback restores the state wherever runLimited interrupted the commands', () => {
   const [random, state] = [new SeededRandom(1), fresh()]
   const before = encodeValue(state).join()
   for (let round = 0; round < 150; round++) {
@@ -29,7 +29,7 @@ it('the state is intact after a rollback, wherever the commands were interrupted
   }
 })
 
-it('listens for the exit of the process only while a member does', () => {
+it('onExit adds at most one process listener, and removes it when the last subscriber leaves', () => {
   const before = process.listenerCount('exit')
   const ends = Array.from({ length: 20 }, () => nodeSupervisor.onExit(() => undefined))
   expect(process.listenerCount('exit')).toBeLessThanOrEqual(before + 1)

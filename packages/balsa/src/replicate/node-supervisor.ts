@@ -1,10 +1,9 @@
-/** Watches commands in a Node.js process. */
 import { isDeepStrictEqual } from 'node:util'
 import { type Context, createContext, Script } from 'node:vm'
 import { codeOf } from '@balsa/raft/internal'
 import type { Supervisor } from './member-context.js'
 
-/** One listener on `process` serves all members, because Node.js warns of more than ten. */
+/** The members' exit listeners. They share one listener on `process`, because Node.js warns about more than ten. */
 const exitListeners = new Set<(code: number) => void>()
 let sandbox: { readonly script: Script; readonly context: Context } | undefined
 
@@ -14,9 +13,9 @@ function exiting(code: number): void {
 
 export const nodeSupervisor: Supervisor = {
   runLimited(run, limitMs) {
-    // Transactions use this function. Node.js loads it on first use, and does not recover from an interruption of that.
+    // Preload isDeepStrictEqual, which transactions use. Node.js loads it lazily, and does not recover if that load is interrupted.
     isDeepStrictEqual({}, {})
-    // The timeout of a script also ends the functions that it calls.
+    // Call `run` from a vm script, because a script's timeout also interrupts the functions that it calls.
     sandbox ??= { script: new Script('run()'), context: createContext({}) }
     sandbox.context['run'] = run
     try {

@@ -5,7 +5,7 @@ type State = { list: number[] }
 const program = () => ({ initial: { list: [] }, commands: { push: (state: State, value: number) => void state.list.push(value) } })
 
 describe("one member's commands run in the order of its calls", () => {
-  it('across a failover, and catch up while calls keep coming', async () => {
+  it("a member's commands run in call order across a failover, and the backlog drains while calls continue", async () => {
     const { cluster, instance, follower, switched } = await simulate<State>(program)
     await switched()
     const [member, leader] = [await follower(), await cluster.leader()]
@@ -24,7 +24,7 @@ describe("one member's commands run in the order of its calls", () => {
     expect(list).toEqual(Array.from({ length: count }, (_, at) => at))
   })
 
-  it('and continue after one has timed out', async () => {
+  it("a member's commands continue in call order after one of them has timed out", async () => {
     const { cluster, instance, follower, switched, states } = await simulate<State>(program)
     await switched()
     const member = await follower()

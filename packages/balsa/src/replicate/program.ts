@@ -1,4 +1,3 @@
-/** What the application passes to `replicate`, and its validation. */
 import { BalsaError, messageOf } from '@balsa/raft'
 import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
@@ -11,21 +10,23 @@ export type Commands<State> = Readonly<Record<string, (state: State, ...args: ne
 type Migrate<State> = (state: State) => unknown
 
 export interface Definition<State, Defined> {
-  /** The state of a new cluster: a plain object, array, Map or Set. A field that is added later is copied to the state once. */
+  /**
+   * The initial state of a new cluster: a plain object, array, Map or Set. A field added in a later deploy is copied into the state once.
+   */
   readonly initial: State
   /** Synchronous functions that change the state. One member runs a command, and the others get its changes. */
   readonly commands: Defined
   /**
-   * Functions that bring an older state up to date, in place and in order. Each name runs once for the cluster, when the first member that
-   * has it starts. A new cluster starts from `initial` and skips them. Members that lack a migration stop running commands, unless it is
-   * given as `{ run, compatible: true }`.
+   * Named functions that migrate an existing state in place, in order. Each runs once for the cluster, when the first member that has it
+   * starts. A new cluster starts from `initial` and skips them. Members that lack a migration stop running commands, unless it is given as
+   * `{ run, compatible: true }`.
    */
   readonly migrations?:
     | Readonly<Record<string, Migrate<State> | { readonly run: Migrate<State>; readonly compatible?: boolean }>>
     | undefined
   /**
-   * Keeps a rollback possible: 3 to release 0.3.0, and 2 to release 0.2.0. At 2 every member runs every command, which must be
-   * deterministic.
+   * The highest cluster version to use. 3 allows a rollback to release 0.3.0, and 2 to release 0.2.0. At version 2, every member runs every
+   * command, so commands must be deterministic.
    */
   readonly maxClusterVersion?: number | undefined
 }
@@ -37,13 +38,13 @@ interface Migration {
   readonly compatible: boolean
 }
 
-/** A checked definition. */
+/** A validated `Definition`. */
 export interface Program {
   /** The encoded initial state, in the format that every release can read. */
   readonly initial: Uint8Array
-  /** The same, with Buffers preserved. */
+  /** The encoded initial state with Buffers preserved. */
   readonly exactInitial: Uint8Array
-  /** The first thing in `initial` that its copy lacks, such as a getter. Earlier releases accepted those, so it is only reported. */
+  /** Describes the first part of `initial` that serializing loses, such as a getter. It is only logged, as earlier releases accepted it. */
   readonly initialFlaw: string | undefined
   readonly commands: Commands<never>
   readonly migrations: ReadonlyMap<string, Migration>
@@ -57,7 +58,7 @@ const DEFAULT_MAX_COMMAND_BYTES = 1024 * 1024
 /** The space that an announcement needs for the member's name, the removed members and the session header. */
 const ANNOUNCEMENT_OVERHEAD_BYTES = 4096
 
-/** Throws CONFIG (fatal). */
+/** Validates a definition. Throws CONFIG (fatal). */
 export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MAX_COMMAND_BYTES): Program {
   const { initial, commands, migrations = {}, maxClusterVersion = LATEST_VERSION } = definition
   if (!Number.isInteger(maxClusterVersion) || maxClusterVersion < FIRST_VERSION) {

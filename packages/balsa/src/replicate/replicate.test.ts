@@ -84,7 +84,7 @@ describe('replicate', { timeout: 60_000 }, () => {
     expect(await (await open(place, { add }, { scale: double })).read(({ n }) => n)).toBe(6)
   })
 
-  it('refuses unknown events, and a lower cluster version than the data has', async () => {
+  it("on() refuses an unknown event, and a member stops if maxClusterVersion is below its data's version", async () => {
     const place = (await placesFor('a'))('a')
     const counter = await open(place, { add })
     expect(() => counter.on('change' as never, () => undefined)).toThrow(/unknown event "change"/)
@@ -106,7 +106,7 @@ describe('replicate', { timeout: 60_000 }, () => {
     }
   })
 
-  it('ends calls without a majority, and names the missing members', async () => {
+  it('calls time out or abort without a majority, and the error names the missing members', async () => {
     const counter = await open((await placesFor('a', 'b'))('a'), { add })
     await expect(counter.commandsWith({ timeoutMs: 20 }).add(1)).rejects.toThrow(/not connected: b \(127/)
     await expect(counter.read(({ n }) => n, { signal: AbortSignal.timeout(5) })).rejects.toMatchObject({ code: 'ABORTED' })
@@ -116,7 +116,7 @@ describe('replicate', { timeout: 60_000 }, () => {
 })
 
 describe('operations', { timeout: 60_000 }, () => {
-  it('adds, promotes and removes members at a follower, and lets a name come back', async () => {
+  it('adds, promotes and removes members through a follower, and lets a removed name rejoin', async () => {
     const place = await placesFor('a', 'b', 'c')
     const { c: address = '', ...members } = place('c').members
     const [a, b] = await Promise.all([open({ ...place('a'), members }, { add }), open({ ...place('b'), members }, { add })])
@@ -136,7 +136,7 @@ describe('operations', { timeout: 60_000 }, () => {
     await expect(a.removeMember('c')).rejects.toMatchObject({ code: 'MEMBER_UNKNOWN' })
   })
 
-  it('writes a backup from which a cluster with other commands starts', async () => {
+  it('writes a backup that restores into a new cluster with different commands', async () => {
     const place = await placesFor('a', 'b')
     await using single = await replicate({ dataDir: place('old').dataDir, initial: { n: 0 }, commands: { add } })
     await single.commands.add(3)
@@ -174,11 +174,11 @@ describe('self-repair', { timeout: 60_000 }, () => {
     }
     expect(warned()).toMatch(/storage is corrupt.*repaired by a rebuild/)
     await cutShort(place, '.wal')
-    // The second attempt finds the directory unlocked.
+    // Try twice, to check that the failed open has unlocked the directory.
     for (let attempt = 0; attempt < 2; attempt++) await expect(open(place, { add })).rejects.toThrow('there is no other member')
   })
 
-  it('repairs a rolled-back directory while calls wait, and a damaged log at start', async () => {
+  it('repairs a rolled-back directory while calls wait, and a corrupt log on startup', async () => {
     const warned = warnings()
     const place = await placesFor('a', 'b', 'c')
     const start = (id: string) => open(place(id), { add })
@@ -186,7 +186,7 @@ describe('self-repair', { timeout: 60_000 }, () => {
     await (await start('c')).close()
     await cp(dataDir, `${dataDir}.copy`, { recursive: true })
     const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
-    // Without b, member a is sure to learn how far the log of c goes.
+    // Stop b, so that the next write needs c, and a is sure to record the length of c's log.
     await b.close()
     await c.commands.add(1)
     await c.close()

@@ -25,7 +25,7 @@ import type { Unsubscribe } from './subscriptions.js'
 
 /** Options of {@link replicate}. A single node needs only `dataDir`, `initial` and `commands`. */
 export interface ReplicateOptions<State, Defined> extends ClusterOptions, OperatingOptions, Definition<State, Defined> {
-  /** How long a command or read may take, retries included. Default 30,000; Infinity for no limit. */
+  /** How long a command or read may take, including retries, in ms. Default 30,000; Infinity for no limit. */
   readonly timeoutMs?: number
 }
 
@@ -33,9 +33,9 @@ export interface ReplicateOptions<State, Defined> extends ClusterOptions, Operat
 type SingleOrClustered<State, Defined> = Omit<ReplicateOptions<State, Defined>, 'id' | 'members'> & Partial<ClusterOptions>
 
 interface BackupOptions extends ManagementOptions {
-  /** Needs no quorum, and holds what this member knows to be committed. */
+  /** Backs up what this member knows to be committed, without needing a quorum. */
   readonly stale?: boolean
-  /** Like `stale`, and also holds the rest of this member's log: commands that may have been acknowledged, or may never commit. */
+  /** Like `stale`, but includes the rest of this member's log. Those commands may have been acknowledged, or may never commit. */
   readonly uncommitted?: boolean
 }
 
@@ -56,7 +56,7 @@ export interface Replicated<State, Defined>
    * member lacks the command), OVERLOADED, DEADLINE, ABORTED, STOPPED. OUTCOME_UNKNOWN when the call ends after the command was sent.
    */
   readonly commands: CommandCalls<Defined>
-  /** The commands, with a signal or another timeout. */
+  /** Returns `commands` with a given abort signal or timeout. */
   commandsWith(options: CallOptions): CommandCalls<Defined>
   /**
    * Returns a copy of what `reader` selects from the state. Linearizable, unless `options.consistency` says otherwise.
@@ -64,17 +64,17 @@ export interface Replicated<State, Defined>
    */
   read<Value>(reader: (state: State) => Value, options?: ReadOptions): Promise<Value>
   /**
-   * Calls `listener` with copies of the new and the previous selection whenever committed changes have altered it on this member. Changes
-   * that are applied together give one call. `select` runs after every change, so keep it cheap. Errors of both functions are logged.
+   * Calls `listener` with copies of the new and previous result of `select` whenever committed changes alter it on this member. Changes
+   * that are applied together cause one call. `select` runs after every change, so keep it cheap. Errors from either function are logged.
    * @throws INVALID, STOPPED.
    */
   subscribe<Value>(select: (state: State) => Value, listener: (value: Value, previous: Value) => unknown): Unsubscribe
   /** This member's view of the cluster. From `clusterVersion` 3, commands need not be deterministic. */
   status(): ReplicaStatus & { readonly clusterVersion?: number }
   /**
-   * Writes a backup for `balsactl snapshot restore`, with every command acknowledged before the call. An existing file is
-   * replaced atomically. The result's `revision` is a log index.
-   * @throws DEADLINE without a quorum, TOO_STALE after a power loss without one, or UNAVAILABLE if the file cannot be written.
+   * Writes a backup for `balsactl snapshot restore` that includes every command acknowledged before the call. An existing file is replaced
+   * atomically. The result's `revision` is a log index.
+   * @throws DEADLINE without a quorum, TOO_STALE without a quorum after a power loss, or UNAVAILABLE if the file cannot be written.
    */
   backup(path: string, options?: BackupOptions): Promise<ReplicatedBackup>
   /** Takes a snapshot, transfers leadership and stops this member. */
@@ -105,7 +105,9 @@ const EVENTS: Record<ReplicaEventType, true> = {
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000
-/** Changes are small, and a restart applies all of them since the last snapshot again. */
+/**
+ * The default log size that triggers a snapshot. It is low because entries are small, and a restart replays all since the last snapshot.
+ */
 const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /**

@@ -13,14 +13,14 @@ interface ErrorFields {
   readonly code?: string
 }
 
-/** What the command threw in this process, so that its caller gets the original class and stack. */
+/** Maps a failed result to the value that the command threw in this process, so that the caller gets the original class and stack. */
 const thrown = new WeakMap<CommandResult, unknown>()
 const BUILT_IN_ERRORS = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError]
 
-/** The class name travels under this key, because many error classes do not set `name`. */
+/** The key that stores an error's class name. `name` is not enough, because many error classes do not set it. */
 const CLASS_KEY = '\0class'
 
-/** Release 0.2.0 would show the class name as a property, so results that it may read have none. */
+/** Encodes a thrown value as a result. `namesClass` is false if release 0.2.0 may read it, which would expose the class name property. */
 export function failure(error: unknown, namesClass = true): CommandResult {
   const result = { ok: false, value: encodeError(error, namesClass) }
   thrown.set(result, error)
@@ -43,7 +43,7 @@ function decodeError({ value }: CommandResult): { className: unknown; fields: Er
   return { className, fields }
 }
 
-/** Gives the caller of `logged` the error object from a local run of the same command, if that failed with the same class. */
+/** Makes the `logged` result throw the error object from a `local` run of the same command, if both errors have the same class. */
 export function adoptError(logged: CommandResult, local: CommandResult): void {
   const error = thrown.get(local)
   if (local.ok) return

@@ -21,7 +21,7 @@ async function bank() {
 }
 
 describe('during a deploy', () => {
-  it('only members with the migration run commands, whichever member is called', async () => {
+  it('during a deploy, only members that have the new migration run commands, whichever member is called', async () => {
     const { leader, first, second, deploy, deposit, errors } = await bank()
     const balances = []
     for (const member of [first, second, leader]) {
@@ -31,7 +31,7 @@ describe('during a deploy', () => {
     expect([balances, errors]).toEqual([[1500, 2000, 2500, 3000, 3500, 4000, 4500, 5000, 5500], []])
   })
 
-  it("an edited command runs with the code of the caller's member", async () => {
+  it('during a deploy, an edited command runs with the code of the member that it was called on', async () => {
     const { leader, first, second, deploy, deposit } = await bank()
     await deploy(first, EDITED)
     expect([await deposit(first), await deposit(second), await deposit(leader)]).toEqual([510, 515, 520])
@@ -48,7 +48,7 @@ describe('during a deploy', () => {
     expect([await call(member, 'deposit', 5), errors]).toEqual([1500, [expect.stringContaining('until all members support')]])
   })
 
-  it('calls wait while no member with the migration is up', async () => {
+  it('during a deploy, calls wait while no member that has the new migration is running', async () => {
     const { cluster, leader, first, deploy, deposit } = await bank()
     await deploy(first, CENTS)
     cluster.crash(first)
@@ -60,7 +60,7 @@ describe('during a deploy', () => {
 })
 
 describe('a rollback', () => {
-  it('gets an error that names the migration, and can be undone', async () => {
+  it('after a rollback past a migration, calls fail with its name until code that has it is deployed', async () => {
     const { cluster, deploy, deposit, errors } = await bank()
     for (const release of [CENTS, DOLLARS]) for (const member of cluster.members) await deploy(member, release)
     const named = expect.stringContaining('migration "toCents", which this program lacks')
@@ -71,14 +71,14 @@ describe('a rollback', () => {
     expect(await deposit(1)).toBe(15)
   })
 
-  it('works after a compatible migration', async () => {
+  it('commands keep working after a rollback past a compatible migration', async () => {
     const { cluster, deploy, deposit, errors } = await bank()
     const bonus = { ...DOLLARS, migrations: { bonus: { run: (state: State) => state.balance++, compatible: true } } }
     for (const release of [bonus, DOLLARS]) for (const member of cluster.members) await deploy(member, release)
     expect([await deposit(1), errors]).toEqual([16, []])
   })
 
-  it('is refused after a migration from before cluster version 4, unless the program had dropped that migration by then', async () => {
+  it('a migration from before cluster version 4 blocks a rollback, unless it was dropped before the upgrade', async () => {
     for (const [upgraded, outcome] of [
       [CENTS, 'FEATURE_UNAVAILABLE'],
       [DOLLARS, 5],

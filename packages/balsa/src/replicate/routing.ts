@@ -1,6 +1,6 @@
 /**
- * Chooses the member that runs this member's calls while members have different programs. A runner needs every migration that the state
- * requires, and must `accept` the caller's program. The runner checks both, so a wrong choice costs only a retry.
+ * Chooses the runner: the member that executes this member's calls. This matters while members run different programs. A runner needs every
+ * migration that the state requires, and must accept the caller's program. The runner checks both, so a wrong choice costs only a retry.
  */
 import { createHash } from 'node:crypto'
 import { BalsaError, type MemberId } from '@balsa/raft'
@@ -8,14 +8,16 @@ import type { MemberContext } from './member-context.js'
 import type { Migrator } from './migrator.js'
 import type { Program } from './program.js'
 
-/** Sent with every call. */
+/** Identifies the caller's program. It is sent with every call. */
 export type ProgramId = readonly [commandsHash: string, migrations: readonly string[]]
 
 export class Routing {
   readonly programId: ProgramId
   readonly #context: MemberContext
   readonly #migrator: Migrator
-  /** Members that have refused this program, and those of release 0.3.0. Each is forgotten when it reconnects. */
+  /**
+   * The members known to refuse this program (`unfit`) or to run release 0.3.0 (`legacy`). An entry is removed when its member reconnects.
+   */
   readonly #known = new Map<MemberId, 'unfit' | 'legacy'>()
 
   constructor(context: MemberContext, migrator: Migrator) {
@@ -25,7 +27,10 @@ export class Routing {
     context.replica.on('peer', ({ id }) => this.#known.delete(id))
   }
 
-  /** Whether this member may run calls of that program: it has the same commands, or an incompatible migration that the caller lacks. */
+  /**
+   * Whether this member may run the given program's calls. It needs their migrations, plus equal commands or a newer incompatible
+   * migration.
+   */
   accepts([hash, migrations]: ProgramId): boolean {
     const own = this.#context.program.migrations
     if (!migrations.every((name) => own.has(name))) return false
@@ -36,7 +41,7 @@ export class Routing {
     this.#known.set(member, 'unfit')
   }
 
-  /** Release 0.3.0 runs any call that it gets, so it gets none from a program with migrations. */
+  /** Records that a member runs release 0.3.0. That release runs any call unchecked, so a program with migrations treats it as unfit. */
   markLegacy(member: MemberId): void {
     this.#known.set(member, this.#context.program.migrations.size > 0 ? 'unfit' : 'legacy')
   }
@@ -45,7 +50,7 @@ export class Routing {
     return this.#known.get(member) === 'legacy'
   }
 
-  /** The leader, or else this member, or else any other. Returns the error for the caller if none is left. */
+  /** Picks the runner: the leader, else this member, else any other connected member. Returns an error if none is suitable. */
   runner(leader: MemberId): MemberId | BalsaError {
     const { replica } = this.#context
     const { lacking } = this.#migrator

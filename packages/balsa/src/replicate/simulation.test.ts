@@ -1,4 +1,4 @@
-/** Linearizability under faults, with commands that never give the same result twice. */
+/** Tests linearizability under faults, with non-deterministic commands. */
 import { BalsaError, SeededRandom } from '@balsa/raft'
 import { checkHistory, type Model, type Operation } from '@balsa/sim'
 import { expect, it } from 'vitest'
@@ -24,7 +24,7 @@ function programWith(draw: (id: number) => number) {
     const result = { ...peek(state), token: draw(id) }
     state.chain.push([id, result.token])
     state.ballast.delete(result.token % 7)
-    // Some changes need several entries, and the snapshot several slices.
+    // Make some changes large enough to need several log entries, and the snapshot large enough to need several slices.
     state.ballast.set(result.token % 11, 'x'.repeat(result.token % 5 === 0 ? 40_000 : 10))
     return result
   }
@@ -74,11 +74,11 @@ function clientsOf({ cluster, instance }: Simulation, random: SeededRandom) {
 const [FIRST = 1, COUNT = 6] = process.env['REPLICATE_SEEDS']?.split('+').map(Number) ?? []
 
 it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
-  'is linearizable (replay: REPLICATE_SEEDS=%i+1)',
+  'replicate() is linearizable under faults (replay: REPLICATE_SEEDS=%i+1)',
   { timeout: 120_000 },
   async (seed) => {
     const random = new SeededRandom(seed)
-    // Even seeds switch under load. Until then their commands must be deterministic.
+    // With an even seed, the cluster switches to replicating changes under load. Until then, commands must be deterministic.
     let [isHeldBack, randomFromId] = [seed % 2 === 0, seed % 2 === 0 ? Infinity : 0]
     const simulation = await simulate<State>(() => programWith((id) => (id > randomFromId ? random.int(1e9) : id)), {
       seed,
@@ -122,7 +122,7 @@ it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
     expect(chain.size, 'a command took effect twice').toBe(state?.chain.length)
     for (const [id, token] of tokens) expect(chain.get(id)).toBe(token)
     for (const id of chain.keys()) expect(history.get(id)?.input.type, 'a refused or failed command took effect').toBe('append')
-    // The final state tells what became of the calls with an unknown outcome, which keeps the search small.
+    // Resolve calls with an unknown outcome from the final state, which keeps the checker's search small.
     const before = new Map(state?.chain.map(([id], at) => [id, state.chain[at - 1]?.[0] ?? 0]))
     const operations = [...history].map(([id, operation]) => ({ ...operation, output: operation.output ?? before.get(id) ?? null }))
     expect(

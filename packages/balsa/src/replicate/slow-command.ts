@@ -1,10 +1,10 @@
-/** Names a command that blocks the event loop. It is not interrupted, because it may only be slow. */
+/** Warn about a command that blocks the event loop for this long. The command is not interrupted, because it may only be slow. */
 import { writeSync } from 'node:fs'
 
 const REPORT_AFTER_MS = 5000
 const STDERR = 2
 
-/** Returns a function to call now and then while the command runs. It writes synchronously, because no logger would get to run. */
+/** Returns a function to call periodically while a command runs. It writes the warning synchronously, as a logger could not run. */
 export function slowCommandReporter(name: string, index?: number): () => void {
   let dueMs: number | undefined
   return () => {

@@ -24,7 +24,7 @@ it('notifies a listener of changes to its selection before the caller continues,
   expect(() => subscriptions.add(({ a }: State) => a.pop(), end)).toThrow(/only be changed inside a command/)
 })
 
-it('shows nothing uncommitted, and reports an installed snapshot', async () => {
+it('a subscription never sees uncommitted changes, and is notified when a snapshot is installed', async () => {
   const { cluster, call, instance, switched } = await simulate<State>(program, { snapshots: { maxLogBytes: 1, trailingEntries: 0 } })
   await switched()
   const [old, seen] = [await cluster.leader(), [] as unknown[]]

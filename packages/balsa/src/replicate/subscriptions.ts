@@ -12,7 +12,7 @@ interface Subscription {
   readonly select: Code
   readonly listener: Listener
   last: Uint8Array
-  /** `last` is not from a state that this member may show, so it only tells whether there is a change. */
+  /** Whether `last` came from a state that may be too old to show. It is then used only to detect a change. */
   isHidden: boolean
   isFailing: boolean
 }
@@ -20,7 +20,7 @@ interface Subscription {
 export class Subscriptions {
   readonly #context: MemberContext
   readonly #all = new Set<Subscription>()
-  /** After a repair, the member applies older entries again. Subscribers do not see that. */
+  /** The highest index that subscribers have seen. They are not notified while a repaired member applies older entries again. */
   #seenIndex = 0
 
   constructor(context: MemberContext) {
@@ -40,7 +40,7 @@ export class Subscriptions {
     try {
       subscription.last = this.#context.machine().query(select)
     } catch (error) {
-      // Any other error may only mean that this member has not caught up yet.
+      // Ignore other errors from `select`: they may only mean that this member has not caught up yet.
       if (error instanceof BalsaError) throw error
     }
     if (!subscription.isHidden) this.#seenIndex = this.#context.replica.status().appliedIndex

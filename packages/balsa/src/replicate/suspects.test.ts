@@ -32,7 +32,7 @@ async function clusterOf(size: number) {
 const NAMED = { code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('command "bad" may have hung or ended member') }
 
 describe('a call that was lost with its runner', () => {
-  it('hangs only that member, and the calls beside it take effect', async () => {
+  it('a hanging command freezes only the first member that runs it, and concurrent calls take effect', async () => {
     const { cluster, begin, processes, leader, errors } = await clusterOf(3)
     const calls = [begin('add'), begin('bad', 'hang'), begin('add')]
     await cluster.advance(21_000)
@@ -41,7 +41,7 @@ describe('a call that was lost with its runner', () => {
     expect(errors).toEqual([expect.stringMatching(/interrupted.*"command":"bad"/)])
   })
 
-  it('fails as soon as the hung member is restarted', async () => {
+  it('a call that hung a member fails as soon as that member is restarted', async () => {
     const { cluster, begin, processes, leader, restart, states } = await clusterOf(3)
     const call = begin('bad', 'hang')
     await cluster.advance(3000)
@@ -50,7 +50,7 @@ describe('a call that was lost with its runner', () => {
     expect([call, processes.frozen, await states()]).toMatchObject([{ outcome: NAMED }, [leader], [{ n: 0 }, { n: 0 }, { n: 0 }]])
   })
 
-  it('takes effect once if that member was only slow', async () => {
+  it('a call that seemed to hang a member takes effect once if that member was only slow', async () => {
     const { cluster, begin, leader, cure, states } = await clusterOf(3)
     const call = begin('bad', 'hang')
     await cluster.advance(3000)
@@ -60,14 +60,14 @@ describe('a call that was lost with its runner', () => {
     expect([call, await states()]).toEqual([{ outcome: 1 }, [{ n: 1 }, { n: 1 }, { n: 1 }]])
   })
 
-  it('is not run again if the runner named it as it exited', async () => {
+  it('a call is not run again if a member reported it as the cause while exiting', async () => {
     const { cluster, begin, processes, leader } = await clusterOf(3)
     const calls = [begin('add'), begin('bad', 'exit')]
     await cluster.advance(3000)
     expect([calls, processes.frozen]).toMatchObject([[{ outcome: 1 }, { outcome: NAMED }], [leader]])
   })
 
-  it('is not run a third time if two runners died without reporting it', async () => {
+  it('a call is not run a third time after two members died silently while running it', async () => {
     const { cluster, begin, processes, caller } = await clusterOf(5)
     const call = begin('bad', 'kill')
     await cluster.advance(21_000)

@@ -1,13 +1,13 @@
 /**
- * Keeps a call that hangs or ends its runner from doing the same to the next one. A call is *lost* at a member that got it and did not
- * respond. Mostly that member has failed for another reason, so the retry must go ahead, but with caution:
+ * Keeps a call that hangs or crashes its runner (the member that executes it) from doing the same to the next runner. A call is *lost* if a
+ * runner received it and did not respond. Usually the runner failed for another reason, so the call is retried, but with a precaution:
  *
- *   limit   Lost once. The runner interrupts the command if it does not return soon.
- *   lookup  Lost twice, or interrupted, or named by a runner as it exited. The runner only returns the result, if the call has one.
+ *   limit   The call was lost once. The runner interrupts the command if it does not return soon.
+ *   lookup  The call was lost twice, interrupted, or blamed by an exiting runner. The runner only returns its result, if there is one.
  *
- * A loss no longer counts once that process responds: it was slow or partitioned. A call that is only looked up fails once every process
- * that lost it is known to have ended, or at its deadline. Later calls may not overtake it, so one that was interrupted or named fails
- * sooner if it holds them up.
+ * A loss no longer counts once that process responds, as it was only slow or partitioned. A `lookup` call fails at its deadline, or once
+ * every process that lost it is known to have exited. Later calls may not overtake it, so an interrupted or blamed call fails sooner if it
+ * blocks them.
  */
 import { BalsaError, type MemberId } from '@balsa/raft'
 import { SEND_AT_ONCE, type SessionCommand } from '@balsa/raft/internal'
@@ -20,26 +20,26 @@ const UPTIME = 'balsa.replicate.uptime'
 /** Peer call with `[session, sequence][]`. Reports that the sender is exiting because of these calls. */
 const EXITING = 'balsa.replicate.exiting'
 const CALL_TIMEOUT_MS = 500
-/** How long a confirmed suspect may hold up later ones. */
+/** How long a call that was interrupted, or blamed for an exit, may block later calls. */
 const MAX_HOLD_MS = 3000
 
 export type Precaution = 'limit' | 'lookup'
 
-/** One message of calls to a runner. */
+/** One message that carried calls to a runner, the member that executes them. */
 export interface Delivery {
   readonly member: MemberId
   /** Identifies the connection that carried the message. */
   readonly connection: string
   readonly sentMs: number
-  /** What became of the process that got it. */
+  /** What is known about the process that received the message. */
   process: 'unknown' | 'responded' | 'ended'
 }
 
 interface Suspect {
   losses: Delivery[]
-  /** It was interrupted, or named by an exiting runner. */
+  /** Whether the call was interrupted, or blamed by an exiting runner. */
   isConfirmed: boolean
-  /** When a runner first withheld it. */
+  /** When a runner first declined to run the call. */
   withheldAtMs?: number
 }
 
@@ -102,7 +102,7 @@ export class Suspects {
     return undefined
   }
 
-  /** The error for a call that a runner has withheld. The caller retries after NO_LEADER, and gives up after ABORTED. */
+  /** Returns the error for a call that a runner declined to run: NO_LEADER if the caller should retry, ABORTED if it should give up. */
   refusal({ sequence, command }: SessionCommand): BalsaError {
     const { members } = this.#context.replica.status().configuration
     const suspect = this.#calls.get(sequence)
@@ -119,7 +119,7 @@ export class Suspects {
     return new BalsaError(blocksLaterCalls || (open.length === 0 && ended.size > 0) ? 'ABORTED' : 'NO_LEADER', message)
   }
 
-  /** Reports these calls to their callers' members. It sends synchronously, because the process is exiting. */
+  /** Tells the callers' members that these calls may be making this process exit. It sends synchronously, before the exit. */
   reportExit(requests: readonly { readonly origin: MemberId; readonly call: SessionCommand }[]): void {
     const { replica } = this.#context
     for (const member of new Set(requests.map(({ origin }) => origin))) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { testCluster } from './test-cluster.js'
 
 describe('testCluster with commands', () => {
-  it('survives the loss of its leader', async () => {
+  it('a test cluster keeps serving commands after its leader crashes', async () => {
     const cluster = await testCluster({ seed: 7, initial: { n: 0 }, commands: { add: (state, by: number) => (state.n += by) } })
     await cluster.commands.add(2)
     cluster.crash(await cluster.leader())
@@ -21,7 +21,7 @@ describe('testCluster with commands', () => {
     for (let round = 0; round < 6; round++) {
       const leader = await cluster.leader()
       const member = (leader % 3) + 1
-      // The member's commands reach the leader, but it hears nothing until the leader has compacted them away.
+      // Cut one direction: the member's commands reach the leader, but it receives no entries until the leader has compacted them.
       cluster.cut(leader, member)
       const calls = Array.from({ length: 8 }, (_, at) => cluster.commandsWith({ member }).push(round * 8 + at))
       await cluster.advance(200)
@@ -35,7 +35,7 @@ describe('testCluster with commands', () => {
     expect(positions.map((at) => list[at])).toEqual([...list.keys()])
   })
 
-  it('rejects a throwing command for its caller only, and an unserializable argument before the log', async () => {
+  it('a throwing command fails only its call, and an unserializable argument never reaches the log', async () => {
     const cluster = await testCluster({
       initial: { n: 0 },
       commands: { parse: (state, text: string): unknown => [state.n++, JSON.parse(text)] },
@@ -51,7 +51,7 @@ describe('testCluster with commands', () => {
     expect(cluster.members.map((member) => cluster.query(member, ({ n }) => n))).toEqual([0, 0, 0])
   })
 
-  it('reports the clock and random numbers at cluster version 2', async () => {
+  it('reports a command that reads the clock or uses random numbers at cluster version 2', async () => {
     const commands = { add: (list: number[]) => list.push(1), now: () => Date.now(), draw: () => Math.random() < 2 }
     for (const name of ['now', 'draw'] as const) {
       const cluster = await testCluster({ maxClusterVersion: 2, initial: [] as number[], commands })

@@ -21,7 +21,7 @@ export interface ReplicatedTestOptions<State, Defined>
 export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 'propose' | 'read' | 'query' | 'call'> {
   /** Runs a command, and advances virtual time until it has a result. */
   readonly commands: CommandCalls<Defined>
-  /** The commands, sent to a given member or with another timeout. */
+  /** Returns `commands` with a given target member or timeout. */
   commandsWith(options: AtMember): CommandCalls<Defined>
   /** Returns what `reader` selects from the state, linearizably. Advances virtual time until the read is done. */
   read<Value>(reader: (state: State) => Value, options?: AtMember): Promise<Value>
@@ -82,7 +82,7 @@ async function openReplicated({
       return assembly.newMachine()
     },
     fingerprint: (machine) => {
-      // This runs after each entry. A throw inside the command would only reject that call.
+      // Throw the violation here, after each entry. Throwing inside the command would only reject that call.
       if (violation !== undefined) throw new Error(violation)
       return createHash('sha256')
         .update(machine.query((state: unknown) => state) as Uint8Array)

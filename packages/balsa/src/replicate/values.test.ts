@@ -5,7 +5,7 @@ import { decodeValue, encodeValue } from './values.js'
 const copy = <Value>(value: Value): Value => decodeValue(encodeValue(value)) as Value
 
 describe('values', () => {
-  it('round-trip exactly', () => {
+  it('encodeValue and decodeValue round-trip every supported kind of value exactly', () => {
     const value = {
       primitives: [undefined, null, true, false, 0, -0, -1, 0.1, 2 ** 53, NaN, -Infinity, -(10n ** 30n), '', '\ufeffé\ud800'],
       containers: [new Map([[1n, new Set(['a', null])]]), new Date(5), Uint8Array.of(1), Object.assign([], { 2: 'x', length: 5 })],
@@ -15,11 +15,11 @@ describe('values', () => {
     expect(copy([Buffer.of(1), runInNewContext('({ a: [new Map()] })')])).toStrictEqual([Uint8Array.of(1), { a: [new Map()] }])
   })
 
-  it('keep their format', () => {
+  it('encodeValue keeps its stored byte format', () => {
     expect([...encodeValue({ a: [1] })]).toEqual([12, 1, 7, 3, 34, 97, 34, 14, 1, 4, 1])
   })
 
-  it('keep cycles, at any depth', () => {
+  it('encodeValue preserves a cycle of 20,000 nested objects', () => {
     type Link = { next?: Link }
     const last: Link = {}
     let first = last
@@ -32,7 +32,7 @@ describe('values', () => {
   })
 
   it.each([() => 1, Symbol('s'), /x/, new Error('e'), new Set([{}]), new Map([[{}, 1]]), Object.create({ a: 1 }), { [Symbol('k')]: 1 }])(
-    'refuse what would not survive (%#)',
+    'encodeValue refuses a value that would not survive a round trip (case %#)',
     (value) => {
       expect(() => encodeValue({ nested: [value] })).toThrow(/^cannot serialize /)
     },

@@ -12,7 +12,7 @@
 import { ByteReader, ByteWriter, type ResultCodec } from '@balsa/raft'
 import { type Kind, kindOf, unserializable } from './kinds.js'
 
-/** The position is part of the format: only ever append. */
+/** The value tags. A tag's position is stored in the format, so only ever append to this list. */
 const TAGS = [
   'undefined',
   'null',
@@ -61,21 +61,21 @@ export function setOwn(target: object, key: string, value: unknown): void {
 
 interface EncoderHooks {
   readonly unwrap?: Unwrap | undefined
-  /** Numbers the object behind a proxy, which is then referred to instead of encoded. */
+  /** Assigns a number to the object behind a proxy. The encoding then contains that number instead of the object. */
   readonly share?: (target: object) => number
-  /** Returns the object that holds the contents of `container`. */
+  /** Returns the object whose contents to encode in place of those of `container`. */
   readonly contentsOf?: (container: object) => object
-  /** Without it a Buffer becomes a Uint8Array, as earlier releases expect. */
+  /** Whether to preserve Buffers. Otherwise a Buffer becomes a Uint8Array, as earlier releases expect. */
   readonly keepsBuffers?: boolean | undefined
-  /** Throws to refuse an object. */
+  /** Validates each object, and throws to refuse it. */
   readonly check?: (object: object, kind: Kind) => void
   readonly kindOf?: (object: object) => Kind
 }
 
-/** Creating a writer costs more than encoding a small value. Null while in use, because a getter may encode another value. */
+/** A reusable writer, as creating one costs more than encoding a small value. Null while in use, since a getter may encode too. */
 let spareWriter: ByteWriter | null = null
 
-/** Throws INVALID (refused) for a value that cannot be serialized. */
+/** Encodes a value with the given hooks. Throws INVALID (refused) if it cannot be serialized. */
 export function encodeWith(value: unknown, hooks: EncoderHooks): Uint8Array {
   const writer = spareWriter ?? new ByteWriter()
   spareWriter = null
@@ -87,12 +87,12 @@ export function encodeWith(value: unknown, hooks: EncoderHooks): Uint8Array {
 export const encodeValue = (value: unknown): Uint8Array => encodeWith(value, {})
 
 /**
- * A deep copy of a value, or of a part of the state within a command or read. `structuredClone` cannot copy those.
+ * Returns a deep copy of a value. Unlike `structuredClone`, it can also copy parts of the state inside a command or read.
  * @throws INVALID for a value that cannot be serialized.
  */
 export const cloneState = <Value>(value: Value): Value => decodeValue(encodeWith(value, { keepsBuffers: true })) as Value
 
-/** `shared` holds the objects that the encoder's `share` has numbered. */
+/** Decodes a value. `shared` holds the objects that the encoder's `share` hook has numbered. */
 export function decodeValue(bytes: Uint8Array, shared: readonly object[] = []): unknown {
   const decoder = new Decoder(bytes, shared)
   decoder.next(Infinity)
@@ -104,7 +104,7 @@ export const valueCodec = <Value>(): ResultCodec<Value> => ({
   decode: (bytes) => decodeValue(bytes) as Value,
 })
 
-/** A shallow copy of an object. That of a Date or a Uint8Array has one value. */
+/** A shallow copy of an object's contents. For a Date or Uint8Array, `values` holds one copy of the whole object. */
 interface Listing {
   readonly tag: Tag
   readonly keys: readonly unknown[] | null
@@ -135,9 +135,9 @@ function listingOf(tag: Tag, object: object): Listing {
 }
 
 const NO_CONTENTS: Listing = { tag: 'array', keys: null, values: [] }
-/** A Map grows by copying all its entries at once, which blocks the event loop if there are many more. */
+/** The most object IDs per Map. A Map grows by copying all its entries at once, so a much larger one would block the event loop. */
 const IDS_PER_MAP = 2 ** 17
-/** Short ASCII text that JSON does not escape. */
+/** Matches short ASCII text that needs no escaping in JSON. */
 const SIMPLE_TEXT = /^[ !#-[\]-~]{0,48}$/
 const QUOTE = 0x22
 const MAX_INTERNED_JSON = 12
@@ -162,13 +162,13 @@ export class Encoder {
     this.#value(root)
   }
 
-  /** Call this before changing an object between two chunks. The encoding then has its earlier contents. */
+  /** Call this before changing an object between two chunks, so that the encoding has the object's earlier contents. */
   preserve(object: object): void {
     this.#preserved ??= new Map()
     if (!this.#preserved.has(object)) this.#preserved.set(object, listingOf(tagOf(object, this.#hooks), object))
   }
 
-  /** Returns the next chunk, which ends with the value that reaches `bytes`. */
+  /** Returns the next chunk. It ends after the first value that brings its length to at least `bytes`. */
   next(bytes: number): Uint8Array {
     while (!this.isDone && this.#writer.length < bytes) {
       const { tag, keys, values } = this.#listing
@@ -212,7 +212,7 @@ export class Encoder {
 
   #string(value: string): void {
     const writer = this.#tag('string')
-    // JSON escapes lone surrogates, which UTF-8 cannot hold.
+    // Store strings as JSON, which escapes the lone surrogates that UTF-8 cannot encode.
     if (!SIMPLE_TEXT.test(value)) return writer.bytes(Buffer.from(JSON.stringify(value)))
     writer.varint(value.length + 2)
     writer.u8(QUOTE)
@@ -246,20 +246,20 @@ export class Encoder {
   }
 }
 
-/** No holes and no named properties. `Object.keys` would create a string for each index. */
+/** Whether the array has no holes and no named properties. Avoids `Object.keys`, which would create a string for each index. */
 function isDense(array: readonly unknown[]): boolean {
   if (Object.values(array).length !== array.length) return false
   return !array.includes(undefined) || array.findIndex((_item, at) => !(at in array)) < 0
 }
 
 export class Decoder {
-  /** Complete once `next` has returned false. */
+  /** The decoded value. It is complete once `next` has returned false. */
   readonly root: unknown
   readonly #reader: ByteReader
   readonly #objects: object[] = []
   readonly #tags: Tag[] = []
   readonly #shared: readonly object[]
-  /** The object that is being filled, and how many of its entries are still to come. */
+  /** The index of the object that is being filled, and the number of its entries that remain. */
   #current = -1
   #left = 0
 
@@ -307,7 +307,7 @@ export class Decoder {
         return BigInt(reader.string(tag))
       case 'string': {
         const json = reader.string(tag)
-        // JSON.parse interns short strings, and growing V8's string table blocks the event loop.
+        // Avoid JSON.parse for short strings: it interns them, and growing V8's string table blocks the event loop.
         return json.length <= MAX_INTERNED_JSON && !json.includes('\\') ? json.slice(1, -1) : JSON.parse(json)
       }
       case 'reference':
@@ -335,7 +335,7 @@ export class Decoder {
 const CREATE: Record<Kind | 'sparseArray', (reader: ByteReader) => object> = {
   date: (reader) => new Date(Number(reader.string('date'))),
   bytes: (reader) => new Uint8Array(reader.bytes('bytes')),
-  // Not from the shared pool, which a small Buffer in the state would keep alive.
+  // Allocate outside Node.js's shared Buffer pool, which a small Buffer in the state would keep alive.
   buffer: (reader) => Buffer.from(new Uint8Array(reader.bytes('bytes')).buffer),
   object: () => ({}),
   bareObject: () => Object.create(null) as object,

@@ -12,7 +12,7 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { BalsaError } from '@balsa/raft'
 
 const MAGIC = 0xed0cdaed
-/** The size of a page header, an element and a bucket header. */
+/** The size in bytes of a page header, of an element and of a bucket header. */
 const HEADER_BYTES = 16
 const META_BYTES = 64
 const BRANCH = 1
@@ -36,7 +36,7 @@ function isValidMeta(meta: Buffer): boolean {
   return meta.readUInt32LE(0) === MAGIC && meta.readUInt32LE(4) === 2 && meta.readBigUInt64LE(56) === hash
 }
 
-/** Throws MALFORMED (refused) where the structure is invalid. */
+/** Reads the buckets of a bbolt file. Throws MALFORMED (refused) if its structure is invalid. */
 export class BoltFile {
   readonly #fd: number
   readonly #size: number
@@ -50,7 +50,7 @@ export class BoltFile {
       const first = this.#read(HEADER_BYTES, META_BYTES)
       this.#pageBytes = first.readUInt32LE(8)
       const second = this.#read(this.#pageBytes + HEADER_BYTES, META_BYTES)
-      // bbolt would fall back to the other meta page, which silently drops the last transaction.
+      // Require both meta pages to be valid. bbolt would fall back to the other page, which silently drops the last transaction.
       if (!isValidMeta(first) || !isValidMeta(second) || this.#pageBytes < 512) throw malformed('a meta page is invalid')
       const meta = first.readBigUInt64LE(48) >= second.readBigUInt64LE(48) ? first : second
       for (const [name, bucket] of this.#bucket(meta.subarray(16, 32))) this.#buckets.set(name.toString('latin1'), bucket)
@@ -64,7 +64,7 @@ export class BoltFile {
     return this.#buckets.has(bucket)
   }
 
-  /** In key order. A missing bucket is empty. */
+  /** Returns a bucket's entries in key order. A missing bucket has none. */
   entries(bucket: string): Iterable<BoltEntry> {
     const header = this.#buckets.get(bucket)
     return header === undefined ? [] : this.#bucket(header)

@@ -21,7 +21,7 @@ const asEtcdPrints = ({ key, value, createRevision, modRevision, version, lease 
   lease: lease === 0n ? undefined : Number(lease),
 })
 
-it('returns what etcd returned at every retained revision', async () => {
+it('a converted etcd snapshot returns the same keys as etcd did at every retained revision', async () => {
   writeFileSync(path, fixture('etcd.db'))
   const machine = new KvStateMachine()
   await machine.restore(convertEtcdSnapshot(path, join(directory, 'scratch'), new Uint8Array(32)))
@@ -63,11 +63,11 @@ it('reports a corrupt page header or element as MALFORMED, and never crashes or 
   expect([...codes]).toEqual(['MALFORMED'])
 })
 
-it("keeps etcd's revoked JWTs revoked, and continues far above its auth revision", async () => {
+it("conversion keeps etcd's revoked JWTs revoked, and raises the auth revision far above etcd's", async () => {
   writeFileSync(path, fixture('etcd.db'))
   const machine = new KvStateMachine()
   await machine.restore(convertEtcdSnapshot(path, join(directory, 'scratch'), new Uint8Array(32)))
-  // etcd starts at 1, and generate.sh makes eight changes to users and roles.
+  // The auth revision is 9: etcd starts at 1, and generate.sh makes eight changes to users and roles.
   expect([...machine.guard.state.users.values()].map(({ passwordRevision }) => passwordRevision)).toEqual([9, 9, 9])
   expect(machine.guard.state.revision).toBeGreaterThan(1e9)
 })

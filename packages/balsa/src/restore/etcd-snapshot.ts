@@ -28,7 +28,7 @@ import { BalsaError } from '@balsa/raft'
 import { BoltFile } from './bolt-file.js'
 
 const REVISION_BYTES = 17
-/** etcd may have issued JWTs at later auth revisions than the snapshot's. The next password change must end those too. */
+/** Added to the auth revision, so that the next password change also revokes JWTs that etcd issued after the snapshot. */
 const AUTH_REVISION_BUMP = 1_000_000_000
 const EMPTY = new Uint8Array(0)
 
@@ -38,7 +38,7 @@ function revisionOf(bytes: Buffer): number {
   return revision
 }
 
-/** `etcdutl snapshot restore --bump-revision` leaves an entry without a key, which only advances the revision. */
+/** Yields the key history. An entry without a key, left by `etcdutl snapshot restore --bump-revision`, only advances the revision. */
 function* changesOf(file: BoltFile): Generator<ImportedChange> {
   for (const [name, bytes] of file.entries('key')) {
     const pair = mvccpb.decodeKeyValue(bytes)
@@ -49,13 +49,13 @@ function* changesOf(file: BoltFile): Generator<ImportedChange> {
   }
 }
 
-/** A scheduled compaction may already have removed versions. */
+/** Returns the compacted revision. A scheduled compaction counts too, because it may already have removed versions. */
 function compactedRevisionOf(file: BoltFile): number {
   const stored = ['finishedCompactRev', 'scheduledCompactRev'].map((key) => file.get('meta', key))
   return Math.max(...stored.map((bytes) => (bytes === undefined ? 0 : revisionOf(bytes))))
 }
 
-/** The fields of a protobuf message, by number. These messages are internal to etcd, so there is no generated codec. */
+/** Parses a protobuf message into its fields by number. These messages are internal to etcd, so there is no generated codec. */
 function fieldsOf(message: Uint8Array): { readonly numbers: Record<number, bigint>; readonly bytes: Record<number, Uint8Array[]> } {
   const numbers: Record<number, bigint> = {}
   const bytes: Record<number, Uint8Array[]> = {}
@@ -92,7 +92,7 @@ function authRevisionOf(file: BoltFile): number {
 }
 
 function authOf(file: BoltFile, secret: Uint8Array): AuthState {
-  // etcd refuses every token below its auth revision, and does not record when each password was set.
+  // etcd does not record when each password was set, so use its auth revision, below which it refuses every token.
   const passwordRevision = authRevisionOf(file)
   const users = new Map<string, User>()
   for (const [name, user] of file.entries('authUsers')) {
@@ -132,7 +132,7 @@ export function inspectEtcdSnapshot(path: string): { readonly head: SnapshotHead
   }
 }
 
-/** Yields the snapshot as a state stream. `scratch` is a directory that is created and removed again; `secret` will sign tokens. */
+/** Yields the snapshot as a state stream. `scratch` is a temporary directory to create, and `secret` is the key for signing tokens. */
 export async function* convertEtcdSnapshot(path: string, scratch: string, secret: Uint8Array): AsyncGenerator<Uint8Array> {
   const file = new BoltFile(path)
   let backend: DiskBackend | undefined

@@ -30,7 +30,7 @@ export interface SavedSnapshot {
   readonly sha256: string
   /** True for an etcd snapshot with authentication enabled. All members then derive the token secret from the file. */
   readonly derivesSecret: boolean
-  /** A backup of `replicate`, which has no keys or revisions. */
+  /** True for a backup of `replicate`, which has no keys or revisions. */
   readonly isReplicatedValue?: boolean
   /** Streams the state in the form that a state machine restores. Converting an etcd snapshot uses the temporary directory `scratch`. */
   chunks(scratch: string): AsyncIterable<Uint8Array>
@@ -39,7 +39,7 @@ export interface SavedSnapshot {
 const refused = (path: string, why: string, hint: string): BalsaError => new BalsaError('INVALID', `${path} ${why}`, { hint })
 const DAMAGED_HINT = 'The file is corrupt or incomplete. Use another copy.'
 
-/** Verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` applies only to files of etcd. */
+/** Opens a backup and verifies the whole file. Throws INVALID (refused) or NEWER_VERSION. `skipHashCheck` applies only to etcd files. */
 export async function readSaved(path: string, skipHashCheck = false): Promise<SavedSnapshot> {
   const file = await open(path, 'r')
   try {
@@ -91,7 +91,7 @@ async function readEtcd(path: string, size: number, trailer: Buffer, skipHashChe
   const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('./etcd-snapshot.js')
   const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
   async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {
-    // Use an HMAC, because the plain SHA-256 is printed. The salts of the password hashes make the file's contents unguessable.
+    // Derive the token secret with an HMAC, because the plain SHA-256 is printed. The password salts make the file unguessable.
     yield* convertEtcdSnapshot(path, scratch, await hashOf(path, size, createHmac('sha256', 'balsa token secret')))
   }
   return { head, fileBytes: size, sha256: sha256.toString('hex'), derivesSecret: authEnabled, chunks }

@@ -1,4 +1,4 @@
-/** The production lifecycle, state machine and request path as a single node, on in-memory ports and a frozen clock. */
+/** A single node that runs the production lifecycle, state machine and request path, with in-memory I/O and a frozen clock. */
 import { crc32, NodeRandom } from '@balsa/host'
 import { encodeCommand, KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
 import { DEFAULT_ELECTION_TIMEOUT_MS, MemoryFileSystem } from '@balsa/raft'
@@ -11,13 +11,13 @@ import { SkippingClock } from './skipping-clock.js'
 
 export interface MemoryMember extends MemberHandle {
   readonly clock: SkippingClock
-  /** Resolves when every key and lease that is due has expired. */
+  /** Expires all keys and leases that are due, and resolves when they are gone. */
   expire(): Promise<void>
 }
 
 type Front = MemberFront & { readonly replica: KvReplica; readonly service: MemberService }
 
-/** Segments are preallocated, and a test suite opens many stores. */
+/** The log segment size. It is small because segments are preallocated, and a test suite opens many stores. */
 const SEGMENT_BYTES = 256 * 1024
 
 export async function startMemoryMember(maxTxnOperations: number): Promise<MemoryMember> {
@@ -37,7 +37,7 @@ export async function startMemoryMember(maxTxnOperations: number): Promise<Memor
     storage: { segmentBytes: SEGMENT_BYTES },
     reopens: false,
     async open(context) {
-      // The service enforces the request limit.
+      // Set the command limit generously, because the service already enforces the request limit.
       const limits = { maxCommandBytes: 2 * LARGE_REQUEST_BYTES }
       const { maxClusterVersion } = machine
       return (await context.startReplica({ stateMachine: machine, maxClusterVersion, limits, slowness: null })).replica
@@ -60,12 +60,12 @@ export async function startMemoryMember(maxTxnOperations: number): Promise<Memor
     clock,
     stopped: lifecycle.stopped,
     connect: () => service.connect(),
-    // Deadlines mean nothing on a frozen clock.
+    // Disable the timeout, which has no meaning on a frozen clock.
     manage: (request) => manage(viewOf(service), { ...request, timeoutMs: Infinity }),
     async expire() {
       do await replica.propose(encodeCommand({ type: 'advance' }))
       while ((machine.advanceAtMs ?? Infinity) <= machine.timeMs)
-      // A lease normally ends a millisecond after its TTL, which on a frozen clock would never come.
+      // Revoke leases whose TTL has just run out. They normally expire 1 ms later, which a frozen clock would never reach.
       for (const lease of leasesEndingNow(machine)) await replica.propose(encodeCommand({ type: 'leaseRevoke', stamp: null, lease }))
     },
     close: () => lifecycle.close(),

@@ -3,14 +3,14 @@ import timers from 'node:timers'
 // Captured at load time, because a test may install fake timers later.
 const { clearTimeout, setTimeout } = timers
 
-/** A handler that takes longer is probably waiting for its signal, or for the test. */
+/** How long to wait for a job handler. One that takes longer is probably waiting for its signal, or for the test. */
 const HANDLER_TIMEOUT_MS = 2000
 
 /** The job handlers that `advance` waits for before it lets time pass. */
 export class RunningHandlers {
   readonly #running = new Set<Promise<unknown>>()
 
-  /** `handler` never rejects. */
+  /** Tracks a running handler. The promise must never reject. */
   add(handler: Promise<unknown>): void {
     this.#running.add(handler)
     void handler.then(() => this.#running.delete(handler))

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '@balsa/raft'
 // Captured at load time, because a test may install fake timers later.
 const { clearTimeout, setImmediate, setTimeout } = timers
 
-/** A longer timer, such as a session's keep-alive, does not keep the process of a finished test alive. */
+/** Timers with a longer delay, such as a session's keep-alive, are unref'd so that they do not keep a finished test's process alive. */
 const LONGEST_AWAITED_MS = 3_600_000
 const MAX_DELAY_MS = 0x7fff_ffff
 
@@ -43,7 +43,7 @@ export class SkippingClock implements Clock {
     return this.#skippedMs
   }
 
-  /** Infinity without a timer. */
+  /** The time until the next timer is due, or Infinity if there is none. */
   get untilNextTimerMs(): number {
     return [...this.#timers].reduce((first, { dueMs }) => Math.min(first, dueMs), Infinity) - this.now()
   }

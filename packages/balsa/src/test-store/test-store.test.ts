@@ -20,7 +20,7 @@ it.each([1000, 60_000, 30 * DAY_MS])('keys expire after exactly %i ms', async (t
   expect(await store.increment('rate')).toBe(1)
 })
 
-it('a watch sees the expiry, and concurrent advances add up', async () => {
+it('a watch sees a key expire, and concurrent clock advances add up', async () => {
   await using store = await testStore()
   const { revision } = await store.put('key', '', { ttlMs: 2000 })
   const next = store
@@ -40,7 +40,7 @@ it('touch renews a key', async () => {
   }
 })
 
-it('renews held locks but not a granted lease, and ends lock waits in both real and advanced time', async () => {
+it('advancing time renews held locks but not a granted lease, and lock waits time out in real or advanced time', async () => {
   await using store = await testStore()
   const locks = await Promise.all(['a', 'b', 'c'].map((name) => store.lock(name, { ttlMs: 300_000 })))
   const { id } = await store.grantLease(300_000)
@@ -55,7 +55,7 @@ it('renews held locks but not a granted lease, and ends lock waits in both real 
   }
 })
 
-it('conflicts, renewals and large writes finish without an advance, also under fake timers', async () => {
+it('conflicting updates, renewals and large writes finish without advancing the clock, even under fake timers', async () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   await using store = await testStore({ deadlineMs: 60_000 })
@@ -63,12 +63,12 @@ it('conflicts, renewals and large writes finish without an advance, also under f
   expect((await store.get('n'))?.text()).toBe('xxxxxxxx')
   const { id } = await store.grantLease(5000)
   await Promise.all(Array.from({ length: 8 }, () => store.keepLeaseAlive(id).then(() => store.keepLeaseAlive(id))))
-  // Past the log size that triggers a snapshot.
+  // Write enough to exceed the log size that triggers a snapshot.
   for (let at = 0; at < 70; at++) await store.put('large', new Uint8Array(1_000_000))
   await expect(store.put('large', new Uint8Array(2_000_000))).rejects.toMatchObject({ code: 'TOO_LARGE' })
 })
 
-it('stores are independent, and answer management calls', async () => {
+it('test stores are independent of each other, and support management calls', async () => {
   await using one = await testStore()
   await using other = await testStore()
   await one.put('key', '')
@@ -80,7 +80,7 @@ it('stores are independent, and answer management calls', async () => {
   await expect(other.removeMember('default')).rejects.toMatchObject({ family: 'refused' })
 })
 
-it('refuses bad input, and an advance after close', async () => {
+it('testStore rejects invalid options, and advance rejects invalid durations and a closed store', async () => {
   for (const options of [{ dataDir: 'x' }, { deadlineMs: 0 }]) await expect(testStore(options)).rejects.toMatchObject({ code: 'INVALID' })
   const store = await testStore()
   for (const ms of [-1, Number.NaN, Infinity, '5'])

@@ -9,15 +9,15 @@ import { SkippingClock } from './skipping-clock.js'
 
 /** Options of {@link testStore}. */
 export interface TestStoreOptions extends Pick<OpenStoreOptions, 'deadlineMs' | 'maxTxnOperations'> {
-  /** The date at which schedules and delayed jobs start out. It moves only with `advance`. Default: the current time. */
+  /** The initial date and time for schedules and delayed jobs. It moves only with `advance`. Default: the current time. */
   readonly now?: Date | number
 }
 
 /** An in-memory store for unit tests, with a clock that the test advances. */
 export interface TestStore extends ManagedStore {
   /**
-   * Lets `ms` milliseconds pass (default 0). It runs the ticks, jobs and retries that fall due, each at its time, and expires keys and
-   * leases. It waits up to two real seconds for each handler; after that, time passes while the handler runs.
+   * Advances time by `ms` milliseconds (default 0). Runs each tick, job and retry that becomes due at its time, and expires keys and
+   * leases. Waits up to two real seconds for each handler; after that, time advances while the handler runs.
    * @throws BalsaError INVALID unless `ms` is a finite number of at least 0; STOPPED if the store is closed.
    */
   advance(ms?: number): Promise<void>
@@ -51,7 +51,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
   requirePositiveLimits('testStore', options)
   const { startMemoryMember } = await import('./memory-member.js')
   const member = await startMemoryMember(options.maxTxnOperations ?? DEFAULT_TXN_OPERATIONS)
-  // The caller's side also follows real time. Otherwise a backoff or a lock's `waitMs` would hang the test.
+  // The client's clock also follows real time. Otherwise a backoff or a lock's `waitMs` would hang the test.
   const caller = new SkippingClock('running')
   const handlers = new RunningHandlers()
   const clock = Object.assign(caller, { wallMs: () => startMs + caller.skippedMs })
@@ -68,7 +68,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
   return Object.assign(store, { advance: (ms = 0) => advance(ms), clock: { advance } })
 }
 
-/** Stops at each of the caller's timers, so that renewals are sent in time. */
+/** Advances both clocks by `ms`, pausing at each of the client's timers so that renewals are sent in time. */
 async function passTime(member: MemoryMember, caller: SkippingClock, handlers: RunningHandlers, ms: number): Promise<void> {
   const settle = async (): Promise<void> => {
     do await SkippingClock.idle(member.clock, caller)
@@ -77,7 +77,7 @@ async function passTime(member: MemoryMember, caller: SkippingClock, handlers: R
   let leftMs = ms
   await settle()
   do {
-    // At least 1 ms: timers also follow real time, so on a busy event loop a job's timer is overdue whenever it is set again.
+    // Advance at least 1 ms: timers also follow real time, so on a busy event loop a job's timer is always overdue when it is reset.
     const stepMs = Math.min(leftMs, Math.max(1, Math.ceil(caller.untilNextTimerMs)))
     leftMs -= stepMs
     member.clock.skip(stepMs)

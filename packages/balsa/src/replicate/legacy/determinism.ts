@@ -1,7 +1,7 @@
-/** For test clusters at cluster version 2, where every member runs every command. */
+/** Detects non-deterministic commands in test clusters at cluster version 2, where every member runs every command. */
 import type { Commands } from '../program.js'
 
-/** The same commands, which call `report` with a message when they read the clock or draw a random number. */
+/** Wraps the commands so that they call `report` with a message when they read the clock or draw a random number. */
 export function watchCommands(commands: Commands<never>, report: (message: string) => void): Commands<never> {
   const watched = Object.entries(commands).map(([name, command]) => {
     const onUse = (source: string): void =>
@@ -11,7 +11,7 @@ export function watchCommands(commands: Commands<never>, report: (message: strin
   return Object.fromEntries(watched)
 }
 
-/** Comparing states would miss these: simulated members read the same real clock, and a random branch is mostly not taken. */
+/** Reports uses of Date and Math.random. Comparing states would miss them: members share one clock, and a random branch may be rare. */
 function watchGlobals(report: (source: string) => void, run: () => unknown): unknown {
   const realDate = Date
   const { random } = Math

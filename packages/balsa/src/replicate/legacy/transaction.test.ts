@@ -36,7 +36,7 @@ const STEPS: ((state: State, n: number) => unknown)[] = [
 ]
 
 describe('transact', () => {
-  it.each([1, 2, 3])('behaves like plain JavaScript, and leaves no trace after a throw (seed %i)', (seed) => {
+  it.each([1, 2, 3])('transact behaves like plain JavaScript, and changes nothing if the code throws (seed %i)', (seed) => {
     const random = new SeededRandom(seed)
     const [state, model] = [fresh(), fresh()]
     for (let round = 0; round < 400; round++) {
@@ -54,14 +54,14 @@ describe('transact', () => {
     (state) => Object.freeze(state),
     () => new WeakMap(),
     async (state) => (state['n'] = await Promise.resolve(2)),
-  ])('rolls back what could not be replicated (%#)', async (run) => {
+  ])('transact rolls back a command that does something that cannot be replicated (case %#)', async (run) => {
     const state = { n: 0 }
     expect(() => transact(state, (view) => run(Object.assign(view, { n: 1 })))).toThrow(expect.objectContaining({ code: 'INVALID' }))
     await Promise.resolve()
     expect(state).toEqual({ n: 0 })
   })
 
-  it('shares nothing with the application, and cannot reach a prototype', () => {
+  it('transact copies stored objects, and gives no access to __proto__', () => {
     const [state, item] = [fresh(), { n: 1 }]
     transact(state, ({ list }) => list.push(item))
     item.n = 2

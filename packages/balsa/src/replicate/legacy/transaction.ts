@@ -1,9 +1,9 @@
 /**
- * How release 0.2.0 runs a command. Old logs and mixed clusters depend on every detail, so its behaviour must not change.
+ * Runs a command as release 0.2.0 does. Old logs and mixed clusters depend on every detail, so this behaviour must not change.
  *
- * Runs application code against the state, all or nothing. The code gets proxies that change the state in place and keep an undo log, so
- * the cost follows what it touches rather than the size of the state. Objects that it stores are checked and copied when it returns: the
- * state is always serializable, and shares nothing with the application.
+ * A command runs atomically. It gets proxies that change the state in place and keep an undo log, so the cost depends on what it touches,
+ * not on the size of the state. Objects that it stores are checked and copied when it returns. The state is therefore always serializable,
+ * and shares no objects with the application.
  */
 import { BalsaError } from '@balsa/raft'
 import { slotsOf, UndoLog } from './undo-log.js'
@@ -14,9 +14,9 @@ import { encodeWith, isObject, requirePrimitiveKey } from '../values.js'
 const READS_PER_REPORT = 4096
 
 /**
- * Returns the encoded result of `run`. If that throws, or stores or returns something unserializable, the state is unchanged.
- * `onBusy` is called now and then while `run` keeps reading the state, and `onReach` before `run` can change an object. With `onLateWrite`,
- * a write after `run` has returned calls that instead of throwing.
+ * Returns the encoded result of `run`. If `run` throws, or stores or returns something unserializable, the state is unchanged. `onBusy` is
+ * called periodically while `run` reads the state, and `onReach` before `run` can change an object. A write after `run` has returned calls
+ * `onLateWrite` if it is given, and otherwise throws.
  */
 export function transact<State extends object>(
   state: State,
@@ -36,10 +36,10 @@ const REFUSED_TRAPS = { defineProperty: unsupported, setPrototypeOf: unsupported
 
 class Transaction {
   readonly #undo = new UndoLog()
-  /** What the application sees of each object of the state. */
+  /** Maps each object of the state to the view that the application gets for it. */
   readonly #views = new Map<object, object>()
   readonly #targets = new Map<object, object>()
-  /** The application's own objects that are now in the state, and where they were put. */
+  /** The objects that the command has stored and that must still be copied, and the places where it stored them. */
   readonly #foreign = new Set<unknown>()
   readonly #foreignSlots: [container: object, key: unknown][] = []
   readonly #onBusy: (() => void) | undefined
@@ -59,7 +59,7 @@ class Transaction {
     try {
       const result = run(this.#view(state) as State)
       if (result instanceof Promise) {
-        // The rest of the function fails at its next write. The caller gets the error below instead.
+        // Ignore the promise's rejection at the async function's next write. The caller gets the error below instead.
         result.catch(() => undefined)
         this.#onLateWrite = undefined
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
@@ -105,7 +105,7 @@ class Transaction {
     ...REFUSED_TRAPS,
     get: (target, key): unknown => {
       if (Object.hasOwn(target, key)) return this.#view(Reflect.get(target, key))
-      // `state.users[name].admin = true` must not reach Object.prototype.
+      // Hide `__proto__`, so that `state.users[name].admin = true` cannot modify Object.prototype.
       return key === '__proto__' ? undefined : Reflect.get(target, key)
     },
     set: (target, key, value) => {

@@ -1,6 +1,6 @@
 import { setOwn } from '../values.js'
 
-/** Objects, arrays, maps and sets through one interface. */
+/** A common interface to the entries of objects, arrays, Maps and Sets. */
 export interface Slots {
   has(key: unknown): boolean
   get(key: unknown): unknown
@@ -30,8 +30,8 @@ export function slotsOf(container: object): Slots {
 }
 
 /**
- * The insertion rank of each key, for containers that have had a deletion. A rollback needs it to put a key back in its place; listing the
- * keys at every deletion instead would make deleting O(n).
+ * The insertion order of the keys in each container that has had a deletion. A rollback uses it to restore a deleted key's position.
+ * Listing the keys at every deletion instead would make deleting O(n).
  */
 const ranks = new WeakMap<object, Map<unknown, number>>()
 let nextRank = 0
@@ -76,7 +76,7 @@ export class UndoLog {
     return true
   }
 
-  /** Saves a value whose changes cannot be observed. */
+  /** Saves a copy of a Date or Uint8Array for rollback, because changes to those cannot be intercepted. */
   preserve(value: Date | Uint8Array): void {
     if (value instanceof Uint8Array) this.#steps.push(value.set.bind(value, value.slice()))
     else this.#steps.push(value.setTime.bind(value, value.getTime()))

@@ -1,4 +1,4 @@
-/** Which values release 0.2.0 accepts in the commands that every member runs, and how it copies them. */
+/** Classifies an object as release 0.2.0 does. Commands that every member runs must accept exactly the same values. */
 import { BUILT_INS, classNameOf, type Kind, prototypeOf, refuseInstance } from '../kinds.js'
 import { decodeValue, encodeWith, type Unwrap } from '../values.js'
 
@@ -9,7 +9,7 @@ export function legacyKindOf(value: object): Kind {
   return BUILT_INS.get(name === 'Buffer' ? 'Uint8Array' : name) ?? refuseInstance(prototype)
 }
 
-/** A deep copy that refers to the objects behind proxies instead of copying them. Throws as `encodeValue`. */
+/** Returns a deep copy, except that a proxy is replaced by its target instead of being copied. Throws the errors of `encodeValue`. */
 export function copyAroundProxies<Value>(value: Value, unwrap: Unwrap): Value {
   const shared: object[] = []
   return decodeValue(encodeWith(value, { unwrap, kindOf: legacyKindOf, share: (target) => shared.push(target) - 1 }), shared) as Value

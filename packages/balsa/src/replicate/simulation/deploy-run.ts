@@ -1,6 +1,6 @@
 /**
- * The simulator's `deploy` profile: `replicate` under load, through rolling deploys, rollbacks, partitions, crashes, commands that hang
- * and a restore from a backup. It is here because the simulator's package lies below this one. The bundle does not include it.
+ * The simulator's `deploy` profile. It runs `replicate` under load through rolling deploys, rollbacks, partitions, crashes, hanging
+ * commands and a restore from a backup. It lives here because the simulator's package cannot import this one. It is not bundled.
  */
 import { BalsaError, messageOf, SeededRandom } from '@balsa/raft'
 import type { SeedReport } from '@balsa/sim'
@@ -19,7 +19,7 @@ const TAIL = 60
 const lengthOf = ({ calls }: State): number => calls.length
 const releasesUpTo = (release: number): number[] => Array.from({ length: release }, (_, at) => at + 1)
 
-/** Every release adds a field and a migration. The odd ones are compatible. */
+/** Returns the program of a release. Each release adds a field and a migration. The migrations of odd releases are compatible. */
 function programOf(release: number, hang: () => void): Definition<State, Commands<State>> {
   const all = releasesUpTo(release)
   const migrationOf = (each: number) =>
@@ -47,7 +47,7 @@ class DeployRun {
   readonly #onTrace: ((line: string) => void) | null
   readonly #random: SeededRandom
   readonly #releases = new Map<number, number>()
-  /** The most calls that each member has shown. */
+  /** The longest `calls` list that each member has returned. */
   readonly #shown = new Map<number, number>()
   /** The member that made each call. */
   readonly #callers = new Map<number, number>()
@@ -100,7 +100,7 @@ class DeployRun {
     if (backup !== undefined) this.#hit('replicate restored')
   }
 
-  /** Member by member, in any order. A compatible release is sometimes rolled back on the way. */
+  /** Deploys a release to the members one at a time, in random order. A compatible release is sometimes rolled back and redeployed. */
   async #deploy(release: number): Promise<void> {
     for (const member of this.#random.shuffle([...this.#simulation.cluster.members])) {
       const rollsBack = release % 2 === 1 && this.#random.bool(0.25)
@@ -113,7 +113,7 @@ class DeployRun {
     }
   }
 
-  /** The first member is asked for its state while the others are still down. */
+  /** Restarts the given members, and reads the first one's state while the others are still down. */
   async #restart([first = 1, ...others]: readonly number[]): Promise<void> {
     const { cluster, instance, ready } = this.#simulation
     const before = instance(first)
@@ -165,7 +165,7 @@ class DeployRun {
     await this.#restart(frozen)
   }
 
-  /** Crashes all members, and takes the backup from one that starts alone. */
+  /** Crashes all members, restarts the former leader alone, and returns a backup of its whole log. */
   async #salvage(): Promise<Uint8Array[]> {
     const { cluster, instance } = this.#simulation
     const member = await cluster.leader()
@@ -195,7 +195,7 @@ class DeployRun {
     read.then((length) => check(length as number), refused)
   }
 
-  /** Returns a function for the lengths that the member shows from now on. */
+  /** Returns a function that reports a violation if the member returns a shorter `calls` list than it has already returned. */
   #checker(member: number, route: string): (...lengths: number[]) => void {
     const floor = this.#shown.get(member) ?? 0
     return (...lengths) => {

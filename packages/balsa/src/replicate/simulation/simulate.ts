@@ -1,4 +1,4 @@
-/** Production instances in the simulator. Each start of a member may have another program, and all can be held at cluster version 2. */
+/** Runs the production `Instance` in the simulator. A member may restart with a different program, or be held at cluster version 2. */
 import type { Clock } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
 import { type Assembly, assemble, type Instance } from '../instance.js'
@@ -17,7 +17,7 @@ async function* streamOf(parts: readonly Uint8Array[]): AsyncGenerator<Uint8Arra
   yield* parts
 }
 
-/** Stands in for the operating system: a command calls `hang` or `exit` instead of really doing so. */
+/** Simulates hung and exiting processes. A test command calls `hang` or `exit` instead of really hanging or exiting. */
 class Processes {
   /** The members that a command has frozen, in order. The test restarts them. */
   readonly frozen: number[] = []
@@ -46,7 +46,7 @@ class Processes {
     this.#freeze(member)
   }
 
-  /** Throws where the state machine cannot catch it, as an interruption does. */
+  /** Calls `run`, then simulates an interruption if it hung. The error is thrown outside the state machine's own `catch`. */
   guard<Value>(run: () => Value): Value {
     const value = run()
     if (this.#isHung) throw this.#interrupt
@@ -83,15 +83,14 @@ interface Running {
 
 export interface Simulation<State> {
   readonly cluster: TestCluster<unknown, unknown, unknown>
-  /** What the members have logged as errors. */
   readonly errors: string[]
   readonly processes: Processes
-  /** The states of diverged members. */
+  /** The states that diverged members saved before adopting the cluster's state. */
   readonly keptAside: { member: number; state: unknown }[]
   readonly instance: (member: number) => Instance
   readonly ready: () => Promise<void>
   readonly follower: () => Promise<number>
-  /** Waits until commands run once, on the leader. */
+  /** Waits until all members have switched from replicating calls to replicating changes. */
   readonly switched: () => Promise<void>
   readonly call: (member: number, name: string, ...args: unknown[]) => Promise<unknown>
   readonly restart: (member: number) => Promise<void>
@@ -130,7 +129,7 @@ export async function simulate<State extends object>(
       return machine
     },
     opened: (replica, ports) => {
-      // The simulated transport always announces the latest version.
+      // Cap the versions that peers report, because the simulated transport always announces the latest version.
       const limited = (version: number | null, members: readonly number[]) =>
         version && Math.min(isHeldBack() ? 2 : version, ...members.map((id) => running.get(id)?.maxVersion ?? version))
       const [ofPeer, ofAll] = [replica.peerVersion.bind(replica), replica.supportedClusterVersion.bind(replica)]

@@ -1,17 +1,17 @@
 /**
- * What one command has changed, as data. `paths` and `operations` are flat arrays in the format of values.ts.
+ * The format of one command's changes. `paths` and `operations` are flat arrays in the format of values.ts.
  *
- *   paths       (parent, key)*. Each pair finds an object in the state before the command, and gives it the next number. The root is 0.
- *   operations  (code, object, a, b)*. Objects of the state appear as `shared` values with their number; all others are new.
+ *   paths       (parent, key)*. Each pair locates an object in the state before the command, and gives it the next number. The root is 0.
+ *   operations  (code, object, a, b)*. Existing objects of the state appear as `shared` values with their number; all others are new.
  *
- * Objects need no ids, and a reference to an existing object stays a reference.
+ * Objects therefore need no IDs, and a reference to an existing object stays a reference.
  */
 import { BalsaError } from '@balsa/raft'
 import { requireStorable } from '../kinds.js'
 import { decodeValue, encodeValue, encodeWith, isObject } from '../values.js'
 import type { Editor } from './editor.js'
 
-/** Part of the format. The arguments a and b are: key and value; key; start and [count, items]; time; offset and bytes. */
+/** Stored operation codes. Their arguments (a, b) are, in order: (key, value), (key), (start, [count, items]), (time), (offset, bytes). */
 export const OPERATION = { set: 0, delete: 1, splice: 2, setTime: 3, write: 4 } as const
 
 export interface Changes {
@@ -21,17 +21,17 @@ export interface Changes {
 
 export const NO_CHANGES: Changes = { paths: new Uint8Array(0), operations: new Uint8Array(0) }
 
-/** An object of the state, and where a command first reached it. */
+/** An object of the state, with the parent and key through which a command first accessed it. */
 export interface Reached {
   readonly target: object
   readonly parent: Reached | null
   readonly key: unknown
 }
 
-/** After this many linear searches in one command, arrays get an index. */
+/** After this many linear array searches in one command, positions are looked up in an index instead. */
 const MAX_SEARCHES = 64
 
-/** Encodes a command's operations, after it has been rolled back. `reachedBy` takes an object of the state or its view. */
+/** Encodes a command's operations after their rollback. `reachedBy` returns how a state object, or its view, was first accessed. */
 export function encodeChanges(
   operations: readonly unknown[],
   reachedBy: (object: object) => Reached | undefined,
@@ -66,7 +66,7 @@ class Paths {
     return number
   }
 
-  /** The object's key before the command ran. Only a splice moves objects that the command has not reached yet. */
+  /** Returns the object's key from before the command ran. It differs only if a splice moved the object before it was accessed. */
   #originalKey({ target, parent, key }: Reached): unknown {
     const array = parent?.target
     if (!Array.isArray(array) || array[key as number] === target) return key
@@ -79,7 +79,7 @@ class Paths {
   }
 }
 
-/** Throws CORRUPT, before any change, if `state` lacks an object that the command had. */
+/** Applies encoded changes to `state`. Throws CORRUPT, before changing anything, if they refer to an object that `state` lacks. */
 export function applyChanges(state: object, changes: Changes, editor: Editor, beforeChange?: (object: object) => void): void {
   if (changes.operations.length === 0) return
   const objects = [state]

@@ -1,11 +1,11 @@
 /**
  * Uncommitted changes to the state. They are made in place, and must be rolled back before any other code runs.
  *
- * Deleting a key is the exception, because putting it back in its position would mean rebuilding the container. An overlay hides the key
- * instead, and holds the keys that are added afterwards. A rollback therefore costs as much as the changes did.
+ * Deletions are not made in place, because restoring a key's position would mean rebuilding the container. Instead, an overlay hides the
+ * key and holds the keys that are added afterwards. A rollback therefore costs only as much as the changes did.
  *
- * A command may be interrupted between any two statements (`Supervisor.runLimited`), and the whole draft is then rolled back. So the undo
- * step of a change to the state is registered first, and is right whether the change or the step itself has run in full, in part or not.
+ * A command may be interrupted between any two statements (`Supervisor.runLimited`), and the whole draft is then rolled back. So each undo
+ * step is registered before its change, and is correct even if the change, or the step itself, ran only partly or not at all.
  */
 import { type Collection, DIRECT, type Editor, isCollection } from './editor.js'
 
@@ -17,11 +17,13 @@ interface Added {
 interface Overlay {
   readonly hidden: Set<unknown>
   readonly added: Map<unknown, Added>
-  /** In insertion order. An entry counts only while `added` holds it. */
+  /** The added entries in insertion order. An entry is valid only while it is also in `added`. */
   readonly order: Added[]
-  /** The rollback rebuilds the container, so keys are really deleted. No savepoint is taken meanwhile: a transaction undoes its purge. */
+  /**
+   * Whether keys are now really deleted, as the rollback will rebuild the container. A transaction undoes this before the next savepoint.
+   */
   isPurged: boolean
-  /** How often iterators have passed a hidden key. */
+  /** How many times iterators have skipped a hidden key. */
   skipped: number
 }
 
@@ -30,7 +32,7 @@ const SKIPS_PER_KEY = 8
 const isIndex = (key: unknown): boolean => String(Number(key) >>> 0) === key
 
 export class Draft implements Editor {
-  /** Set after the last rollback. An interrupted command never learns that it has ended, and nothing would undo its late writes. */
+  /** Set after the final rollback, to block writes from an interrupted command's callbacks. Nothing would undo those writes. */
   isClosed = false
   readonly #undo: (() => unknown)[] = []
   readonly #overlays = new Map<object, Overlay>()
@@ -60,7 +62,7 @@ export class Draft implements Editor {
     return collection.size + (overlay === undefined ? 0 : overlay.added.size - overlay.hidden.size)
   }
 
-  /** Follows changes during the iteration, as the iterators of Map and Set do. */
+  /** Yields the container's keys. Like Map and Set iterators, it reflects changes made during the iteration. */
   *keys(container: object): Generator<unknown, undefined> {
     for (const key of isCollection(container) ? container.keys() : Object.keys(container)) {
       const overlay = this.#overlays.get(container)
@@ -71,7 +73,7 @@ export class Draft implements Editor {
     for (const entry of overlay?.order ?? []) if (overlay?.added.get(entry.key) === entry) yield entry.key
   }
 
-  /** The container, or a shallow copy of it that includes its overlay. */
+  /** Returns the container itself, or a shallow copy with its overlay applied if it has one. */
   readonly contentsOf = (container: object): object => {
     if (!this.#overlays.has(container)) return container
     if (container instanceof Set) return new Set(this.keys(container))
@@ -95,7 +97,7 @@ export class Draft implements Editor {
       this.#undo.push(() => DIRECT.delete(container, key))
       DIRECT.set(container, key, value)
     } else {
-      // Map and Set turn the key -0 into 0.
+      // Normalize the key -0 to 0, as Map and Set do.
       const entry = { key: key === 0 ? 0 : key, value }
       overlay.added.set(key, entry)
       overlay.order.push(entry)
@@ -143,7 +145,7 @@ export class Draft implements Editor {
 
   #saveLength(array: unknown[], kept: number): void {
     const { length } = array
-    // The assignment is about to throw.
+    // An invalid length needs no undo step, because the assignment is about to throw.
     if (kept >>> 0 !== kept) return
     const tail = array.slice(kept)
     this.#undo.push(() => {
@@ -152,7 +154,7 @@ export class Draft implements Editor {
     })
   }
 
-  /** The rollback appends these entries again, in this order. */
+  /** Registers an undo step that re-inserts these entries at the end of the container, in this order. */
   #saveEntries(container: object, keys: readonly unknown[]): void {
     const values = keys.map((key) => DIRECT.get(container, key))
     this.#undo.push(() => {
@@ -162,8 +164,8 @@ export class Draft implements Editor {
   }
 
   /**
-   * Really deletes the hidden keys, once skipping them has cost as much as a copy. A loop that keeps deleting the first key would otherwise
-   * be quadratic.
+   * Deletes the hidden keys from the collection itself, once skipping them has cost as much as a copy. Otherwise a loop that keeps deleting
+   * the first key would take quadratic time.
    */
   #purge(collection: Collection, overlay: Overlay): void {
     const hidden = [...overlay.hidden]

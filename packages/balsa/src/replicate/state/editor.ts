@@ -1,10 +1,10 @@
-/** The operations that every change to the state consists of, and their direct implementation. */
+/** The primitive operations from which every state change is built. `DIRECT` applies them without an undo log. */
 import { setOwn } from '../values.js'
 
-/** A container is an object, array, Map or Set. A Set maps each member to itself. */
+/** Reads and changes containers: objects, arrays, Maps and Sets. A Set is treated as mapping each member to itself. */
 export interface Editor {
   has(container: object, key: unknown): boolean
-  /** Undefined unless the container has the key itself. */
+  /** Returns the value of an own key. Inherited properties give undefined. */
   get(container: object, key: unknown): unknown
   set(container: object, key: unknown, value: unknown): void
   delete(container: object, key: unknown): void
@@ -39,7 +39,7 @@ export const DIRECT: Editor = {
   splice(array, start, count, items) {
     array.splice(start, count, ...items.slice(0, MAX_ARGUMENTS))
     for (let at = MAX_ARGUMENTS; at < items.length; at += MAX_ARGUMENTS) array.splice(start + at, 0, ...items.slice(at, at + MAX_ARGUMENTS))
-    // Spreading has filled the holes.
+    // Restore the holes of a sparse `items`, which spreading has filled with undefined.
     for (let at = 0; at < items.length; at++) if (!(at in items)) Reflect.deleteProperty(array, start + at)
   },
   setTime: (date, time) => void date.setTime(time),

@@ -1,4 +1,4 @@
-/** Every kind of object with every kind of property: a later command finds it as plain JavaScript would, or the first one is refused. */
+/** Tests every kind of object with every kind of property. Storing it must either preserve it exactly or be refused. */
 import { EventEmitter } from 'node:events'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
@@ -68,7 +68,7 @@ const PROPERTIES: Record<string, [PropertyKey, PropertyDescriptor] | null> = {
   'a symbol value': ['extra', { ...data, value: SYMBOL }],
 }
 
-/** All that code can observe, except the realm, and whether the object is read-only: the state holds a writable copy. */
+/** Describes everything that code can observe about a value, except its realm and whether it is read-only (the state has a copy). */
 function observe(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
   const chain = []
@@ -91,7 +91,7 @@ function observe(value: unknown): unknown {
 
 function withProperty(object: object, name: string): object {
   const [key, descriptor] = PROPERTIES[name] ?? []
-  // Typed arrays refuse some descriptors, and shared objects must stay as they are.
+  // Skip BigInt arrays, which reject a number at an index, and the global Math, which must not be modified.
   if (key !== undefined && object !== Math && !(key === 0 && Object.prototype.toString.call(object).startsWith('[object Big')))
     Reflect.defineProperty(object, key, descriptor ?? {})
   return object
@@ -111,12 +111,12 @@ type State = { value: unknown }
 function commit(state: State, command: (state: State) => unknown): unknown {
   const { changes } = runCommand(state, (view: State) => void command(view), { draft: new Draft(), keepsBuffers: true })
   applyChanges(state, changes, DIRECT)
-  // As after a snapshot.
+  // Encode and decode the value, as a snapshot would.
   return decodeValue(encodeWith(state.value, { keepsBuffers: true }))
 }
 
 describe.each(Object.entries({ ...STORABLE, ...OTHERS }))('%s', (kind, create) => {
-  it('is stored as it is, or refused', () => {
+  it('the value is either stored in the state exactly or refused', () => {
     for (const property of Object.keys(PROPERTIES)) {
       const found = attempt(() => commit({ value: null }, (state) => (state.value = withProperty(create(), property))))
       const isOrdinary = kind in STORABLE && PROPERTIES[property] === null
@@ -124,17 +124,17 @@ describe.each(Object.entries({ ...STORABLE, ...OTHERS }))('%s', (kind, create) =
     }
   })
 
-  it('arrives as an argument as structuredClone would copy it, or is refused', () => {
+  it('as a command argument, the value is either copied as by structuredClone or refused', () => {
     const found = attempt(() => decodeValue(encodeWith(create(), { check: requirePassable, keepsBuffers: true })))
     if (kind in STORABLE || found !== REFUSED) expect(found).toEqual(observe(kind in STORABLE ? create() : structuredClone(create())))
   })
 })
 
-it.each(Object.entries(STORABLE))('a stored %s takes a property as in plain JavaScript, or refuses it', (_kind, create) => {
+it.each(Object.entries(STORABLE))('adding a property to a stored %s either works as in plain JavaScript or is refused', (_kind, create) => {
   const stored = () => ({ value: decodeValue(encodeWith(create(), { keepsBuffers: true })) })
   for (const [property, [key, descriptor] = []] of Object.entries(PROPERTIES).map(([name, entry]) => [name, entry ?? undefined] as const)) {
     const ways = [(value: object) => withProperty(value, property)]
-    // `__proto__` is an ordinary key in the state, by design.
+    // Also try plain assignment, except for `__proto__`, which the state treats as an ordinary key by design.
     if (key !== undefined && key !== '__proto__' && 'value' in (descriptor ?? {}))
       ways.push((value) => (Reflect.set(value, key, descriptor?.value), value))
     for (const change of ways) {

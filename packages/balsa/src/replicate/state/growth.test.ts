@@ -14,7 +14,7 @@ it.each<[string, number, (editor: Editor, state: ReturnType<typeof fresh>) => vo
   ['truncating an array', -1, (editor, { list }) => editor.set(list, 'length', 0)],
   ['a splice that removes', -1, (editor, { list }) => editor.splice(list, 0, 1, [])],
   ['a splice that adds', 1, (editor, { list }) => editor.splice(list, 2, 0, ['three'])],
-])('measures %s with the sign %i', (_, sign, change) => {
+])('the measured growth for %s has the sign %i', (_, sign, change) => {
   const [measured, plain] = [fresh(), fresh()]
   let growth = 0
   change(

@@ -1,10 +1,9 @@
-/** Estimates by how much changes grow or shrink the state. */
 import { encodeValue } from '../values.js'
 import type { Editor } from './editor.js'
 
 const sizeOf = (value: unknown): number => encodeValue(value).length
 
-/** Passes each change on to `inner`, and reports the encoded bytes that it adds. They are negative for a removal. */
+/** Wraps `inner`, and reports how many encoded bytes each change adds to the state. The number is negative for a removal. */
 export function measuring(inner: Editor, onGrowth: (bytes: number) => void): Editor {
   const entryBytes = (container: object, key: unknown): number => {
     if (key === 'length' && Array.isArray(container)) return sizeOf(container)

@@ -8,7 +8,7 @@ import { fresh, randomCommand } from './random-commands.test-support.js'
 import { Captures, collect, decodeInSlices } from './slices.js'
 import { runCommand } from './transaction.js'
 
-it.each([1, 2, 3])('an encoding holds the state of its start, whatever happens between two values (seed %i)', (seed) => {
+it.each([1, 2, 3])('Encoder encodes the state as it was at the start, even if it changes between chunks (seed %i)', (seed) => {
   const [random, state] = [new SeededRandom(seed), fresh()]
   for (let round = 0; round < 20; round++) {
     const [expected, encoder, bytes] = [encodeValue(state), new Encoder(state), [] as number[]]
@@ -21,7 +21,7 @@ it.each([1, 2, 3])('an encoding holds the state of its start, whatever happens b
   }
 })
 
-it('pauses within one large container, and keeps references across all of it', async () => {
+it('encoding and decoding pause inside one large array, and preserve shared references across pauses', async () => {
   let pauses = 0
   const pause = async () => void pauses++
   const items = Array.from({ length: 140_000 }, (_, n) => ({ n }))

@@ -7,12 +7,12 @@ export type Pause = () => Promise<void>
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 const SLICE_BYTES = 64 * 1024
-/** Smaller, because decoding allocates, and the garbage collector's work comes on top. */
+/** The slice size for decoding. It is smaller than for encoding, because decoding allocates and so also causes garbage collection. */
 const DECODE_SLICE_BYTES = 16 * 1024
 
-/** Point-in-time encodings of a state that keeps changing. An object is copied, shallowly, before its first change. */
+/** Encodes point-in-time copies of a state that keeps changing. Each object is shallow-copied before its first change (copy-on-write). */
 export class Captures {
-  /** Weak, because a consumer may drop its stream without ending it. */
+  /** The active encoders. They are held weakly, because a consumer may drop its stream without finishing it. */
   readonly #encoders = new Set<WeakRef<Encoder>>()
   readonly #pause: Pause
 
@@ -28,7 +28,7 @@ export class Captures {
     }
   }
 
-  /** Captures `value` now. The stream begins with `header`, if there is one. */
+  /** Returns a stream that encodes `value` as it is now, preceded by `header` if given. */
   encode(value: object, header?: Uint8Array): AsyncIterable<Uint8Array> {
     const encoder = new Encoder(value, { keepsBuffers: true })
     const reference = new WeakRef(encoder)
@@ -41,7 +41,7 @@ export class Captures {
       if (header !== undefined) yield header
       for (;;) {
         const chunk = encoder.next(SLICE_BYTES)
-        // One long string or Uint8Array makes a long chunk.
+        // Split the chunk, because one long string or Uint8Array can make it much larger than a slice.
         yield* split(chunk, 4 * SLICE_BYTES)
         if (encoder.isDone) return
         await this.#pause()
@@ -62,7 +62,7 @@ export async function collect(chunks: Chunks): Promise<Uint8Array[]> {
   return parts
 }
 
-/** Returns undefined for no bytes. */
+/** Decodes a value from `parts`, pausing between slices. Returns undefined if there are no bytes. */
 export async function decodeInSlices(parts: readonly Uint8Array[], pause: Pause): Promise<unknown> {
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
   if (bytes.length === 0) return undefined
@@ -77,7 +77,7 @@ export async function decodeInSlices(parts: readonly Uint8Array[], pause: Pause)
   return decoder.root
 }
 
-/** Returns '' once the hash is no longer wanted. */
+/** Returns the SHA-256 of the chunks in hexadecimal, or '' as soon as `isWanted` returns false. */
 export async function hashOf(chunks: Chunks, isWanted: () => boolean = () => true): Promise<string> {
   const hash = createHash('sha256')
   for await (const chunk of chunks) {

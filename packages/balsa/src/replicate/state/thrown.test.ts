@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { detachThrown } from './thrown.js'
 
-it('replaces views at any depth, through cycles, without calling getters', () => {
+it('detachThrown replaces state views in an error at any depth, despite cycles, without calling getters', () => {
   const view = {}
   const copyOf = (object: object) => (object === view ? 'copy' : undefined)
   const error = Object.assign(new Error('failed', { cause: view }), { byId: new Map([[1, [view]]]), self: {} })

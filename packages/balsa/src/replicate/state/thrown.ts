@@ -1,15 +1,15 @@
 import { isObject } from '../values.js'
 
-/** Bounds the search: an error may refer to a request, and through it to most of the application. */
+/** The most objects to search. An error may refer to a request, and through it to most of the application. */
 const MAX_OBJECTS = 10_000
 
 /**
- * Replaces the views that an error holds with copies. A view would show the state when the caller reads it, not as the command saw it.
- * `copyOf` returns undefined for any other object. Returns the value to throw.
+ * Replaces the state views inside a thrown value with copies, and returns the value to throw. A view would show the current state, not the
+ * state that the command saw. `copyOf` copies a view, and returns undefined for any other object.
  */
 export function detachThrown(thrown: unknown, copyOf: (object: object) => unknown): unknown {
   const holder = { thrown }
-  // The set grows during the loop.
+  // A work queue: the loop below also visits the objects that it adds.
   const pending = new Set<object>([holder])
   const detach = (value: unknown, replace: (copy: unknown) => unknown): void => {
     if (!isObject(value) || pending.has(value)) return
@@ -20,7 +20,7 @@ export function detachThrown(thrown: unknown, copyOf: (object: object) => unknow
   for (const object of pending) {
     if (object instanceof Map) for (const [key, value] of object) detach(value, (copy) => object.set(key, copy))
     for (const key of Reflect.ownKeys(object)) {
-      // Reading `stack` would format it.
+      // Skip `stack`, because reading it would format the stack trace.
       if (key !== 'stack')
         detach(Object.getOwnPropertyDescriptor(object, key)?.value, (value) => Reflect.defineProperty(object, key, { value }))
     }

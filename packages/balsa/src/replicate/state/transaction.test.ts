@@ -17,7 +17,7 @@ function commit<Value extends object>(state: Value, command: (state: Value) => u
 }
 
 describe('a command', () => {
-  it.each([1, 2, 3])('behaves like plain JavaScript, leaves no trace, and its changes give the same state (seed %i)', (seed) => {
+  it.each([1, 2, 3])('a command behaves like plain JavaScript, rolls back fully, and its changes replay exactly (seed %i)', (seed) => {
     const random = new SeededRandom(seed)
     const [state, model] = [fresh(), fresh()]
     for (let batch = 0; batch < 200; batch++) {
@@ -57,7 +57,7 @@ describe('a command', () => {
     (state) => (state.list.length = -1),
     () => new WeakMap(),
     async (state) => (state.bare['n'] = await Promise.resolve(2)),
-  ])('throws at what cannot be replicated (%#)', async (run) => {
+  ])('a command throws if it does something that cannot be replicated (case %#)', async (run) => {
     const state = fresh()
     expect(() => commit(state, (view) => view.list.push({ n: 1 }) && run(view))).toThrow(
       /serialize|frozen|extensible|cloned|length|synchronous/,
@@ -66,7 +66,7 @@ describe('a command', () => {
     expect(state).toEqual(fresh())
   })
 
-  it('logs only what it changed, and only the last value', () => {
+  it("a command's changes include only what it changed, and only the last value of each key", () => {
     const state = { n: 0, queue: Array.from({ length: 30_000 }, (_, n) => ({ n })), done: [] as unknown[], bytes: new Uint8Array(9999) }
     expect(commit(state, ({ queue, done, bytes }) => [done.push(queue.shift()), (bytes[5000] = 1)])).toBeLessThan(100)
     expect(commit(state, (view) => view.queue.forEach(() => view.n++))).toBeLessThan(100)
@@ -75,7 +75,7 @@ describe('a command', () => {
     expect(state.queue[0]).toEqual({ n: 25_002 })
   })
 
-  it('shares nothing with the application, and cannot reach a prototype', () => {
+  it("a command stores copies of the application's objects, and cannot reach a prototype", () => {
     const [state, item] = [fresh(), { n: 1 }]
     expect(decodeValue(runReader(state, ({ byName }: State) => byName['__proto__']))).toBeUndefined()
     commit(state, ({ byName }) => (byName['__proto__'] = item))
@@ -93,7 +93,7 @@ it('a reader can print the state, but not change it', () => {
   expect(state.bytes).toEqual(fresh().bytes)
 })
 
-it('an error holds a copy of the state as the command saw it', () => {
+it('a thrown error that refers to the state holds a copy, as the command saw it', () => {
   const state = { account: { balance: 10 }, tags: new Set([1]) }
   const fail = (view: typeof state) => {
     view.account.balance -= 3
@@ -119,7 +119,7 @@ it('cloneState copies a part of the state deeply', () => {
   expect([state.map, state.copy.map]).toEqual([new Map([[1, { n: 2 }]]), new Map([[1, { n: 1 }]])])
 })
 
-it('the methods of a Map or Set work without their receiver', () => {
+it('the methods of a Map or Set in the state work when called unbound', () => {
   const state = { tags: new Set([1]), users: new Map([[1, 'ann']]) }
   commit(state, ({ tags }) => [2, 3].forEach(tags.add))
   const read = ({ tags, users: { get } }: typeof state) => [[3, 4].filter(tags.has), [1].map(get)]

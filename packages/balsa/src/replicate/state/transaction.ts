@@ -1,6 +1,6 @@
 /**
- * Runs application code against the state, records its changes, and undoes them. The code gets views, so the cost follows what it touches
- * rather than the size of the state. Objects that it stores are encoded when it returns: the state shares nothing with the application.
+ * Runs application code against the state, records its changes, and rolls them back. The code gets views (proxies), so the cost depends on
+ * what it touches, not on the state's size. Objects that it stores are encoded when it returns, so the state shares none with it.
  */
 import { types } from 'node:util'
 import { BalsaError } from '@balsa/raft'
@@ -15,40 +15,42 @@ import { collectionView, Handle, handleOf, isLength, objectView, unsupported, wa
 const READS_PER_REPORT = 4096
 
 export type Code = (state: never) => unknown
-/** `isInState` tells whether an object is part of the state, as the code has left it so far. */
+/** Code that also gets `isInState`, which reports whether an object is currently part of the state. */
 export type InspectingCode = (state: never, isInState: (object: object) => boolean) => unknown
 
 interface Context {
   /** Holds the changes of earlier commands in the batch. */
   readonly draft: Draft
-  /** Called now and then while the code keeps reading the state. */
+  /** Called periodically while the code reads the state. */
   readonly onBusy?: () => void
   /** Called for a write after the code has returned. The write has no effect. */
   readonly onLateWrite?: () => void
-  /** Whether a Buffer stays one in the result and the changes. */
+  /** Whether Buffers in the result and the changes stay Buffers, instead of becoming Uint8Arrays. */
   readonly keepsBuffers?: boolean
 }
 
-/** Throws what `command` throws, and INVALID if it stores or returns something unserializable. */
+/**
+ * Returns a command's encoded result and changes. Throws the command's error, or INVALID if it stores or returns an unserializable value.
+ */
 export function runCommand(state: object, command: InspectingCode, context: Context): { result: Uint8Array; changes: Changes } {
   const transaction = new Transaction(context, true)
   const result = transaction.run(state, command)
   return { result, changes: encodeChanges(transaction.operations, (object) => transaction.nodeOf(object), context.keepsBuffers) }
 }
 
-/** Returns the encoded result. */
+/** Runs `reader` on a read-only view of the state, and returns its encoded result. */
 export const runReader = (state: object, reader: Code): Uint8Array =>
   new Transaction({ draft: new Draft(), keepsBuffers: true }, false).run(state, (view) => reader(view))
 
 class Transaction {
   readonly context: Context
-  /** In the format of changes.ts, with views for the objects of the state. */
+  /** The recorded operations in the format of changes.ts, except that state objects are still represented by their views. */
   readonly operations: unknown[] = []
-  /** The nodes by object of the state, and also by view if the view is not a proxy. */
+  /** Maps each accessed state object to its node. A view that is not a proxy is also a key. */
   readonly #nodes = new Map<object, Node>()
-  /** Nodes whose views are not proxies, and can change unobserved. */
+  /** The nodes whose views are not proxies. Changes to them are not intercepted, so they are checked when the code returns. */
   readonly unobserved: Node[] = []
-  /** The application's own objects that it has stored. */
+  /** The application's own objects that the code has stored in the state. */
   #foreign: Set<object> | undefined
   #isWritable: boolean
   #isAsynchronous = false
@@ -65,7 +67,7 @@ class Transaction {
     try {
       const result = code(this.viewOf(state, null, null) as never, (object) => this.#holds(object))
       if (result instanceof Promise) {
-        // The rest of the function fails at its next write. The caller gets the error below instead.
+        // Ignore the promise's rejection at the async function's next write. The caller gets the error below instead.
         result.catch(() => undefined)
         this.#isAsynchronous = true
         throw new BalsaError('INVALID', 'commands and reads must be synchronous, but this one returned a promise')
@@ -89,12 +91,12 @@ class Transaction {
     try {
       return detachThrown(error, (object) => this.nodeOf(object) && decodeValue(this.#encode(object)))
     } catch {
-      // The command has stored something that cannot be copied. Its own error says more.
+      // Copying failed because the command stored an unserializable value. Throw the command's own error, which is more useful.
       return error
     }
   }
 
-  /** Takes an object of the state, or its view. */
+  /** Returns the node of a state object or of its view, or undefined for any other object. */
   nodeOf(object: object): Node | undefined {
     const known = this.#nodes.get(object)
     if (known !== undefined) return known
@@ -113,7 +115,7 @@ class Transaction {
     return node.view
   }
 
-  /** What the draft holds for a value of the application. */
+  /** Converts a value from the application to what the draft stores: a view becomes its target. Throws for a function or symbol. */
   toStored(value: unknown): unknown {
     if (typeof value === 'function' || typeof value === 'symbol') throw unserializable(`a ${typeof value}`)
     if (!isObject(value)) return value
@@ -122,12 +124,12 @@ class Transaction {
     return node?.target ?? value
   }
 
-  /** Whether the object is a view, or the code has stored it. */
+  /** Whether the object is a view of the state, or was stored in the state by the code. */
   #holds(object: object): boolean {
     return this.nodeOf(object) !== undefined || this.#foreign?.has(object) === true
   }
 
-  /** False for a late write. Throws in a reader. */
+  /** Whether a write may proceed. Returns false after the command has returned, and throws in a reader. */
   mayWrite(): boolean {
     const { draft, onLateWrite } = this.context
     if (this.#isWritable && !draft.isClosed) return true
@@ -149,7 +151,7 @@ class Node extends Handle implements Reached {
   readonly draft: Draft
   readonly view: object
   readonly #transaction: Transaction
-  /** Where `operations` holds the value of each key that was set, so that only the last one is logged. */
+  /** Maps each assigned key to its value's position in `operations`, so that a later assignment overwrites the logged value. */
   #assignments: Map<unknown, number> | undefined
 
   constructor(transaction: Transaction, target: object, parent: Node | null, key: unknown) {
@@ -212,7 +214,7 @@ class Node extends Handle implements Reached {
     return removed
   }
 
-  /** The view of a Date or Uint8Array is a copy. This records how it differs. */
+  /** Records the changes to a Date or Uint8Array, whose view is a copy. Throws if the view was changed in an unsupported way. */
   compareView(): void {
     const { target, view, draft } = this
     if (isCollection(view) && wasBypassed(view)) unsupported()
@@ -237,7 +239,7 @@ class Node extends Handle implements Reached {
     this.#record(OPERATION.set, 'length', length)
   }
 
-  /** Returns the position of `b`. */
+  /** Appends an operation, and returns the position of `b` in `operations`. */
   #record(code: number, a: unknown, b?: unknown): number {
     return this.#transaction.operations.push(code, this.view, a, b) - 1
   }

@@ -1,4 +1,4 @@
-/** What application code gets in place of a container of the state. Every access goes through a handle. */
+/** The views that application code gets instead of the state's containers. Every access to a view goes through its `Handle`. */
 import { BalsaError } from '@balsa/raft'
 import type { Draft } from './draft.js'
 import type { Collection } from './editor.js'
@@ -16,10 +16,10 @@ const toInteger = (value: unknown): number => Math.trunc(value as number) || 0
 
 const HANDLE = Symbol('handle')
 
-/** The handle of a view. An object that inherits from a view gives it too. */
+/** Returns the handle of a view. It also returns that handle for an object that inherits from the view. */
 export const handleOf = (object: object): unknown => (object as { [HANDLE]?: unknown })[HANDLE]
 
-/** The first index and element for which the callback's result is `wanted`, or -1. Only `find` and `findIndex` visit holes. */
+/** Returns the first index and element for which the callback gives `wanted`, or index -1. Only `find` and `findIndex` visit holes. */
 function search(array: Handle, view: unknown, [callback, self]: unknown[], visitsHoles: boolean, wanted = true): [number, unknown] {
   const target = array.target as unknown[]
   if (typeof callback !== 'function') throw new TypeError(`${String(callback)} is not a function`)
@@ -31,7 +31,7 @@ function search(array: Handle, view: unknown, [callback, self]: unknown[], visit
   return [-1, undefined]
 }
 
-/** The built-in versions would move every element through the proxy. */
+/** Faster versions of some array methods. The built-in versions would pass every element through the proxy. */
 const ARRAY_METHODS = new Map<unknown, (array: Handle, length: number, args: unknown[], view: unknown) => unknown>([
   ['find', (array, _length, args, view) => search(array, view, args, true)[1]],
   ['findIndex', (array, _length, args, view) => search(array, view, args, true)[0]],
@@ -56,14 +56,14 @@ const ARRAY_METHODS = new Map<unknown, (array: Handle, length: number, args: unk
 ])
 
 /**
- * One container within one transaction. Values go in and out as the application sees them. It is also the handler of the container's proxy,
- * which saves an allocation for every object that a search visits.
+ * Gives access to one container within one transaction, taking and returning values as the application sees them. It doubles as the handler
+ * of the container's proxy, which saves an allocation for every object that a search visits.
  */
 export abstract class Handle implements ProxyHandler<object> {
   abstract readonly target: object
   abstract readonly draft: Draft
   abstract read(key: unknown): unknown
-  /** The same as `read` for an array, but faster. */
+  /** Reads an array element. It is equivalent to `read`, but faster. */
   abstract element(index: number): unknown
   abstract write(key: unknown, value: unknown): void
   abstract delete(key: unknown): boolean
@@ -72,7 +72,7 @@ export abstract class Handle implements ProxyHandler<object> {
   get(target: object, key: string | symbol, view: unknown): unknown {
     if (key === HANDLE) return this
     const value = this.read(key)
-    // `state.users[name].admin = true` must not reach Object.prototype.
+    // Never return the inherited `__proto__`, so that `state.users[name].admin = true` cannot modify Object.prototype.
     if (value !== undefined || key === '__proto__' || this.draft.has(target, key)) return value
     const inherited = (Object.getPrototypeOf(target) as Record<PropertyKey, unknown> | null)?.[key]
     const method = ARRAY_METHODS.get(key)
@@ -173,8 +173,8 @@ const COLLECTION_METHODS: Record<string, (handle: Handle, view: View, a: unknown
 }
 
 /**
- * Overrides every method that this runtime has. Those that are not listed above, such as `union`, only read: they run on a copy. Methods
- * are bound, because programs for release 0.2.0 rely on that: `ids.filter(state.tags.has)`.
+ * Builds overrides for every Map or Set method of this runtime. Methods missing from COLLECTION_METHODS, such as `union`, are read-only and
+ * run on a copy. Methods are bound, because programs for release 0.2.0 rely on that: `ids.filter(state.tags.has)`.
  */
 function overridesOf(prototype: object, iterator: string): [PropertyKey, PropertyDescriptor][] {
   const override = (name: string): PropertyDescriptor => {
@@ -206,8 +206,8 @@ const SET_OVERRIDES = overridesOf(Set.prototype, 'values')
 const PLACEHOLDER = Symbol('replicated state: copy it with new Map() or new Set() first')
 
 /**
- * A real Map or Set, because deep comparisons do not recognize a proxy of one. Its only entry is a symbol, so that `structuredClone`, which
- * ignores the overrides, throws.
+ * Creates the view of a Map or Set. It is a real Map or Set, because deep comparisons do not recognize a proxy as one. Its only real entry
+ * is a symbol, so that `structuredClone`, which ignores the overrides, throws.
  */
 export function collectionView(handle: Handle): object {
   const view = handle.target instanceof Map ? new Map().set(PLACEHOLDER, PLACEHOLDER) : new Set().add(PLACEHOLDER)
@@ -215,7 +215,7 @@ export function collectionView(handle: Handle): object {
   return Object.defineProperty(view, HANDLE, { value: handle })
 }
 
-/** Whether a call such as `Map.prototype.set.call(view)` has gone around the overrides. */
+/** Whether a call such as `Map.prototype.set.call(view)` has bypassed the overrides. */
 export const wasBypassed = (view: Collection): boolean => Reflect.get(Object.getPrototypeOf(view) as object, 'size', view) !== 1
 
 /** Whether the view has a property besides its overrides and its handle. */
