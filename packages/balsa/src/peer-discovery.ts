@@ -81,7 +81,7 @@ export async function lockAndAnnounce(
 export const maxWaitForAllMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
   Math.min(WAIT_SHARE * openTimeoutMs, openTimeoutMs - ELECTION_TIMEOUTS * electionTimeoutMs)
 
-/** Returns the bootstrap wait times. An explicit `waitForAllMembersMs` also delays a solo bootstrap, or two minorities could diverge. */
+/** The bootstrap wait times. `waitForAllMembersMs` also delays a solo bootstrap, or two minorities could form separate clusters. */
 function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening, electionTimeoutMs }: Search) {
   if (given === undefined || joins)
     return { waitForAllMs: WAIT_FOR_ALL_MS, maxWaitForAllMs: maxWaitForAllMs(opening.timeoutMs, electionTimeoutMs) }

@@ -16,6 +16,4 @@ it.each([
   ['--force -- job --force=false', '--force -- job --force=false'],
 ])('rewrites the arguments "%s" as "%s"', (line, expected) => expect(rewritten(line)).toBe(expected))
 
-it.each(['--force=', '--force=no'])('rejects %s, whose value is not a boolean', (line) =>
-  expect(() => rewritten(line)).toThrow(/--force must be true or false/),
-)
+it.each(['--force=', '--force=no'])('rejects the flag %s', (line) => expect(() => rewritten(line)).toThrow(/--force must be true or false/))

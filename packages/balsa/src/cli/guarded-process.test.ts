@@ -64,41 +64,38 @@ describe('a guarded process', () => {
     expect(errors).toEqual(['/: cannot be run (EACCES)'])
   })
 
-  it.runIf(hasSignals).each([false, true])(
-    'on abort, sends SIGTERM to the command, then SIGKILL to it and its children (terminal: %s)',
-    async (atTerminal) => {
-      const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
-      const file = (name: string): string => JSON.stringify(join(directory, name))
-      const up = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 20_000 }).toBe(true)
-      const live = 'setInterval(() => 0, 1000)'
-      const graceful = new AbortController()
-      const first = run(
-        `process.on("SIGTERM", () => process.exit(7)); ${live}; fs.writeFileSync(${file('polite')}, "")`,
-        graceful,
-        10_000,
-        atTerminal,
-      )
-      await up('polite')
-      graceful.abort()
-      expect(await first).toBe(7)
-      const forced = new AbortController()
-      const ignoresSigterm = `process.on("SIGTERM", () => 0); ${live}; fs.writeFileSync`
-      const child = `${ignoresSigterm}(${file('child')}, String(process.pid))`
-      const second = run(
-        `child_process.spawn(process.execPath, ["-e", ${JSON.stringify(child)}]); ${ignoresSigterm}(${file('parent')}, "")`,
-        forced,
-        100,
-        atTerminal,
-      )
-      await up('parent')
-      await up('child')
-      forced.abort()
-      expect(await second).toBe(128 + 9)
-      const pid = Number(readFileSync(join(directory, 'child'), 'utf8'))
-      await expect.poll(() => hasEnded(pid), { timeout: 20_000 }).toBe(true)
-      rmSync(directory, { recursive: true })
-    },
-  )
+  it.runIf(hasSignals).each([false, true])('abort sends SIGTERM, then SIGKILL, to the process tree (terminal: %s)', async (atTerminal) => {
+    const directory = mkdtempSync(join(tmpdir(), 'balsa-guarded-'))
+    const file = (name: string): string => JSON.stringify(join(directory, name))
+    const up = (name: string) => expect.poll(() => existsSync(join(directory, name)), { timeout: 20_000 }).toBe(true)
+    const live = 'setInterval(() => 0, 1000)'
+    const graceful = new AbortController()
+    const first = run(
+      `process.on("SIGTERM", () => process.exit(7)); ${live}; fs.writeFileSync(${file('polite')}, "")`,
+      graceful,
+      10_000,
+      atTerminal,
+    )
+    await up('polite')
+    graceful.abort()
+    expect(await first).toBe(7)
+    const forced = new AbortController()
+    const ignoresSigterm = `process.on("SIGTERM", () => 0); ${live}; fs.writeFileSync`
+    const child = `${ignoresSigterm}(${file('child')}, String(process.pid))`
+    const second = run(
+      `child_process.spawn(process.execPath, ["-e", ${JSON.stringify(child)}]); ${ignoresSigterm}(${file('parent')}, "")`,
+      forced,
+      100,
+      atTerminal,
+    )
+    await up('parent')
+    await up('child')
+    forced.abort()
+    expect(await second).toBe(128 + 9)
+    const pid = Number(readFileSync(join(directory, 'child'), 'utf8'))
+    await expect.poll(() => hasEnded(pid), { timeout: 20_000 }).toBe(true)
+    rmSync(directory, { recursive: true })
+  })
 
   it.runIf(hasSignals).each([
     ['SIGTERM', false],

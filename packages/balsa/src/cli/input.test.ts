@@ -100,15 +100,12 @@ it('import of an invalid file writes nothing, and import from a pipe reports how
   expect(await ctl('import', text)).toMatchObject({ code: 6, err: expect.stringMatching(/after importing 1 keys.*line 3/) })
 })
 
-it.each([10, 200])(
-  'get wraps a table with a key of %i characters and a long value to the terminal width without truncating',
-  async (length) => {
-    await store.put('k'.repeat(length), 'v'.repeat(300))
-    const { out } = await ctl('get -o table --prefix k', '', { terminal: true })
-    expect(Math.max(...out.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
-    expect([out.match(/k/g)?.length, out.match(/v/g)?.length]).toEqual([length, 300])
-  },
-)
+it.each([10, 200])('get wraps a table to the terminal width without truncating it (key of %i characters)', async (length) => {
+  await store.put('k'.repeat(length), 'v'.repeat(300))
+  const { out } = await ctl('get -o table --prefix k', '', { terminal: true })
+  expect(Math.max(...out.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
+  expect([out.match(/k/g)?.length, out.match(/v/g)?.length]).toEqual([length, 300])
+})
 
 it('a password set from UTF-16 input works at login, even from environment variables that end in CR', async () => {
   await ctl('user add root', windows('sécret\n', 'utf16le'))

@@ -31,7 +31,7 @@ export interface StartingPointOptions {
   readonly resolve?: (host: string) => Promise<readonly string[]>
 }
 
-/** How often to try a DNS lookup, once a second. The DNS record of a new pod appears some time after the pod starts. */
+/** How many times to try a DNS lookup, once a second. The DNS record of a new pod appears some time after the pod starts. */
 const DNS_ATTEMPTS = 30
 const PROBE_TIMEOUT_MS = 2000
 /** How long a joining member waits to be listed. A membership change takes a moment to reach every member. */

@@ -75,18 +75,15 @@ describe('a schedule', () => {
   it.each([
     ['latest', [1, 4, 5]],
     ['all', [1, 2, 3, 4, 5]],
-  ] as const)(
-    'a schedule starts no tick while a run is being retried, then catches up by the option missed: %s',
-    async (missed, expected) => {
-      const minutes: number[] = []
-      store.cron('tick', '* * * * *', { missed, backoffMs: 200_000, ...QUIET }, ({ scheduledAt, attempt }) => {
-        if (scheduledAt.getUTCMinutes() === 1 && attempt === 1) throw new Error('not yet')
-        minutes.push(scheduledAt.getUTCMinutes())
-      })
-      await store.advance(5 * 60_000)
-      expect(minutes).toEqual(expected)
-    },
-  )
+  ] as const)('a schedule holds ticks while a run is retried, then catches up (missed: %s)', async (missed, expected) => {
+    const minutes: number[] = []
+    store.cron('tick', '* * * * *', { missed, backoffMs: 200_000, ...QUIET }, ({ scheduledAt, attempt }) => {
+      if (scheduledAt.getUTCMinutes() === 1 && attempt === 1) throw new Error('not yet')
+      minutes.push(scheduledAt.getUTCMinutes())
+    })
+    await store.advance(5 * 60_000)
+    expect(minutes).toEqual(expected)
+  })
 
   it('a schedule leaves no keys a month after it was closed', async () => {
     const schedule = store.cron('tick', '@daily', () => undefined)
@@ -142,17 +139,14 @@ describe('a failing job', () => {
     await expect(job.commit([{ type: 'put', key: 'a', value: '' }])).rejects.toMatchObject({ code: 'FENCED' })
   })
 
-  it.each([undefined, 'text', Object.create(null), { toJSON: () => BigInt(1) }])(
-    'a job becomes a dead letter even if its handler throws a non-Error value (case %#)',
-    async (thrown) => {
-      const backoffMs = (): number => Number.NaN
-      const queue = store.queue('q', { attempts: 2, backoffMs })
-      queue.work(() => Promise.reject(thrown as Error), QUIET)
-      const { id } = await queue.add(1)
-      await store.advance(1000)
-      expect(await queue.get(id)).toMatchObject({ state: 'dead', error: expect.any(String) })
-    },
-  )
+  it.each([undefined, 'text', Object.create(null), { toJSON: () => BigInt(1) }])('a job may throw a non-Error (%#)', async (thrown) => {
+    const backoffMs = (): number => Number.NaN
+    const queue = store.queue('q', { attempts: 2, backoffMs })
+    queue.work(() => Promise.reject(thrown as Error), QUIET)
+    const { id } = await queue.add(1)
+    await store.advance(1000)
+    expect(await queue.get(id)).toMatchObject({ state: 'dead', error: expect.any(String) })
+  })
 
   it('a job becomes a dead letter if another program has overwritten its record', async () => {
     const queue = store.queue('q')
@@ -205,14 +199,11 @@ describe('de-duplication', () => {
 })
 
 describe('cancel', () => {
-  it.each([{}, { delayMs: DAY_MS }, { group: 'g' }, { group: 'g', delayMs: DAY_MS }])(
-    'cancel removes a waiting job that was added with %j',
-    async (options) => {
-      const queue = store.queue('q')
-      const { id } = await queue.add(1, options)
-      expect([await queue.cancel(id), await queue.cancel(id), await queue.get(id), await keys()]).toEqual([true, false, null, []])
-    },
-  )
+  it.each([{}, { delayMs: DAY_MS }, { group: 'g' }, { group: 'g', delayMs: DAY_MS }])('removes a waiting job with %j', async (options) => {
+    const queue = store.queue('q')
+    const { id } = await queue.add(1, options)
+    expect([await queue.cancel(id), await queue.cancel(id), await queue.get(id), await keys()]).toEqual([true, false, null, []])
+  })
 
   it.each([{}, { group: 'g' }])('cancel aborts a running job that was added with %j, and fences its commit', async (options) => {
     const queue = store.queue('q')

@@ -106,19 +106,16 @@ describe('a missed tick', () => {
     ['latest', 45, [10, 40, 50]],
     ['all', 45, [10, 20, 30, 40, 50]],
     ['skip', 45, [10, 40, 50]],
-  ] as const)(
-    'a schedule with missed: %s applies that policy to the ticks missed while all instances were down',
-    async (missed, backAt, expected) => {
-      const { ticks, start, passTo } = schedule(new Deployment(), { missed })
-      const instances = [start(), start()]
-      await passTo(15)
-      for (const instance of instances) instance.kill()
-      await passTo(backAt)
-      start()
-      await passTo(55)
-      expect(ticks).toEqual(expected)
-    },
-  )
+  ] as const)('a schedule catches up after all instances were down (missed: %s)', async (missed, backAt, expected) => {
+    const { ticks, start, passTo } = schedule(new Deployment(), { missed })
+    const instances = [start(), start()]
+    await passTo(15)
+    for (const instance of instances) instance.kill()
+    await passTo(backAt)
+    start()
+    await passTo(55)
+    expect(ticks).toEqual(expected)
+  })
 
   it('a schedule with missed: skip drops a tick that is over a minute late', async () => {
     const { ticks, start, passTo } = schedule(new Deployment(undefined, 1), { missed: 'skip', ttlMs: 30_000 })

@@ -88,7 +88,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     })
   }
 
-  /** Assigns an added member's ID. A new name gets the ID that `Replica.idOf` derives. A reused name gets a random ID: IDs are unique. */
+  /** Assigns an added member's ID: from `Replica.idOf` for a new name, or at random for a returning name, as IDs are never reused. */
   #withId(change: MembershipChange): MembershipChange {
     if ((change.type !== 'add' && change.type !== 'replace') || change.member.id !== 0) return change
     const derived = memberIdOf(this.#ports.token, change.member.name)

@@ -54,19 +54,16 @@ describe('the switch to replicating changes', () => {
     await switched()
   })
 
-  it.each([1, 2, 3, 4, 5, 6])(
-    'members converge if the leader crashes during the switch and replays to another state (seed %i)',
-    async (seed) => {
-      let draws = 0
-      const { cluster, instance, leader, restart, call, states } = await diverged(() => ++draws, seed)
-      await cluster.until(() => instance(leader).machine.data.mode === 'frozen')
-      await cluster.advance(2 ** seed - 2)
-      await restart(leader)
-      const n = await call(leader, 'add')
-      for (const member of cluster.members) await restart(member)
-      expect(await states()).toEqual([{ n }, { n }, { n }])
-    },
-  )
+  it.each([1, 2, 3, 4, 5, 6])('members converge if the leader crashes while the state is frozen (seed %i)', async (seed) => {
+    let draws = 0
+    const { cluster, instance, leader, restart, call, states } = await diverged(() => ++draws, seed)
+    await cluster.until(() => instance(leader).machine.data.mode === 'frozen')
+    await cluster.advance(2 ** seed - 2)
+    await restart(leader)
+    const n = await call(leader, 'add')
+    for (const member of cluster.members) await restart(member)
+    expect(await states()).toEqual([{ n }, { n }, { n }])
+  })
 })
 
 it.each(['leader', 'follower'])('the periodic state check repairs a %s whose in-memory state was modified', async (role) => {

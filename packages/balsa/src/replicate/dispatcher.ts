@@ -259,10 +259,7 @@ export class Dispatcher {
     if (this.#unapplied.push(attempts) === 1) void this.#retryUnapplied()
   }
 
-  /**
-   * Retries calls that the leader has applied but that are still pending after this member has caught up. This happens when a snapshot
-   * skipped their entries.
-   */
+  /** Retries calls that are still pending after this member has caught up, because a snapshot skipped their applied entries. */
   async #retryUnapplied(): Promise<void> {
     await this.#context.sleep(APPLY_WAIT_MS)
     const attempts = this.#unapplied

@@ -114,8 +114,7 @@ export class Migrator {
     const records: BatchRecord[] = [{ migration, changes: this.#runMigration(migration) }]
     if (schema !== undefined || context.allMembersHave('guardedCommands')) {
       const own = new Set(this.#fields.map(({ id }) => id))
-      // After an incompatible migration, older programs cannot run, so drop their fields from the schema. A later program may reuse the
-      // names.
+      // Older programs cannot run after an incompatible migration, so drop their fields. A later program may then reuse those names.
       const isKept = (id: string): boolean => own.has(id) || context.program.migrations.get(migration)?.compatible === true
       const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
       records.push({ schema: next, changes: NO_CHANGES })

@@ -10,9 +10,7 @@ export type Commands<State> = Readonly<Record<string, (state: State, ...args: ne
 type Migrate<State> = (state: State) => unknown
 
 export interface Definition<State, Defined> {
-  /**
-   * The initial state of a new cluster: a plain object, array, Map or Set. A field added in a later deploy is copied into the state once.
-   */
+  /** The state of a new cluster: a plain object, array, Map or Set. A field added in a later deploy is copied into the state once. */
   readonly initial: State
   /** Synchronous functions that change the state. One member runs a command, and the others get its changes. */
   readonly commands: Defined

@@ -105,9 +105,7 @@ const EVENTS: Record<ReplicaEventType, true> = {
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000
-/**
- * The default log size that triggers a snapshot. It is low because entries are small, and a restart replays all since the last snapshot.
- */
+/** The default log size that triggers a snapshot. It is low because entries are small, and a restart replays all of them. */
 const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /**

@@ -15,9 +15,7 @@ export class Routing {
   readonly programId: ProgramId
   readonly #context: MemberContext
   readonly #migrator: Migrator
-  /**
-   * The members known to refuse this program (`unfit`) or to run release 0.3.0 (`legacy`). An entry is removed when its member reconnects.
-   */
+  /** The members that refuse this program (`unfit`) or run release 0.3.0 (`legacy`). A member is removed when it reconnects. */
   readonly #known = new Map<MemberId, 'unfit' | 'legacy'>()
 
   constructor(context: MemberContext, migrator: Migrator) {
@@ -27,10 +25,7 @@ export class Routing {
     context.replica.on('peer', ({ id }) => this.#known.delete(id))
   }
 
-  /**
-   * Whether this member may run the given program's calls. It needs their migrations, plus equal commands or a newer incompatible
-   * migration.
-   */
+  /** Whether this member can serve that program: it has its migrations, and the same commands or a newer incompatible migration. */
   accepts([hash, migrations]: ProgramId): boolean {
     const own = this.#context.program.migrations
     if (!migrations.every((name) => own.has(name))) return false

@@ -19,9 +19,7 @@ interface Overlay {
   readonly added: Map<unknown, Added>
   /** The added entries in insertion order. An entry is valid only while it is also in `added`. */
   readonly order: Added[]
-  /**
-   * Whether keys are now really deleted, as the rollback will rebuild the container. A transaction undoes this before the next savepoint.
-   */
+  /** Whether keys are deleted in place, as the rollback will rebuild the container. It is reset before the next savepoint. */
   isPurged: boolean
   /** How many times iterators have skipped a hidden key. */
   skipped: number

@@ -29,9 +29,7 @@ interface Context {
   readonly keepsBuffers?: boolean
 }
 
-/**
- * Returns a command's encoded result and changes. Throws the command's error, or INVALID if it stores or returns an unserializable value.
- */
+/** Returns a command's encoded result and changes. Throws the command's error, or INVALID for an unserializable result or change. */
 export function runCommand(state: object, command: InspectingCode, context: Context): { result: Uint8Array; changes: Changes } {
   const transaction = new Transaction(context, true)
   const result = transaction.run(state, command)
