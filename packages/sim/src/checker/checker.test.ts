@@ -67,7 +67,6 @@ describe('the linearizability search', () => {
       const expected = bruteForce(history, registerModel) ? 'linearizable' : 'not linearizable'
       expect(verdict, `seed ${seed} of randomHistory: ${JSON.stringify(history)}`).toBe(expected)
     }
-    // The histories must cover both verdicts.
     expect(verdicts.linearizable).toBeGreaterThan(300)
     expect(verdicts['not linearizable']).toBeGreaterThan(300)
   })
@@ -99,14 +98,14 @@ describe('the linearizability search', () => {
     expect(result.verdict === 'not linearizable' && result.stuck.impossible.map(({ process }) => process)).toEqual([2])
   })
 
-  it('reports an exhausted budget as undecided', () => {
+  it('returns the verdict undecided when the search reaches maxSteps', () => {
     const history = [operation(1, 1, 2, { f: 'put', value: 'a' }, 'done'), operation(2, 3, 4, { f: 'get' }, { value: 'a' })]
     const result = checkHistory(history, registerModel, { maxSteps: 1 })
     expect(result.verdict).toBe('undecided')
     expect(result.failures[0]?.explanation).toContain('not decided within 1 steps')
   })
 
-  it('decides a long history of a few clients', () => {
+  it('decides a 20,000-operation history within the default step limit', () => {
     const history: RegisterOperation[] = []
     for (let i = 0; i < 20_000; i++) {
       const input: RegisterInput = i % 2 === 0 ? { f: 'put', value: String(i) } : { f: 'get' }
@@ -185,7 +184,7 @@ describe('JSON lines', () => {
     ['{"process":0,"type":"ok","f":"get","key":"k"}', 'line 1: process 0 has no pending operation'],
     ['{"process":0,"type":"invoke","f":"steal","key":"k"}', 'line 1: f is not one of'],
     ['{"process":0,"type":"invoke","f":"cas","key":"k","value":"x"}', 'line 1: the value of a cas'],
-  ])('refuses %s', (text, message) => {
+  ])('refuses the malformed history line %s', (text, message) => {
     expect(() => parseHistory(text)).toThrow(BalsaError)
     expect(() => parseHistory(text)).toThrow(message)
   })

@@ -7,9 +7,7 @@ export interface Model<State, Input, Output> {
   readonly name: string
   /** The state before the first operation. */
   readonly initial: State
-  /**
-   * Returns the state after the operation, or `undefined` if it cannot have had this output. A null `output` is unknown, and matches any.
-   */
+  /** Returns the state after the operation, or `undefined` if the operation cannot produce `output`. A null `output` matches any output. */
   step(state: State, input: Input, output: Output | null): State | undefined
   /** Identifies a state. Different states must have different fingerprints. Equal states may differ too, at the cost of more search. */
   fingerprint(state: State): string | number
@@ -31,7 +29,7 @@ export interface Operation<Input, Output> {
   readonly output: Output | null
   /** The position of the call among all calls and returns. */
   readonly calledAt: number
-  /** The position of the return. Infinity if it never returned, so that it may take effect at any later moment, or never. */
+  /** The position of the return, or Infinity if the call never returned. Such a call may take effect at any later moment, or never. */
   readonly returnedAt: number
   /** The time of the call. Used only in explanations. */
   readonly calledMs: number

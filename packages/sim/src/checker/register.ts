@@ -9,7 +9,7 @@ export type RegisterInput =
   /** Writes `value` if the register holds `expected` (null = absent). */
   | { readonly f: 'cas'; readonly expected: string | null; readonly value: string }
 
-/** A register's response: the `value` of a get (null if absent), or `swapped` of a cas. Those of other writes are not compared. */
+/** A register's response: the `value` of a get (null if absent), or `swapped` for a cas. Responses to other writes are not checked. */
 export type RegisterOutput = { readonly value: string | null } | { readonly swapped: boolean } | 'done'
 
 /** The model of a register that is absent or holds a string. */

@@ -177,7 +177,7 @@ function relink(entry: Entry): void {
 
 const FULL = 0xffff_ffff
 
-/** A bit set of operations. Its key omits the leading full words, so keys stay short in a long history with few clients. */
+/** A bit set of operations. `key()` omits the leading words that are all ones, so keys stay short in a long history with few clients. */
 class LinearizedSet {
   readonly #words: Uint32Array
   #firstNotFull = 0

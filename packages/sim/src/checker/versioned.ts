@@ -5,8 +5,8 @@ import { quote } from './register.js'
 export type VersionedInput = { readonly f: 'get' } | { readonly f: 'put'; readonly value: string; readonly version: number }
 
 /**
- * A versioned register's response. `maybe`: a retried put found another version, possibly that of its own first attempt. `noKey`: a put
- * with a version above 0 found no key.
+ * A versioned register's response. `maybe`: a retried put found a different version, which its own first attempt may have written. `noKey`:
+ * a put with a version above 0 found no key.
  */
 export type VersionedOutput = { readonly value: string | null; readonly version: number } | 'ok' | 'version' | 'noKey' | 'maybe'
 
@@ -14,7 +14,7 @@ export type VersionedOutput = { readonly value: string | null; readonly version:
 export interface VersionedState {
   /** The value, or null while the key is absent. */
   readonly value: string | null
-  /** Writes so far; 0 while absent. */
+  /** The number of writes so far, which is 0 while the key is absent. */
   readonly version: number
 }
 

@@ -27,7 +27,7 @@ const SETUP: readonly AuthChange[] = [
   { type: 'enable', secret: new Uint8Array(32).fill(1) },
 ]
 
-/** Changes that restore access are listed more than once, so that the guest has it about half of the time. */
+/** The permission changes to draw from. Those that restore access are repeated, so that the guest has access about half of the time. */
 const CHANGES: readonly AuthChange[] = [
   ...(['read', 'write', 'readWrite'] as const).flatMap((access): AuthChange[] => [
     { type: 'grant', role: ROLE, permission: { ...range, access } },

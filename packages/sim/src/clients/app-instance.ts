@@ -48,7 +48,7 @@ export class AppInstance implements EventOwner {
     this.store = Client.open({ endpoints, dialer, clock: this.#clock, random, crc32, jobs, deadlineMs: 3000 })
   }
 
-  /** Whether it is running, and has fired the timers that fell due while it was frozen. */
+  /** Whether the instance is running, and has fired the timers that became due while it was frozen. */
   get isAwake(): boolean {
     return this.alive && !this.paused && this.#world.nowMs > this.#resumedMs
   }

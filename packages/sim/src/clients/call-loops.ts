@@ -3,7 +3,7 @@ import { violate } from '../invariants/violate.js'
 import { holdsWithin } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 
-/** Several times the longest deadline of a workload. */
+/** How long `drain` waits for pending calls. It is several times the longest deadline of any workload. */
 const DRAIN_MS = 30_000
 
 /** Repeats calls with random pauses. Refusals and unknown outcomes are expected under faults; any other error fails the run. */

@@ -5,7 +5,7 @@ import type { World } from '../world/world.js'
 
 const KEY = 'counter'
 
-/** One counter that several clients increment: every result is unique, above all earlier ones, and explained by the calls made. */
+/** Several clients increment one counter. Each result must be unique, above all earlier results, and at most the number of increments. */
 export class CounterWorkload {
   readonly #world: World
   readonly #results = new Set<number>()

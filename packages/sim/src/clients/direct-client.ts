@@ -16,8 +16,8 @@ export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes)
 const GRACE_MS = 600
 
 /**
- * Calls a random member's service as the gRPC and JSON adapters do: once, with no session and no search for the leader. So no deduplication
- * hides a command that is forwarded twice, or refused but still applied.
+ * Calls a random member's service as the gRPC and JSON adapters do: once, with no session and no search for the leader. Without sessions,
+ * deduplication cannot hide a command that is forwarded twice, or refused but still applied.
  */
 export class DirectClient {
   readonly #world: World
@@ -36,7 +36,7 @@ export class DirectClient {
   execute(command: Command, deadlineMs: number): Promise<CommandResult> {
     return this.#call(deadlineMs, async (member, options) => {
       const role = roleOf(member)
-      // A member that relays to an old leader's client port only tries to catch up before it responds.
+      // Check read-own-write only with `peerCalls`. Without that rule, catching up before the response is only best effort.
       const appliesFirst = hasRule(member.machine.clusterVersion, 'peerCalls') && role !== 'witness'
       const result = await member.service.storeFor(this.#principal).execute(command, options)
       if (result.type === 'refused') throw refusalError(result.code)

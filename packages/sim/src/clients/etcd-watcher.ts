@@ -26,7 +26,7 @@ class CheckedStream implements WatchOutput {
   readonly #random: SeededRandom
   /** The last revision that each watch received completely. */
   readonly #positions = new Map<bigint, number>()
-  /** The events of revisions that only one watch has received yet. */
+  /** The events of each revision that only one of the two watches has received so far. */
   readonly #unmatched = new Map<number, string>()
   #fragments: readonly StoreEvent[] = []
   #compactedRevision = 0
@@ -153,7 +153,7 @@ export class EtcdWatcher {
     this.#current?.close()
   }
 
-  /** In the healed cluster, a stream catches up with the last revisions and answers a progress request. */
+  /** Checks that, in the healed cluster, a new stream catches up with the last revisions and answers a progress request. */
   async finish(): Promise<void> {
     const leader = this.#members.serving.find(({ replica }) => replica.role === 'leader')
     if (leader === undefined || leader.machine.revision <= 1) return

@@ -5,7 +5,7 @@ import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 
 const ROOT = 'e/'
-/** More keys than two commands delete, so that reads encounter a backlog of expired keys. */
+/** The keys per group. Deleting them takes more than two commands, so reads encounter a backlog of expired keys. */
 const KEYS = 40
 const TTL_MS = 1000
 const READS = 5
@@ -20,7 +20,7 @@ interface Group {
 
 type Read = (client: Client, group: Group) => Promise<number>
 
-/** Each returns how many keys of the group it found. */
+/** The ways to read a group. Each function returns how many of the group's keys it found. */
 const READ_SHAPES: Readonly<Record<string, Read>> = {
   get: async (client, { keys }) => ((await client.get(keys.at(-1) ?? '', OPTIONS)) === null ? 0 : KEYS),
   getMany: async (client, { keys }) => (await client.getMany(keys, OPTIONS)).filter((entry) => entry !== null).length,

@@ -28,7 +28,7 @@ export class History {
     return open
   }
 
-  /** Records a call's outcome. `output` is null if it is unknown. Failed calls are left out of the history. */
+  /** Records a call's outcome. `output` is null if the outcome is unknown. Failed calls are left out of the history. */
   complete(open: Open, outcome: Outcome, output: RegisterOutput | null, nowMs: number): void {
     this.#open.delete(open)
     this.counts[outcome]++

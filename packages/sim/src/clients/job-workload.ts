@@ -12,14 +12,14 @@ interface Payload {
   readonly n: number
   /** Whether the handler commits a write. Otherwise it only returns. */
   readonly commits: boolean
-  /** A job that the commit adds to the same group. */
+  /** The number of a follow-up job, which this job's commit adds to the same group. */
   readonly next?: number
 }
 
 interface Added {
   readonly group: string | undefined
   readonly commits: boolean
-  /** Whether it was added in a transaction that also appends its number to `added/GROUP`. */
+  /** Whether the job was added in a transaction that also appends the job's number to `log/added/GROUP`. */
   readonly isWitnessed: boolean
   outcome: 'ok' | 'refused' | 'unknown'
 }
@@ -38,7 +38,7 @@ const FAST_BY_MS = 20_000
 const DRAIN_MS = 180_000
 const QUEUE = '_jobs/1/work/'
 
-/** A pattern is a period in ms. The simulator has no dates. */
+/** A calendar whose cron patterns are periods in ms, because the simulator has no dates. */
 const CALENDAR: Calendar = {
   parse: (pattern) => (afterMs) => (Math.floor(afterMs / Number(pattern)) + 1) * Number(pattern),
   date: (timeMs) => ({ getTime: () => timeMs }) as Date,
@@ -62,7 +62,7 @@ export class JobWorkload {
   readonly #streams: SimStreams
   readonly #random: SeededRandom
   readonly #limit: number
-  /** If one clock is fast, no instance is killed, because the fast instance would be a majority on its own. */
+  /** Whether one instance has a fast clock. If so, no instance is killed, because the fast one alone could then form a majority. */
   readonly #hasFastClock: boolean
   readonly #instances: AppInstance[] = []
   readonly #schedules = new Map<AppInstance, Worker>()
@@ -70,7 +70,7 @@ export class JobWorkload {
   readonly #returned = new Set<number>()
   readonly #ran = new Set<number>()
   readonly #running = new Set<Running>()
-  /** The additions that have no outcome yet, and their senders. */
+  /** The jobs whose add call is still pending, each with the instance that made the call. */
   readonly #adding = new Map<number, AppInstance>()
   #lives = 0
   #isRunning = true
@@ -118,7 +118,7 @@ export class JobWorkload {
     for (const group of new Set([...this.#added.values()].map((added) => added.group))) {
       if (group === undefined) continue
       const order = numbersIn(logs.get(`done/${group}`))
-      // An addition with an unknown outcome may take effect after a later one.
+      // Ignore jobs whose add call has an unknown outcome, because such a call may take effect after a later one.
       const known = order.filter((n) => this.#added.get(n)?.outcome === 'ok')
       const isInOrder = group.startsWith('shared')
         ? order.join() === numbersIn(logs.get(`added/${group}`)).join()
@@ -139,7 +139,7 @@ export class JobWorkload {
     const lastTick = async (): Promise<number> => numbersIn((await store.get('log/ticks', options))?.text()).at(-1) ?? 0
     for (let left = 100; left > 0 && (await lastTick()) < ticksUntilMs; left--) await sleep(this.#world, 500)
     await Promise.all(this.#instances.map(async (instance) => this.#schedules.get(instance)?.close()))
-    // An empty queue proves nothing while an addition is still in flight.
+    // Wait for pending add calls first, because they could refill an empty queue.
     while ([...this.#adding.values()].some(({ alive }) => alive)) await sleep(this.#world, 100)
     while (await isBusy()) await sleep(this.#world, 500)
     const { entries } = await store.range({ prefix: 'log/' }, options)
@@ -275,7 +275,7 @@ export class JobWorkload {
     if (run.line !== 'tick' && others.filter(({ line }) => line !== 'tick').length >= this.#limit)
       this.#world.fail(new Violation('job-exclusive', `more than ${this.#limit} jobs run at once`))
     this.#running.add(run)
-    // A handler that blocks the event loop for longer than the lease lasts.
+    // Simulate a handler that blocks the event loop for longer than the lease's TTL.
     if (this.#isRunning && this.#random.bool(0.02)) run.instance.freeze(3 * TTL_MS)
     try {
       await run.instance.sleep(this.#random.next() ** 2 * 400, this.#random.bool() ? run.signal : undefined)

@@ -8,8 +8,8 @@ import type { World } from '../world/world.js'
 const ROUNDING_MS = 0.001
 
 /**
- * Reads inside each member's process, whoever the leader is. This reaches leaders that are partitioned, just resumed or transferring
- * leadership, which network clients usually leave.
+ * Issues reads inside every member's process. This tests leaders that are partitioned, just resumed or transferring leadership, which
+ * network clients usually abandon for another member.
  */
 export class LocalReaders {
   readonly #world: World
@@ -30,7 +30,7 @@ export class LocalReaders {
 
   opened(life: Life, replica: AnyReplica): void {
     if (this.#intervalMs === Infinity || !this.#running) return
-    // The event belongs to the member's process, so after a pause it fires at once, among the queued messages.
+    // The member's process owns this timer, so after a pause the read runs at once, interleaved with the queued messages.
     this.#world.scheduler.after(this.#random.next() * 2 * this.#intervalMs, life, () => {
       this.#read(life, replica)
       this.opened(life, replica)

@@ -13,7 +13,7 @@ const LOG = 'locked'
 const HOLD_MS = 4000
 const DEADLINE_MS = 3000
 const MIN_TTL_MS = 1000
-/** A waiter takes 35 s to give up on a silent watch. */
+/** The time limit for the final checks. It exceeds the 35 s that a waiting client takes to give up on a silent watch. */
 const FINAL_DEADLINE_MS = 60_000
 
 /**
@@ -67,7 +67,7 @@ export class LockWorkload {
     this.#contenders++
     while (this.#running) {
       const held = await client.lock(LOCK, { ttlMs: MIN_TTL_MS + this.#random.int(2000) }).catch((error: unknown) => {
-        // Under these faults, `lock` retries every other refusal itself.
+        // Tolerate only NO_SPACE, because `lock` itself retries every other refusal that these faults cause.
         if (error instanceof BalsaError && error.code === 'NO_SPACE') return null
         throw error
       })

@@ -5,11 +5,11 @@ import type { World } from '../world/world.js'
 import { CallLoops } from './call-loops.js'
 
 const PREFIX = 'lasting/'
-/** Longer than any run, and shorter than most errors of a wall clock. */
+/** A TTL that is longer than any run, but shorter than most simulated wall-clock errors. */
 const TTL_MS = 3_600_000
 const DEADLINE_MS = 20_000
 
-/** Puts keys whose TTL outlasts the run. A minority of wrong wall clocks must not expire them. */
+/** Puts keys whose TTL outlasts the run. The keys must not expire when a minority of the members has a wrong wall clock. */
 export class LongTtlKeys {
   readonly #world: World
   readonly #client: Client

@@ -13,11 +13,11 @@ const GROUP = ['m/g/a', 'm/g/b', 'm/g/c'] as const
 const PLAIN = ['m/a', 'm/b'] as const
 const DEADLINE_MS = 6000
 const TTL_MS = 1000
-/** At cluster version 1 a mirror adds a second, because etcd rounds. */
+/** The longest that a mirror may show an expiring key. At cluster version 1 a mirror adds a second, because etcd rounds TTLs. */
 const MAX_SHOWN_MS = TTL_MS + 1001
 const MAX_STALE_MS = 2000
 const SAMPLE_MS = 50
-/** A client takes 35 s to give up on a silent watch. */
+/** The time limit for each final call. It exceeds the 35 s that a client takes to give up on a silent watch. */
 const FINISH_MS = 60_000
 
 interface Acknowledged {
@@ -33,7 +33,7 @@ interface Observed {
   readonly maxStaleMs: number
   /** The `modRevision` of each key, as reported to the listener. */
   readonly told: Map<string, number>
-  /** When each expiring key was first shown, by its lease. */
+  /** The time at which the mirror first showed each expiring key, by lease id. */
   readonly shownAtMs: Map<bigint, number>
   revision: number
 }
@@ -57,7 +57,7 @@ export class MirrorWorkload {
   readonly #loops: CallLoops
   readonly #observed = new Map<Client, Observed>()
   readonly #acknowledged: Acknowledged[] = []
-  /** The keys without a TTL at each revision, as the first mirror there showed them. */
+  /** The state of the keys without a TTL at each revision, as shown by the first mirror that reached that revision. */
   readonly #states = new Map<number, string>()
   readonly #lookedUpAtMs = new Map<Client, Map<bigint, number>>()
   #next = 1
@@ -150,7 +150,7 @@ export class MirrorWorkload {
     return observed
   }
 
-  /** Returns false if the mirror refuses reads. */
+  /** Checks a mirror's invariants. Returns false if the mirror refuses reads. */
   #check(observed: Observed): boolean {
     const { mirror, client, maxStaleMs } = observed
     const { revision, ageMs } = mirror
@@ -207,7 +207,7 @@ export class MirrorWorkload {
     for (;;) {
       await mirror.sync(options)
       const { entries, revision } = await client.range({ prefix: ROOT }, { ...options, keysOnly: true })
-      // Writes with an unknown outcome and expiries may still be arriving.
+      // Retry until the store is stable, because expiries and writes with an unknown outcome may still take effect.
       if (entries.some(({ lease }) => lease !== 0n)) await sleep(this.#world, TTL_MS)
       if (entries.some(({ lease, modRevision }) => lease !== 0n || modRevision > mirror.revision) || mirror.revision > revision) continue
       const [stored, mirrored] = [entries, mirror.entries()].map((each) =>

@@ -11,7 +11,7 @@ import { RandomCommands } from './random-commands.js'
 
 const DEADLINE_MS = 500
 
-/** JSON that does not depend on the order of fields. */
+/** Serializes a value as JSON with sorted fields, so that field order does not affect comparisons. */
 const canonical = (root: unknown): string =>
   JSON.stringify(root, (_, value: unknown) => {
     if (typeof value === 'bigint' || value instanceof Uint8Array) return String(value)
@@ -41,7 +41,7 @@ export class ModelWorkload implements ExclusiveWorkload {
   applied({ member, service }: Life, { index, timeMs, command }: AppliedCommand, _fingerprint: string, result: unknown): void {
     let expected = this.#expected.get(index)
     if (expected === undefined) {
-      // The id of an epoch may come from the state hash, which the model does not have.
+      // Copy the member's epoch into the model, because an epoch id may derive from the state hash, which the model lacks.
       this.#model.epoch = service?.machine instanceof KvStateMachine ? service.machine.epoch : null
       const modelResult = this.#model.apply(index, timeMs, decodeCommand(command))
       const request = this.#commands.request()

@@ -13,7 +13,7 @@ const PAUSE_MS = 1000
 const ROLLBACK_SHARE = 0.25
 const VERSION_RISE_MS = 5000
 
-/** Makes admin calls at any member and, if the plan says so, a rolling upgrade with rollbacks. */
+/** Makes admin calls at random members. If the plan includes an upgrade, it also upgrades and rolls back members one at a time. */
 export class Operator {
   readonly #arena: Arena
   readonly #members: KvMembers
@@ -34,7 +34,7 @@ export class Operator {
     this.#loops.repeat(PAUSE_MS, () => this.#root.admin(this.#drawRequest(), DEADLINE_MS))
     if (service?.upgrade !== true) return
     this.#loops.repeat(chaosMs / (2.5 * size), async () => this.#switchRelease())
-    // An old member cannot apply this command, so it must stay out of the log until the version has risen.
+    // Send a command that old members cannot apply. It must stay out of the log until the cluster version has risen.
     const increment = { type: 'increment', stamp: null, key: bytesOf('gated'), by: 1, ttlMs: 0 } as const
     this.#loops.repeat(PAUSE_MS / 2, () => this.#root.execute(increment, DEADLINE_MS))
   }
@@ -50,7 +50,7 @@ export class Operator {
     if (this.#arena.plan.service?.upgrade !== true || this.#old().length > 0) return
     const isUpgraded = (): boolean => this.#members.serving.every(({ machine }) => machine.clusterVersion === MAX_CLUSTER_VERSION)
     if (await holdsWithin(world, VERSION_RISE_MS, isUpgraded)) return world.coverage.hit('upgrade completed')
-    // A member that is down announces no version, so the cluster version must not rise.
+    // Require a rise only if all members are running, because a member that is down announces no version.
     if (running(this.#arena).length === world.members.length)
       violate(world, 'version-rises', `all members are upgraded, but the cluster version has not risen within ${VERSION_RISE_MS} ms`)
   }

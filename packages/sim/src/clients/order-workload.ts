@@ -9,8 +9,8 @@ const DEADLINE_MS = 6000
 const MAX_WRITES = 8
 
 /**
- * write-order: the writes that one client starts without awaiting them are applied in the order of its calls. That includes those that
- * time out, if they are applied at all. Each series appends its numbers to a key of its own.
+ * Checks write-order: writes that one client starts without awaiting them are applied in call order. This includes writes that time out, if
+ * they are applied at all. Each series of writes appends its numbers to its own key.
  */
 export class OrderWorkload {
   readonly #world: World

@@ -11,7 +11,7 @@ import {
 } from '@balsa/kv'
 import type { SeededRandom } from '@balsa/raft'
 
-/** Few keys, so that commands collide, with the bytes that are special in range bounds. */
+/** The keys to draw from. They are few, so that commands collide, and include the bytes that are special in range bounds. */
 const KEYS = ['a', 'a\0', 'ab', 'b', 'b\u00ff', '\u00ff', 'c']
 const LEASES = [7n, 8n, -9n]
 const TTLS_MS = [1, 1000, 2500, 8000]

@@ -11,14 +11,14 @@ import { outcomeWithin, sleep, Tracked } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { bytesOf, DirectClient } from './direct-client.js'
 
-/** How long clients have to notice, once the new cluster serves. It covers a half-open connection and the longest backoff. */
+/** How long clients may take to detect the re-creation. It allows for a half-open connection and the longest backoff. */
 const NOTICE_MS = 10_000
-/** Long enough that no lease or session ends by itself. */
+/** A TTL long enough that no lease or session expires during this phase. */
 const TTL_MS = 120_000
 const DEADLINE_MS = 10_000
 const SESSIONS = 3
 
-/** Writes as a 0.1.0 client does: it trusts its session id and knows nothing of histories. */
+/** Writes as a 0.1.0 client does: it reuses its session id and cannot detect that the cluster was re-created. */
 type SessionWriter = (key: string) => Promise<unknown>
 
 async function openSession(world: World, direct: DirectClient): Promise<SessionWriter> {
@@ -66,7 +66,7 @@ class RecreationWorkload {
   async play(kind: Recreation): Promise<void> {
     const world = this.#world
     const image = await takeImage(world, this.#members, kind)
-    // Two histories from one image advance in lockstep, so any value derived from a log index repeats.
+    // Usually re-create twice from one image. Both clusters then use the same log indexes, so values derived from an index collide.
     const isTwice = world.random.bool(0.7)
     if (isTwice) await recreate(world, image)
     const oldSessions = await this.#openSessions()
@@ -102,7 +102,7 @@ class RecreationWorkload {
     const waiters = new Map<string, Tracked<unknown>>()
     for (const [name, wait] of Object.entries(WAITERS)) {
       const client = this.#openClient()
-      // A client can only tell histories apart if it has seen something that the image lacks.
+      // Write first, because a client can detect the re-creation only if it has seen a write that the image lacks.
       await client.put(`r/${name}`, 'lost', { deadlineMs: DEADLINE_MS })
       waiters.set(name, new Tracked(wait(client)))
       await sleep(this.#world, 300)

@@ -21,7 +21,7 @@ const CODEC = {
 }
 const MAX_TIMEOUT_MS = 3000
 
-/** Appends each command to a list, and returns its position. */
+/** A state machine that appends each command to a list, and returns the command's position in the list. */
 class TokenList implements StateMachine<number, null, null> {
   tokens: string[] = []
 
@@ -46,7 +46,7 @@ class TokenList implements StateMachine<number, null, null> {
 
 /**
  * Proposes unique tokens at random members through the sessions of `replicate()` and `exactlyOnce`, which retry unknown outcomes. No token
- * is applied twice, a refused one is never applied, and an acknowledged one is at the position that its call returned.
+ * may be applied twice or after a refusal, and an acknowledged token must be at the position that its call returned.
  */
 export class SessionWorkload implements ExclusiveWorkload {
   readonly name = 'session-once'
@@ -86,7 +86,7 @@ export class SessionWorkload implements ExclusiveWorkload {
       if (awake.length === 0) return
       const [, { proposer }] = random.pick(awake)
       const timeoutMs = 50 + random.next() * MAX_TIMEOUT_MS
-      // A call on a crashed member never settles.
+      // Race against a timeout, because a call on a crashed member never settles.
       await Promise.race([this.#propose(proposer, timeoutMs), sleep(world, timeoutMs)])
     }
   }

@@ -21,7 +21,7 @@ const GROUPS = 3
 const PARTS = ['a', 'b', 'c'] as const
 const DEADLINE_MS = 6000
 const MIN_TTL_MS = 1000
-/** Longer than any run. */
+/** A TTL that is longer than any run. */
 const LONG_TTL_MS = 86_400_000
 /** The time limit for each final check. A client takes 35 s to give up on a silent watch. */
 const FINISH_MS = 60_000
@@ -32,7 +32,7 @@ interface Leased {
   readonly ttlMs: number
   /** The world time until which the key must exist: one TTL after its last successful grant or renewal was sent. */
   mustExistUntilMs: number
-  /** The put was acknowledged. */
+  /** Whether the put of the key was acknowledged. */
   present: boolean
   gone: boolean
 }
@@ -43,7 +43,7 @@ type Change = Exclude<WatchEvent, { readonly type: 'progress' }>
 class Seen {
   readonly values = new Map<string, { readonly value: string; readonly version: number }>()
   revision = 1
-  /** The events received so far of an incomplete revision. */
+  /** The events received so far for a revision that is not yet complete. */
   parts: Change[] = []
   ended = false
 }
@@ -65,7 +65,7 @@ export class StoreWorkload {
   readonly #maxDrift: number
   readonly #leased: Leased[] = []
   readonly #seen: Seen[] = []
-  /** What each revision did, as the first watcher saw it. */
+  /** The events of each revision, as seen by the first watcher that received it. */
   readonly #revisions = new Map<number, string>()
   readonly #thinkMs: number
   readonly #loops: CallLoops
@@ -243,7 +243,7 @@ export class StoreWorkload {
     }
   }
 
-  /** A key with a short TTL must be gone at the end (lease-expires). One whose TTL was extended must stay (lease-early). */
+  /** Puts a key with a TTL. The key must be gone at the end (lease-expires), unless its TTL was extended (lease-early). */
   async #expiringKey(client: Client): Promise<void> {
     const options = { deadlineMs: DEADLINE_MS }
     const isExtended = this.#random.bool(0.2)
@@ -337,7 +337,7 @@ export class StoreWorkload {
       if (key === END) seen.ended = true
       return
     }
-    // A range read omits an expired key before its deletion event arrives.
+    // Exempt keys with a TTL: a reload omits an expired key before the key's delete event arrives.
     if (before === undefined && !key.startsWith(`${ROOT}l/ttl`))
       this.#violate('watch-complete', `${key} was deleted at revision ${event.revision}, but never put`)
     seen.values.delete(key)

@@ -23,13 +23,13 @@ export interface WorkloadPlan {
   readonly valueBytes: number
   /** The share of calls that their caller aborts after a random delay. */
   readonly abortRate: number
-  /** The calls on one key before it is replaced. This keeps the linearizability search small. */
+  /** The number of calls after which a key is replaced by a new key. This keeps the linearizability search small. */
   readonly callsPerKey: number
   readonly staleReadRate: number
   readonly readRate: number
 }
 
-/** A key is replaced at this many pending or unknown calls, because the linearizability search is exponential in their number. */
+/** A key is replaced once this many of its calls are pending or unknown, because they make the linearizability search exponential. */
 const MAX_UNDECIDED_PER_KEY = 5
 
 interface Key {
@@ -109,7 +109,7 @@ export class Workload {
     }
   }
 
-  /** Opens a client with a random subset of the endpoints. The audit needs all of them, because a subset might all have been removed. */
+  /** Opens a client with a random subset of the endpoints. The audit uses all of them, because a whole subset may have been removed. */
   openClient(number: number, endpoints = 3, user = this.#routes.user): Client {
     const { scheduler, members } = this.#world
     const random = this.#random.fork()

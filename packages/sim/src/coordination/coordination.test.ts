@@ -18,7 +18,7 @@ interface Tally {
   written: number
 }
 
-/** Runs in each incarnation of a member. It takes the lock repeatedly, and appends its fencing token while it believes that it holds it. */
+/** Runs in each incarnation of a member. It takes the lock repeatedly, and appends its fencing token to a key while it is the holder. */
 class Contender implements Service {
   readonly machine: KvStateMachine
   readonly fingerprint: () => string

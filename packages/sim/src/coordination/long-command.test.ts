@@ -7,7 +7,7 @@ import type { World } from '../world/world.js'
 import { openWorld, passTime } from './world.test-support.js'
 
 const KEYS = 400
-/** At one key per time slice, the deletion takes 4 s, or ten election timeouts. */
+/** The delay per time slice. At one key per slice, the deletion takes 4 s, or ten election timeouts. */
 const TURN_MS = 10
 
 class SlowMember implements Service {
@@ -84,13 +84,13 @@ class Cluster {
 }
 
 describe('a command that takes seconds to apply', () => {
-  it('does not disturb heartbeats, the term or stale reads, while linearizable reads and writes wait for it', async () => {
+  it('keeps heartbeats, the term and stale reads going during a long deletion, while writes and linearizable reads wait', async () => {
     const cluster = new Cluster(1)
     const leader = await cluster.fill()
     const [follower = 0] = [...cluster.members.keys()].filter((id) => id !== leader)
     const term = cluster.leader.core?.term
     const startMs = cluster.world.nowMs
-    // Time slices follow the leader's clock, which drifts.
+    // Measure on the leader's clock, because that clock drifts and schedules the time slices.
     const leaderStartMs = cluster.leader.clock.now()
     const finished: string[] = []
     const deleting = cluster.storeOf(leader).delete({ prefix: 'k' }, { deadlineMs: 60_000 })
@@ -118,7 +118,7 @@ describe('a command that takes seconds to apply', () => {
     expect(finished.sort()).toEqual(['put', 'read 0'])
   })
 
-  it('is reapplied by a member that crashed partway through, while the others continue', async () => {
+  it('reapplies a long deletion on a member that crashed partway through it, while the others continue', async () => {
     const cluster = new Cluster(2)
     const leader = await cluster.fill()
     const deleting = cluster.storeOf(leader).delete({ prefix: 'k' }, { deadlineMs: 60_000 })

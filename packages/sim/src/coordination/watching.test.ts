@@ -66,7 +66,7 @@ class WatchingMember implements Service {
       const value = event.type === 'put' ? `=${text(event.entry.value)}` : ''
       whole.push(`${event.revision} ${event.type} ${text(event.key)}${value}(${event.previous === null ? '' : text(event.previous.value)})`)
       if (event.more) continue
-      // Record only complete revisions, because a restart in the middle of one receives it again.
+      // Record only complete revisions, because a watcher that restarts in the middle of a revision receives it again.
       this.#seen.events.push(...whole)
       this.#seen.position = event.revision
       whole = []
@@ -92,7 +92,7 @@ class WatchingMember implements Service {
         const other = `k${12 + this.#random.int(12)}`
         const remove = { type: 'delete', key: { from: 'k3', to: 'k5' } } as const
         const puts = [key, other].map((each) => ({ type: 'put', key: each, value }) as const)
-        // Refused as a whole when a key would be written twice.
+        // The store refuses the whole transaction if it would write a key twice.
         return store.transaction({ success: [remove, ...puts] }, options)
       }
       case 2: {
@@ -106,7 +106,7 @@ class WatchingMember implements Service {
 }
 
 describe('watches in a simulated cluster', () => {
-  it('deliver the same events to every member, once and in order, across restarts', async () => {
+  it("every member's watch receives the same events, once and in order, across restarts", async () => {
     let lives = 0
     let restores = 0
     for (let seed = 1; seed <= SEEDS; seed++) {

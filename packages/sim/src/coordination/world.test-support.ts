@@ -29,7 +29,7 @@ export function openWorld(seed: number, maxLogBytes: number, service: (life: Lif
 
 const ALWAYS = { alive: true, paused: false, hold: () => undefined }
 
-/** Repeatedly crashes, pauses or partitions one member for a while: the leader, the one that `favourite` returns, or a random one. */
+/** Repeatedly crashes, pauses or partitions one member for a while: the leader, the member that `preferred` returns, or a random one. */
 export function disturb(world: World, random: SeededRandom, preferred: () => SimMember | undefined): void {
   const leader = world.members.find(({ life }) => life?.core?.role === 'leader')
   const member = [leader, preferred(), undefined][random.int(3)] ?? world.members[random.int(world.members.length)]

@@ -20,7 +20,7 @@ export interface DiskConditions {
   slowCallMs: number
   /** The delay for opening the file of an incoming snapshot. */
   slowReceiptMs: number
-  /** Apply `slowReceiptMs` to closing that file instead. */
+  /** Whether `slowReceiptMs` delays closing the snapshot file instead of opening it. */
   slowAtEnd: boolean
   /** Each read takes this long. */
   slowReadMs: number
@@ -32,9 +32,9 @@ export interface DiskConditions {
   syncErrorRate: number
   /** Operations that fail with a transient error and have no effect. */
   refused: readonly DiskOperation[]
-  /** Every write fails with ENOSPC. */
+  /** Whether the disk is full, so that every write fails with ENOSPC. */
   full: boolean
-  /** The next log write reports success, but is lost or lands at the wrong offset. */
+  /** If set, the next log write reports success, but is lost (`nextWriteLost`) or lands at the wrong offset (`nextWriteMisdirected`). */
   nextWriteLost: boolean
   nextWriteMisdirected: boolean
 }
@@ -75,7 +75,7 @@ function keep(data: Uint8Array): Uint8Array {
   return copy
 }
 
-/** The smallest record size, for estimating how many microtasks a reader of some bytes may need. */
+/** The smallest size of a record. It is used to estimate how many microtasks the parsing of a read may take. */
 const SMALLEST_RECORD_BYTES = 12
 
 /** The effect of an fsync on the disk. */
@@ -100,7 +100,7 @@ const nothing = (): void => undefined
 
 const never = <T>(): Promise<T> => new Promise<T>(() => undefined)
 
-/** The FileSystem port of one incarnation. After that has ended, its calls never settle and its writes are dropped. */
+/** The FileSystem port of one incarnation of a member. After the incarnation has ended, calls never settle and writes are dropped. */
 export class DiskPort implements FileSystem {
   readonly scheduler: Scheduler
   readonly owner: EventOwner
@@ -176,7 +176,7 @@ export class DiskPort implements FileSystem {
     }
     if (hooks.crashHere(operation, 2)) return never()
     const { slowCallRate, slowCallMs, slowReceiptMs, slowAtEnd, slowReadMs, slowSnapshotMs } = hooks.conditions
-    // Delay only one call per chunk, or the final close. Delaying all of them would outlast every concurrent event.
+    // Delay only the open for each snapshot chunk, or the final close. Delaying every call would outlast the events that should overlap.
     const isSlow = slowAtEnd ? operation === 'close' : operation === 'open' || operation === 'create'
     if (slowReceiptMs > 0 && isSlow && path.endsWith('.part')) {
       this.receiving++
@@ -333,7 +333,7 @@ class DiskHandle implements FileHandle {
   }
 
   readSync(position: number, into: Uint8Array): number {
-    // These errors are transient. To the engine, two in a row mean a bad sector.
+    // Never fail two reads in a row: injected errors are transient, but the engine treats two in a row as a bad sector.
     this.#hasFailedRead = !this.#hasFailedRead
     if (this.#port.owner.alive && this.#hasFailedRead) this.#port.draw('read', this.path)
     this.#hasFailedRead = false
@@ -392,7 +392,6 @@ class DiskHandle implements FileHandle {
     return this.#port.sync('datasync', this.path, this.#syncing)
   }
 
-  /** Shared by all fsyncs of this handle. */
   readonly #syncing: Syncing = {
     begin: () => this.#open().writeCount,
     done: (upTo) => this.#file.sync(upTo),

@@ -31,7 +31,7 @@ describe('DurableLog', () => {
     expect([log.holds(1, 1), log.holds(2, 2), log.holds(3, 1)]).toEqual([true, true, false])
   })
 
-  it('does not report them again after a full rescan, because their indexes may have been committed since', () => {
+  it('does not report overwritten entries again after a full rescan, because their indexes may have been committed since', () => {
     const file = new SimFile()
     const log = new DurableLog()
     const names = new Map([['wal-0000000000000001.log', file]])

@@ -10,7 +10,7 @@ export class DurableLog {
   /** Index and term of the newest durable snapshot; 0 when there is none. */
   snapshotIndex = 0
   snapshotTerm = 0
-  /** The index and term just before the log's first entry, from the head record that started it. */
+  /** The index and term just before the log's first entry, taken from the head record that started the log. */
   baseIndex = 0
   baseTerm = 0
   /** Term of each entry by its index. */
@@ -67,7 +67,7 @@ export class DurableLog {
       }
     }
     segments.sort(([a], [b]) => a - b)
-    // Only an unbroken run up to the newest segment counts.
+    // Use only the consecutively numbered segments that end with the newest one.
     let start = segments.length - 1
     while (start > 0 && (segments[start - 1]?.[0] ?? 0) === (segments[start]?.[0] ?? 0) - 1) start--
     const files = segments.slice(Math.max(0, start)).map(([, file]) => file)
@@ -150,7 +150,7 @@ export class DurableLog {
     return this.#entries.get(index) ?? (index === this.baseIndex ? this.baseTerm : null)
   }
 
-  /** Drops the entries below `below`, once many are held. */
+  /** Drops the entries with an index below `below`, but only once 4096 entries are held. */
   trim(below: number): void {
     if (this.#entries.size < 4096) return
     for (const index of this.#entries.keys()) if (index < below) this.#entries.delete(index)

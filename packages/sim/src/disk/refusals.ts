@@ -11,7 +11,7 @@ const POLICIES: Partial<Record<DiskOperation, RetryPolicy>> = {
 
 /** Operations that the OS refuses temporarily. They go through the production retry logic, as in the Node.js adapter. */
 export class Refusals {
-  /** The operations that are being retried. */
+  /** The number of operations that are being retried. */
   pending = 0
   readonly #port: DiskPort
   readonly #retries: Retries

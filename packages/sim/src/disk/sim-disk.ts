@@ -3,7 +3,7 @@ import { type HeldFile, MemoryVolume } from '@balsa/raft/internal'
 import { DurableLog } from './durable-log.js'
 import { type DiskVersion, SimFile } from './sim-file.js'
 
-/** The weights of the ways in which a crash treats unsynced data. Each file and directory draws one independently. */
+/** The relative probabilities of the ways in which a crash treats unsynced data. Each file and directory draws independently. */
 export interface CrashStyle {
   readonly lost: number
   readonly prefix: number
@@ -85,7 +85,7 @@ export class SimDisk extends MemoryVolume<SimFile> {
     this.log.refresh(new Map(), this.namesVersion)
   }
 
-  /** Copies the durable files, or the visible ones. The returned function puts the copy back. */
+  /** Copies the durable files, or the live ones including unsynced data. Returns a function that resets the disk to that copy. */
   checkpoint(view: 'durable' | 'live' = 'durable'): () => void {
     const copies = [...this.directories].flatMap(([path, directory]) =>
       [...directory[view]].map(([name, file]) => ({ path, name, bytes: file[view].read(0, file[view].size) })),

@@ -7,7 +7,7 @@ function isWrittenOver(chunk: FileWrite, next: FileWrite | undefined): boolean {
   return chunk.position === next.position && chunk.data.length <= next.data.length
 }
 
-/** The `misdirectedTo` of a write that never arrives. */
+/** The value of `misdirectedTo` for a lost write. */
 export const DROPPED = -1
 
 /** Incremented whenever the durable contents of a disk's files change. */
@@ -15,7 +15,7 @@ export interface DiskVersion {
   value: number
 }
 
-/** A file that can lose or misdirect writes. Each sync updates its parsed log batches, so that invariants can read disks at every event. */
+/** A file that can lose or misdirect writes. Each sync updates the file's parsed log batches, so that invariants can cheaply read them. */
 export class SimFile extends MemoryFile {
   readonly #version: DiskVersion
   #misplaced: { readonly position: number; readonly data: Uint8Array }[] = []
@@ -65,12 +65,12 @@ export class SimFile extends MemoryFile {
     this.#misplaced = []
   }
 
-  /** Records what the member believes it has made durable. Corruption is visible only to code that reads the bytes. */
+  /** Updates the parsed batches with what the member believes it has made durable. Injected corruption affects only the raw bytes. */
   #record(position: number, data: Uint8Array): void {
     this.#version.value++
     if (position === 0) {
       const segment = segmentOf(data)
-      // A repair writes a whole segment at once.
+      // A write that holds more than the header is a repair, which writes a whole segment at once, so parse the file again.
       if (segment !== null && data.length > SECTOR_BYTES) return this.rescan()
       if (segment !== null || this.segment !== null) {
         this.segment = segment

@@ -3,7 +3,7 @@ import type { MemberPorts } from '@balsa/raft/internal'
 import type { Life, SimMember } from '../world/sim-member.js'
 import { Violation } from '../world/violation.js'
 
-/** The offset of the repair stage in the identity file, and its value while the log is being replaced. */
+/** The offset of the repair stage in the identity file. The stage is RESET_STAGE while the log is being replaced. */
 const STAGE_AT = 40
 const RESET_STAGE = 2
 
@@ -11,15 +11,15 @@ const RESET_STAGE = 2
 export class SimRepair {
   /** Incremented whenever the log is reset or rolled back, so that the member's earlier records are no longer on its disk. */
   generation = 0
-  /** The generation in which the member applied a wrong command. */
+  /** The value of `generation` at which the member applied a wrong command, or -1. */
   divergedGeneration = -1
-  /** The directory was rolled back to a point that every peer can detect, and the log has not been reset yet. */
+  /** Whether the data directory was rolled back to a point that every peer can detect, and the log has not been reset yet. */
   isRolledBack = false
   /** The storage of the latest incarnation that opened the log. */
   storage: DurableStorage | null = null
-  /** The current incarnation is ending, and another will follow in the same process. */
+  /** Whether the current incarnation is ending, and another will follow in the same process. */
   isReopening = false
-  /** The current process has found damage, and has not repaired it yet. */
+  /** Whether the current process has found corruption that it has not repaired yet. */
   isRepairing = false
   readonly #member: SimMember
   #life: () => Life | null = () => null
@@ -33,7 +33,7 @@ export class SimRepair {
     return this.divergedGeneration === this.generation
   }
 
-  /** The log is being replaced. What is left of the old one will never be opened again. */
+  /** Whether the log is being replaced. The remains of the old log will never be opened again. */
   get isResetting(): boolean {
     return this.#member.disk.durableFile('identity')?.read(STAGE_AT, 1)[0] === RESET_STAGE
   }
@@ -45,9 +45,9 @@ export class SimRepair {
       world.fail(new Violation('survives-full-disk', `member ${id} stopped: ${error.message}`))
     }
     if (!isDamage(error)) return false
-    // Simulated faults recur more often than a process tolerates, so restart one that gives up for that reason.
+    // Restart a process that gave up because corruption recurred: simulated faults recur more often than production tolerates.
     if (this.isReopening || error.message.includes('the damage came back')) return true
-    // A repair needs the identity file, which may be missing only before the first complete start.
+    // Giving up is allowed if the identity file is corrupt. The file may be missing only before the first full start or after a wipe.
     const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
     const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && error.message.includes('cluster version 1')
     if (!excuse.test(error.message) && !isTooOld) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))

@@ -3,7 +3,7 @@ import { crc32, type FileSystem, type SeededRandom, type StatePatcher } from '@b
 import { checkBehindLog } from '../invariants/durable-state.js'
 import type { Life, SimMember } from '../world/sim-member.js'
 
-/** Damage that no read meets is found by a scrub within this time. */
+/** The longest delay before a scrub starts after an injected corruption, which reads alone might never find. */
 const SCRUB_MS = 500
 const MAINTENANCE_MS = 20_000
 
@@ -60,13 +60,13 @@ export class DurableTables {
     })
     this.#engine = engine
     this.#life = life
-    // A failure is reported through `failed`.
+    // Ignore rejections, because the engine reports a failure through `failed`.
     life.clock.setTimer(random.next() * MAINTENANCE_MS, () => void (random.bool() ? engine.verify() : engine.defragment()).catch(ignore))
     if (this.#isDamaged) this.recordDamage()
     return engine
   }
 
-  /** Schedules the scrub that production runs periodically, now and after each restart until one has passed. */
+  /** Schedules a scrub, now and after each restart, until one passes. In production, scrubs run periodically. */
   recordDamage(): void {
     const { life, random, world } = this.#member
     const engine = this.#engine

@@ -5,7 +5,7 @@ import { crc32, type HardState, asMemberId, asTerm } from '@balsa/raft'
  * simulated disks instead of trusting a member's memory.
  */
 export type WalRecord =
-  /** Omits the payload, which would otherwise be retained as long as the file. */
+  /** A log entry without its payload, which would otherwise stay in memory as long as the file. */
   | { readonly type: 'entry'; readonly index: number; readonly term: number }
   | { readonly type: 'hardState'; readonly hardState: HardState }
   | { readonly type: 'head'; readonly origin: number; readonly lastIndex: number; readonly lastTerm: number; readonly hardState: HardState }
@@ -16,7 +16,7 @@ export interface WalBatch {
   /** The batch's sequence number in the log. */
   readonly number: number
   readonly segment: number
-  /** 1 data, 2 synced, 3 closed. */
+  /** The kind of batch: 1 for data, 2 for a sync marker, 3 for a close marker. */
   readonly kind: number
   readonly records: readonly WalRecord[]
 }

@@ -3,13 +3,13 @@ import { type Arena, leaderOf, running } from './fault.js'
 import { change } from './membership.js'
 import { takeSnapshot } from './process-faults.js'
 
-/** The interval at which the fault polls for a new leader, and the most polls. */
+/** The interval at which the fault polls for a new leader, and the maximum number of polls. */
 const POLL_MS = 2
 const MAX_POLLS = 400
 
 /**
- * Partitions the leader, possibly with one follower, while clients still reach it. As soon as a new leader is elected, that one crashes and
- * the old one returns. So long tails of an old term meet short logs of a new one (Raft paper, figure 8).
+ * Partitions the leader, possibly with one follower, while clients still reach it. As soon as a new leader is elected, the new leader
+ * crashes and the partition heals. Long log tails of an old term then conflict with short logs of a new term (Raft paper, figure 8).
  *
  * In some variants the old leader is paused instead, its tail holds a configuration change, or it is re-elected while responses from its
  * earlier term are still in flight.

@@ -81,8 +81,8 @@ export const misdirectedWrite: Fault = (arena) => {
 }
 
 /**
- * Flips one bit at rest, in the log, a header or a snapshot. In the log it picks a batch that a durable one follows, because corruption of
- * the last batch cannot be told from a torn write until its sync marker is durable.
+ * Flips one bit on disk, in the log, a header or a snapshot. In the log it picks a batch that is followed by a durable batch, because
+ * corruption of the last batch is indistinguishable from a torn write until the sync marker is durable.
  */
 export const bitFlip: Fault = (arena) => {
   const { world, random } = arena
@@ -103,7 +103,7 @@ export const bitFlip: Fault = (arena) => {
   restartSometimes(arena, victim)
 }
 
-/** The extension, or the whole name without one. Snapshots and segments have two extensions. */
+/** Returns a file's extension, or its name if it has none. `snapshot` is normalized to `snap`, and `wal` to `log`. */
 const kindOf = (name: string): string =>
   name
     .slice(name.lastIndexOf('.') + 1)
@@ -139,7 +139,7 @@ export const lostFile: Fault = (arena) => {
   world.trace.add(world.nowMs, victim.id, 'fault lostFile', 0, 0, 0, name)
 }
 
-/** Whether the member can detect this file's loss. It misses the newest segment only if the previous one was closed. */
+/** Whether the member can detect this file's loss. It detects the loss of the newest segment only if the previous segment was closed. */
 function isNoticed(victim: SimMember, name: string): boolean {
   if (kindOf(name) === 'snap') return true
   if (kindOf(name) !== 'log') return false

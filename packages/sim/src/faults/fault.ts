@@ -13,7 +13,7 @@ export interface Arena {
   readonly random: SeededRandom
   /** Decides which members may be corrupted or lost permanently, so that a quorum always remains. */
   readonly survival: Survival
-  /** Incremented by each healing, which cancels the steps that faults have scheduled. */
+  /** Incremented whenever the cluster is healed. A change cancels the steps that faults have scheduled. */
   healed: number
   /** Schedules `run`, unless the cluster is healed first. */
   later(delayMs: number, run: () => void): void
@@ -25,7 +25,7 @@ export interface Arena {
 export type Fault = (arena: Arena) => void
 export type FaultTable = Readonly<Record<FaultName, Fault>>
 
-/** Draws a fault's duration, between half an election timeout and twenty. */
+/** Draws a fault's duration, between 0.5 and 20 election timeouts. */
 export function duration(arena: Arena): number {
   const { electionTimeoutMs } = arena.plan.core
   return electionTimeoutMs * 0.5 * 40 ** arena.random.next()

@@ -30,7 +30,7 @@ function requestTransfer(arena: Arena, target: SimMember['id']): void {
     .catch(() => undefined)
 }
 
-/** Delays a TimeoutNow until its target, which hears nothing else from the leader, may already be campaigning. */
+/** Delays a TimeoutNow and drops the leader's other messages to the target, so that the target may already be campaigning on arrival. */
 export const lateHandover: Fault = (arena) => {
   const { world, random, plan } = arena
   const leader = leaderOf(arena)
@@ -64,13 +64,12 @@ export const lateHandover: Fault = (arena) => {
 const refersToState = ({ plan }: Arena): boolean => plan.durableState && plan.snapshots.maxLogBytes >= 0
 
 /**
- * Withholds entries from `victim`, but not heartbeats, until the leader has compacted what it needs. Then lifts the filter and calls
- * `then`.
+ * Drops entries sent to `victim`, but not heartbeats, until the leader has compacted the entries that `victim` needs. Then calls `then`.
  */
 function forceSnapshotCatchUp(arena: Arena, leader: SimMember, victim: SimMember, then: () => void): void {
   const { random } = arena
   const { network } = arena.world
-  // In that case let the leader compact by itself. A requested snapshot could be sent at once, without being written on demand.
+  // If snapshots only refer to the state, request none: a requested snapshot could be sent at once instead of being written on demand.
   const refers = refersToState(arena)
   const nothing = (['appendEntries', 'installSnapshot'] as const).map((type) => ({ from: 0, to: victim.id, type, rate: 1 }))
   network.filters = [...network.filters, ...nothing]
@@ -113,8 +112,8 @@ function silence({ random }: Arena, to: number): MessageFilter[] {
 }
 
 /**
- * A member falls behind until it needs a snapshot, and stores that very slowly. Meanwhile it is either partitioned and campaigns, or a new
- * leader that still has the entries catches it up and transfers leadership to it.
+ * Makes a member fall behind until it needs a snapshot, which it stores very slowly. Meanwhile the member is either partitioned and
+ * campaigns, or a new leader that still has the entries catches it up and transfers leadership to it.
  */
 export const lateChunk: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -160,7 +159,7 @@ export const lateSnapshot: Fault = (arena) => {
   if (leader === undefined || victim === undefined) return
   const { electionTimeoutMs } = plan.core
   const pieces = random.bool()
-  // An isolated leader leads for one more timeout, follows for up to two, and only then campaigns.
+  // An isolated leader steps down after one election timeout, and campaigns up to two timeouts later. The delay must span both.
   const lateMs = electionTimeoutMs * (pieces ? 1 + 2.5 * random.next() : 1.5 + 3 * random.next())
   world.coverage.hit('fault lateSnapshot')
   world.trace.add(world.nowMs, victim.id, 'fault lateSnapshot', leader.id, Math.round(lateMs))
@@ -183,8 +182,8 @@ export const lateSnapshot: Fault = (arena) => {
 }
 
 /**
- * Slows a leader that is sending a snapshot, so that it loses leadership while newer snapshots replace that one. Alternatively slows its
- * disk, so that reads for its followers complete after it has stepped down.
+ * Slows a leader that is sending a snapshot, so that it loses leadership while newer snapshots replace the one being sent. Alternatively
+ * slows the leader's disk, so that reads for its followers complete after it has stepped down.
  */
 export const slowSender: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -201,7 +200,7 @@ export const slowSender: Fault = (arena) => {
   const slowDisk = refersToState(arena) || random.bool()
   const sends = (): boolean => leader.life?.core?.inner.peers().some(({ state }) => state === 'snapshot') ?? true
   forceSnapshotCatchUp(arena, leader, victim, () => {
-    // A short log is not compacted, so the reads must stay slow for longer.
+    // If snapshots only refer to the state, slow the reads for longer, because a short log is not compacted.
     if (slowDisk) readSlowly(arena, leader, refersToState(arena) ? 6 : 0)
     when(arena, sends, 100, () => {
       if (slowDisk) {
@@ -219,8 +218,8 @@ export const slowSender: Fault = (arena) => {
 }
 
 /**
- * Silences the leader while its disk is still serving a follower's read, either at once or after its log has passed the shared state. The
- * leader keeps that log while it leads and compacts it afterwards, so it has nothing left to send when it campaigns.
+ * Drops messages to the leader while its disk is still serving a read for a follower, either at once or after its log has grown past the
+ * state being sent. The leader compacts that log only after it steps down, so it has no entries left to send when it campaigns.
  */
 function silenceLater(arena: Arena, leader: SimMember): void {
   const { random, plan } = arena
@@ -239,11 +238,11 @@ function silenceLater(arena: Arena, leader: SimMember): void {
   })
 }
 
-/** Slows the member's disk reads. `longer` adds that many election timeouts to each. */
+/** Slows the member's disk reads. `longer` is an extra delay per read, in election timeouts. */
 function readSlowly(arena: Arena, member: SimMember, longer = 0): void {
   const { electionTimeoutMs } = arena.plan.core
   member.diskConditions.slowReadMs = electionTimeoutMs * (3 + 5 * arena.random.next() + longer)
-  // Long enough for the leader to step down before the snapshot is written. The delay decides which role it has by then.
+  // Delay the snapshot until the leader has stepped down. The length of the delay decides which role the member has by then.
   member.diskConditions.slowSnapshotMs = electionTimeoutMs * (1 + 5 * arena.random.next())
   arena.later(10 * electionTimeoutMs, () => {
     Object.assign(member.diskConditions, { slowReadMs: 0, slowSnapshotMs: 0 })

@@ -5,7 +5,7 @@ import { type Arena, type Fault, leaderOf, running } from './fault.js'
 import { partition } from './network-faults.js'
 import { crash, pause } from './process-faults.js'
 
-/** The most members in one run, including removed ones. */
+/** The maximum number of members in one run, including removed members. */
 const MAX_MEMBERS_PER_RUN = 14
 const MAX_CLUSTER_SIZE = 7
 
@@ -17,7 +17,7 @@ export const change: Fault = (arena) => {
   const core = asked?.life?.core
   const replica = asked?.life?.replica
   if (asked === undefined || core === undefined || core === null || replica === undefined || replica === null) return
-  // A joining member has no configuration yet.
+  // Skip a joining member, which has no configuration yet.
   if (core.configuration.members.length === 0) return
   const drawn = draw(arena, core.configuration)
   if (drawn === null) return

@@ -18,10 +18,10 @@ import { usurp } from './usurp.js'
 
 const TABLE: FaultTable = { ...networkFaults, ...processes, ...disk, ...late, ...membership, handover, usurp }
 
-/** The share of time slices without faults, so that the cluster also recovers during a run, as in Jepsen. */
+/** The share of periods without faults. They let the cluster recover during a run, as in Jepsen. */
 const QUIET_SHARE = 0.25
 
-/** Injects the plan's faults in slices of a few seconds, each with a new mix, and heals everything at the end. */
+/** Injects the plan's faults in periods of a few seconds, each with a new mix of faults, and heals everything at the end. */
 export class Nemesis implements Arena {
   readonly world: World
   readonly streams: SimStreams

@@ -33,7 +33,7 @@ function acrossGroups(left: readonly number[], right: readonly number[]): [numbe
   )
 }
 
-/** Partitions one member, a minority or half of the cluster from the rest. The leader is often on the smaller side. */
+/** Partitions one member, a minority or half of the cluster from the rest. The leader is often in the smaller group. */
 export const partition: Fault = (arena) => {
   const ids = arena.random.shuffle(idsOf(arena))
   if (ids.length < 2) return

@@ -23,7 +23,7 @@ export const crash: Fault = (arena) => {
 function strike(arena: Arena, victim: SimMember): void {
   const { random, world } = arena
   if (victim.life === null) return
-  // The nemesis restarts a process that has ended by itself.
+  // Sometimes stop the member instead of crashing it. The nemesis restarts a stopped member.
   if (random.bool(0.15) && victim.stop()) return
   if (!victim.running) world.coverage.hit('crash during recovery')
   if (victim.life.core?.role === 'leader') world.coverage.hit('crash of the leader')

@@ -6,7 +6,7 @@ import type { SimMember } from '../world/sim-member.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 
-/** How a cluster comes back with another history, under the same addresses, member ids and cluster id. */
+/** The ways to re-create a cluster with a different history, but the same addresses, member ids and cluster id. */
 export const RECREATIONS = ['empty', 'restored', 'rolled back'] as const
 export type Recreation = (typeof RECREATIONS)[number]
 
@@ -15,19 +15,19 @@ export type Image = (member: SimMember) => Promise<void>
 
 const OPERATOR = { alive: true, paused: false, hold: () => undefined }
 
-/** Captures what the cluster will come back with. */
+/** Captures the disk contents from which the cluster will be re-created. */
 export async function takeImage(world: World, members: KvMembers, kind: Recreation): Promise<Image> {
   if (kind === 'restored') return backUp(world, members)
   return kind === 'rolled back' ? copyDisks(world) : () => Promise.resolve()
 }
 
-/** Like volume snapshots of all members, taken at one moment. */
+/** Copies the disks of all members at one moment, as volume snapshots would. */
 function copyDisks(world: World): Image {
   const restores = new Map(world.members.map((member) => [member, member.disk.checkpoint('live')]))
   return async (member) => restores.get(member)?.()
 }
 
-/** Like `snapshot save`, then `snapshot restore` on every member. */
+/** Takes a backup as `snapshot save` does. The returned image runs the equivalent of `snapshot restore` on a member. */
 async function backUp(world: World, { serving }: KvMembers): Promise<Image> {
   const machine = serving.find(({ replica }) => replica.role === 'leader')?.machine
   invariant(machine !== undefined, 'a healed cluster has a leader')
@@ -51,11 +51,11 @@ async function backUp(world: World, { serving }: KvMembers): Promise<Image> {
     })
 }
 
-/** Stops all members and starts them from `image`. Clients keep running. The consensus invariants describe one history and end here. */
+/** Stops all members and starts them from `image`, while clients keep running. Turns off the invariants, which assume a single history. */
 export async function recreate(world: World, image: Image): Promise<void> {
   world.stopObserving()
   for (const member of world.members) world.crash(member, 'cluster re-created')
-  // No peer message outlives the processes at both of its ends.
+  // Wait until all peer messages in flight have arrived, so that none reaches the re-created cluster.
   await sleep(world, Math.max(0, world.network.latestArrivalMs - world.nowMs) + 1 + world.random.next() * 500)
   for (const member of world.members) {
     member.disk.wipe()

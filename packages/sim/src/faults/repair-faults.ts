@@ -1,4 +1,4 @@
-/** Damage that self-repair must undo. The disk faults `bitFlip` and `lostFile` choose these some of the time. */
+/** Corruption that self-repair must undo. The disk faults `bitFlip` and `lostFile` sometimes delegate to these faults. */
 import { ByteReader } from '@balsa/raft'
 import type { SimFile } from '../disk/sim-file.js'
 import type { SimMember } from '../world/sim-member.js'
@@ -8,7 +8,7 @@ import { damageSectors, damageValues } from './state-damage.js'
 const BATCH_HEADER_BYTES = 56
 /** The size of an entry's record, without the payload. */
 const RECORD_BYTES = 41
-/** The most records that a member may write by itself at startup. */
+/** The maximum number of log records that a member writes by itself at startup. */
 const STARTUP_RECORDS = 3
 
 function record({ world }: Arena, victim: SimMember, fault: string): void {
@@ -17,10 +17,10 @@ function record({ world }: Arena, victim: SimMember, fault: string): void {
   world.trace.add(world.nowMs, victim.id, `fault ${fault}`)
 }
 
-/** Damages the data files of one member, or a different value on each. A read or the scrub finds it. */
+/** Corrupts the data files of one member, or a different value on every member. Returns whether it injected a fault. */
 export function damageState(arena: Arena, victim: SimMember): boolean {
   if (!arena.plan.durableState) return false
-  // A member that has never finished starting has no identity file, and cannot be repaired.
+  // Corrupt every member only if all have finished starting once, because a repair needs the identity file.
   const hitsAll = isPlainCluster(arena) && arena.random.bool() && arena.world.members.every(({ incarnation }) => incarnation !== 0)
   const { world, random } = arena
   if (!hitsAll) {
@@ -41,7 +41,7 @@ export function damageState(arena: Arena, victim: SimMember): boolean {
   return true
 }
 
-/** These faults rely on a fixed set of healthy members that all speak the repair protocol. */
+/** Whether the cluster has a fixed set of healthy members that all support the repair protocol, as these faults require. */
 const isPlainCluster = ({ world, plan }: Arena): boolean =>
   plan.service?.upgrade !== true &&
   plan.rates.change === 0 &&
@@ -86,7 +86,7 @@ export function damageEveryLog(arena: Arena): boolean {
   return true
 }
 
-/** The record sequence of `victim` that `peer` has on its disk. */
+/** Returns the log record sequence number that `peer` has stored for `victim`, or 0. */
 function rememberedSequence(peer: SimMember, victim: SimMember): number {
   const file = peer.disk.durableFile('peer-positions')
   if (file === undefined) return 0

@@ -8,7 +8,7 @@ import type { SimMember } from '../world/sim-member.js'
 import { GOOD_DISK } from '../world/world.js'
 
 const SECTOR_BYTES = 512
-/** Shorter records could occur by chance inside other bytes. */
+/** The smallest record that may be chosen for corruption. A shorter one could match other bytes of a file by chance. */
 const MIN_RECORD_BYTES = 8
 
 function filesOf({ disk, tables: { directory } }: SimMember): SimFile[] {
@@ -16,12 +16,12 @@ function filesOf({ disk, tables: { directory } }: SimMember): SimFile[] {
   return names.flatMap((name) => disk.file(`${directory}/${name}`) ?? []).filter(({ durable }) => durable.size > 0)
 }
 
-/** Flips a bit, or overwrites a sector with zeros or with another sector, in a few files. Returns false if there are none. */
+/** Flips a bit, or overwrites a sector with zeros or with another sector, in a few files. Returns false if the member has no files. */
 export function damageSectors(victim: SimMember, random: SeededRandom): boolean {
   const files = random.shuffle(filesOf(victim)).slice(0, 1 + random.int(4))
   for (const file of files) {
     const sectors = Math.ceil(file.durable.size / SECTOR_BYTES)
-    // Newer bytes are more likely to be live.
+    // Prefer the last sectors, because newer bytes are more likely to be in use.
     const start = SECTOR_BYTES * (sectors - 1 - random.int(random.pick([Math.min(3, sectors), sectors])))
     const old = file.read(start, SECTOR_BYTES)
     if (random.bool()) file.flip(start + random.int(old.length), random.int(8))
@@ -44,7 +44,7 @@ async function storedRecords({ world, disk, diskHooks, tables }: SimMember): Pro
   return entries.map(({ value }) => keyToString(value)).filter(({ length }) => length >= MIN_RECORD_BYTES)
 }
 
-/** Damages a different value on each of the stopped members, chosen from those that all of them have. Returns the victims. */
+/** Corrupts a different value on each of the stopped members, chosen from the values that all of them have. Returns the victims. */
 export async function damageValues(members: readonly SimMember[], random: SeededRandom): Promise<SimMember[]> {
   const stored = await Promise.all(members.map(storedRecords))
   const common = random.shuffle((stored[0] ?? []).filter((record) => stored.every((records) => records.includes(record))))

@@ -10,12 +10,12 @@ export interface Surroundings {
   readonly crashPerRepairCall: number
 }
 
-/** Separates these draws from the other draws of a seed. */
+/** An offset for the seed, which makes these random draws independent of the run's other draws. */
 const STREAM = 0x5a5a_0000
 const MIN_CLOCK_ERROR_MS = 20_000
 /** About fifty years. */
 const MAX_CLOCK_ERROR_MS = 1.6e12
-/** How long transient errors last. Each is below its operation's retry limit. */
+/** The longest durations of transient errors. Each is shorter than the time for which the operation is retried. */
 const READS_FAIL_MS = 1500
 const CHANGES_FAIL_MS = 5000
 
@@ -49,7 +49,7 @@ export function disturbSurroundings(arena: Arena): void {
     victim.clockShape.wallErrorMs = errorMs
     world.coverage.hit('wall clock set')
     world.trace.add(world.nowMs, victim.id, 'wall clock set', 0, 0, 0, `${errorMs} ms ahead`)
-    // Transfer leadership, because only a new leader's clock can be mistaken for downtime.
+    // Sometimes make the victim leader, because only a new leader can mistake its wrong clock for downtime.
     world.scheduler.unsettled = true
     const leader = leaderOf(arena)?.life?.replica
     if (random.bool()) leader?.transferLeadership(victim.id, { timeoutMs: 5000 }).catch(() => undefined)
@@ -60,7 +60,7 @@ export function disturbSurroundings(arena: Arena): void {
 function refuseForAWhile(arena: Arena, random: SeededRandom): void {
   const { world } = arena
   const { id, diskConditions, life } = random.pick(world.members)
-  // Two refusals in a row could exceed the retry limit.
+  // Skip a member that is still retrying, because two periods of errors in a row could exceed the retry time limit.
   if (diskConditions.refused.length > 0 || (life?.port.refusals.pending ?? 0) > 0) return
   const refused = random.pick<readonly DiskOperation[]>([['read'], ['rename', 'remove'], ['open', 'create', 'rename', 'remove']])
   const forMs = random.next() * (refused.includes('read') ? READS_FAIL_MS : CHANGES_FAIL_MS)

@@ -14,7 +14,7 @@ function survival(lost: readonly number[], ...possible: Configuration[]): (id: n
 }
 
 describe('Survival.mayLose', () => {
-  it('preserves a majority in every possible configuration', () => {
+  it('allows a loss only if a majority remains in every possible configuration', () => {
     expect(survival([], founding(3))(1)).toBe(true)
     expect(survival([1], founding(3))(2)).toBe(false)
     expect(survival([1], founding(5))(2)).toBe(true)
@@ -22,13 +22,13 @@ describe('Survival.mayLose', () => {
     expect(survival([1], founding(5))(9)).toBe(true)
   })
 
-  it('counts both halves of a joint configuration', () => {
+  it('requires a remaining majority in both halves of a joint configuration', () => {
     const joint = { ...founding(5), votersOutgoing: founding(2).voters }
     expect(survival([], joint)(1)).toBe(false)
     expect(survival([], joint)(5)).toBe(true)
   })
 
-  it('counts joining members and the voters that they replace', () => {
+  it('requires a remaining majority after joining members are promoted or replace a voter', () => {
     const joins = {
       ...founding(4),
       voters: founding(3).voters,
@@ -42,7 +42,7 @@ describe('Survival.mayLose', () => {
     expect(survival([4], replaces)(2)).toBe(false)
   })
 
-  it('does not rely on witnesses for data that only a lost member held', () => {
+  it('forbids losing a data member if a committed entry could then survive only on witnesses', () => {
     const witnesses = (size: number, ids: readonly number[]): Configuration => ({
       ...founding(size),
       witnesses: ids.map((id) => asMemberId(id)),

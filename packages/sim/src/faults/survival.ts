@@ -12,7 +12,7 @@ export class Survival {
   readonly #possible: () => readonly Configuration[]
   /** Configurations that were requested, and may not be in any log yet. */
   readonly planned = new Set<Configuration>()
-  /** A fault has used up all redundancy: no more damage or permanent loss in this run. */
+  /** Whether a fault has used up all redundancy, so that this run allows no more corruption or permanent loss. */
   isExhausted = false
 
   constructor(world: World, possible: () => readonly Configuration[]) {
@@ -28,7 +28,7 @@ export class Survival {
     return [...this.#possible(), ...this.planned].every((configuration) => survives(configuration, isLost))
   }
 
-  /** Whether this configuration survives the members that are already lost. */
+  /** Whether a cluster with this configuration could recover, given the members that are already lost. */
   allows(configuration: Configuration): boolean {
     return survives(configuration, (id) => this.#isLost(id))
   }
@@ -55,6 +55,6 @@ function setSurvives(voters: readonly MemberId[], isLost: (id: MemberId) => bool
   if (voters.length > 0 && lost.length * 2 >= voters.length) return false
   const lostData = lost.filter((id) => !isWitness(id)).length
   const data = voters.filter((id) => !isWitness(id)).length
-  // An entry held only by a lost member and witnesses is gone, and those witnesses vote for no candidate that lacks it.
+  // Data members must keep a majority. A witness may have acknowledged an entry that is now lost, and rejects candidates without it.
   return data === voters.length || lostData === 0 || (data - lostData) * 2 > voters.length
 }

@@ -46,7 +46,7 @@ const heal = (links: readonly Link[], name: string): void => {
   for (const { cuts } of links) cuts.delete(name)
 }
 
-/** The variant of the takeover. */
+/** The parameters of a takeover, which is the moment at which the follower is reconnected and the leader is isolated. */
 interface Variant {
   /** Restart all other members at the takeover. */
   readonly restarts: boolean
@@ -97,7 +97,7 @@ function take(arena: Arena, scene: Scene, { restarts, lateMs }: Variant, links: 
       world.crash(member, 'usurp')
       arena.restartLater(member, random.next())
     }
-    // Responses that are already delayed still arrive.
+    // Keep the links into the old leader open if responses are delayed, so that those responses still arrive.
     const away = between(arena, [old], [next, ...others]).filter(({ from, to }) => lateMs === 0 || from === old.id || to !== old.id)
     replace(arena, scene, away)
   })

@@ -18,12 +18,12 @@ interface Moment {
 const NOT_YET: Moment = { timeMs: Infinity, revision: Infinity }
 
 /**
- * An independent model of who may use the guarded key, driven by the committed changes of users and roles. Writes are judged at their place
- * in the log. The access workload judges reads, watches and admin calls by `readableUntil`.
+ * An independent model of who may use the guarded key, driven by the committed changes of users and roles. It checks each write at its
+ * position in the log. The access workload checks reads, watches and admin calls against `readableUntil`.
  */
 export class Authorization implements Observer {
   readonly name = 'authorized-writes'
-  /** When each actor last lost the right to read; infinite while it has it. Anonymous clients lose it when authentication is enabled. */
+  /** When each actor lost read access, or infinity while it has access. Anonymous clients lose it when authentication is enabled. */
   readonly readableUntil: Record<Actor, Moment> = { guest: NOT_YET, anonymous: NOT_YET }
   #index = 0
   #revision = 0
@@ -35,7 +35,7 @@ export class Authorization implements Observer {
     if (entry.index <= this.#index) return
     const { world } = life.member
     const revision = (life.service?.machine as KvStateMachine | undefined)?.revision ?? 0
-    // A repeated request returns its first result without writing.
+    // Detect a write by its new revision, because a duplicate request returns the first result without writing.
     const hasWritten = revision > this.#revision
     this.#index = entry.index
     this.#revision = revision

@@ -6,7 +6,7 @@ export interface MemoryBounds {
   readonly maxPendingProposals: number
   readonly maxPendingReads: number
   readonly maxUncommittedBytes: number
-  /** The largest command. An idle leader accepts one even if it exceeds the limit. */
+  /** The size of the largest command. An idle leader accepts one command even if it exceeds `maxUncommittedBytes`. */
   readonly maxCommandBytes: number
 }
 

@@ -9,7 +9,7 @@ import { violate } from './violate.js'
  */
 export class ClusterTime implements Observer {
   readonly name = 'cluster-time'
-  /** By term, then by index. */
+  /** The cluster time of each entry, by term and then by index. */
   readonly #times = new Map<number, Map<number, number>>()
 
   effects(life: Life, core: RaftCore, { persist }: Effects): void {

@@ -28,7 +28,7 @@ export class CompactionCovered implements Observer {
   stepped(life: Life, _core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {
     if (input.type !== 'snapshotTaken') return
     const cuts = this.#cuts.get(life) ?? []
-    // States that were sent to a peer for its repair are in the list too, and never become a snapshot here.
+    // Compare with the lowest index, because the list also holds states sent for a peer's repair, which never become snapshots.
     const index = cuts.length === 0 ? 0 : Math.min(...cuts)
     const own = cuts.findLastIndex((cut) => cut <= input.meta.index)
     if (index <= input.meta.index) return void cuts.splice(0, own + 1)

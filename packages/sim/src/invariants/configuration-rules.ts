@@ -21,7 +21,7 @@ interface Change {
   readonly bytes: Uint8Array
 }
 
-/** A committed fact, which every leader from term `committedIn` on knows. */
+/** A committed fact, which is known to every leader of term `committedIn` or later. */
 type Known<Fact> = Fact & { readonly committedIn: number }
 
 /**
@@ -93,7 +93,7 @@ export class ConfigurationRules implements Observer {
   #isRight(member: SimMember, core: RaftCore, index: number, configuration: Configuration): boolean {
     const bytes = encodeConfiguration(configuration)
     if (equal(bytes, this.#expectedConfiguration(member, core, index))) return true
-    // A reset log starts from some committed configuration, until its first change arrives. A snapshot of that log passes it on.
+    // After a log reset, accept any committed configuration until the log holds a change. The same applies to a snapshot of that log.
     const { world } = member
     const sources = core.snapshotMeta === null ? [member] : world.members
     if (sources.every(({ repair }) => repair.generation === 0) || this.#newest(core, index) !== null) return false
@@ -124,7 +124,7 @@ export class ConfigurationRules implements Observer {
         : sameIds(next.votersOutgoing.length > 0 ? next.votersOutgoing : next.voters, active.voters)
     if (!meets)
       violate(world, this.name, `leader ${id} changes the configuration at ${index}: voters ${active.voters} become ${next.voters} at once`)
-    // A leader of an earlier term may not know the fact, but its entries can never commit.
+    // Exempt a leader of an earlier term: it may not know a committed fact, but its entries can never commit.
     const knows = <Fact>(known: Known<Fact> | undefined): known is Known<Fact> => known !== undefined && known.committedIn <= core.term
     for (const { id: each } of next.members) {
       if (knows(this.#removed.get(each))) violate(world, this.name, `leader ${id} admits member ${each} at ${index}, which was removed`)
@@ -173,7 +173,7 @@ export class ConfigurationRules implements Observer {
   #expectedConfiguration(member: SimMember, core: RaftCore, index: number): Uint8Array {
     const newest = this.#newest(core, index)
     if (newest !== null) return newest.bytes
-    // A member that joined later learns the bootstrap configuration only from a snapshot, and another joiner's snapshot has none.
+    // A member that joined later learns the bootstrap configuration only from a snapshot, unless that snapshot has no configuration either.
     const ofSnapshot = core.snapshotMeta?.configuration.members.length ?? 0
     return this.#initialOf(ofSnapshot > 0 ? member.world.founding : member.initialConfiguration)
   }

@@ -8,7 +8,7 @@ import { violate } from './violate.js'
 /**
  * Checks that the commit index advances only to an entry of the leader's own term (Raft paper, section 5.4.2) that is durable on a quorum,
  * in both halves of a joint configuration (sections 5.3 and 6). Committed entries must stay on a quorum of disks, and followers commit only
- * what a leader has. The check reads the disks, including those of crashed members, not the members' memory.
+ * what a leader has committed. The check reads the disks, including those of crashed members, not the members' memory.
  */
 export class DurableCommit implements Observer {
   readonly name = 'durable-commit'
@@ -64,7 +64,7 @@ export class DurableCommit implements Observer {
       if (voters.length === 0) continue
       const holders = voters.filter((voter) => {
         const member = world.member(voter)
-        // A member that was corrupted after it acknowledged the entry still counts.
+        // Count a corrupted member as a holder, because it may have acknowledged the entry before the corruption.
         return member.damaged || member.disk.durableLog().holds(index, term)
       })
       // Witnesses store no payloads, so at least one holder must be a data member.

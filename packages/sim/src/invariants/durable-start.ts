@@ -11,7 +11,7 @@ interface Promised {
   /** The member's log was durable up to this index. */
   stableIndex: number
   stableTerm: number | null
-  /** The sequence number of a pending write that installs a snapshot, or null. The log is not checked until it completes. */
+  /** The sequence number of a pending write that installs a snapshot, or null. The log is not checked until that write completes. */
   installing: number | null
 }
 
@@ -58,9 +58,9 @@ export class DurableStart implements Observer {
 
   started(life: Life, core: RaftCore): void {
     const { world, id, wiped } = life.member
-    // A wiped disk keeps no promises. Its peers must ignore it, which election-safety and durable-commit check.
+    // Forget a wiped member's promises. Its peers must ignore it, which election-safety and durable-commit check.
     if (wiped) this.#promised.delete(id)
-    // After a reset or a rollback, durable-repair.ts checks what is left of its promises.
+    // Forget them after a log reset or a rollback too. durable-repair.ts checks the promises that still apply.
     const { generation } = life.member.repair
     if (generation !== (this.#generations.get(id) ?? 0)) this.#promised.delete(id)
     this.#generations.set(id, generation)
@@ -72,7 +72,7 @@ export class DurableStart implements Observer {
         this.name,
         `member ${id} has voted for ${vote.candidate} in term ${vote.term} and starts with ${core.votedFor ?? 'no vote'}`,
       )
-    // A fetched snapshot, like an installed one, replaces a log that contradicts it.
+    // Allow a changed log if a snapshot fetched for a repair has replaced conflicting entries, as an installed snapshot would.
     const isReplaced =
       life.member.damaged && core.lastIndex === core.snapshotMeta?.index && this.#ledger.committed[stableIndex] !== stableTerm
     if (core.lastIndex < stableIndex && !isReplaced)

@@ -2,7 +2,7 @@ import type { SimMember } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
 /**
- * Checks at each state commit that the durable state is not ahead of the durable log. Such a state would be indistinguishable from one
+ * Checks at each checkpoint that the durable state is not ahead of the durable log. Such a state would be indistinguishable from a state
  * whose log was replaced (see the engine's DurableState).
  */
 export function checkBehindLog(member: SimMember, appliedIndex: number): void {

@@ -6,7 +6,7 @@ import type { World } from '../world/world.js'
 import { hashBytes } from './ledger.js'
 import { violate } from './violate.js'
 
-/** The commands with equal bytes that one member forwarded for one term. The core sees no sequence numbers, so they are counted. */
+/** Counts the identical commands that one member forwarded for one term. Only counting is possible: the core sees no sequence numbers. */
 interface Copies {
   forwarded: number
   refused: number
@@ -19,15 +19,15 @@ interface Forwarded {
 }
 
 /**
- * Forwarding is safe without a session because of three rules. A command is appended only in the term that it was forwarded for. It is
- * appended at most once, however often it is retransmitted. The leader's response is true and final: the index holds the command, or the
- * command is never appended.
+ * Checks the three rules that make forwarding safe without a session. A command is appended only in the term that it was forwarded for. It
+ * is appended at most once, however often it is retransmitted. The leader's response is true and final: either the reported index holds the
+ * command, or the command is refused and never appended.
  */
 export class ForwardingRules implements Observer {
   readonly name = 'forward-once'
-  /** By origin, term and hash. */
+  /** The counts of identical commands, keyed by origin, term and payload hash. */
   readonly #copies = new Map<string, Copies>()
-  /** By origin, stream and sequence number. */
+  /** The forwarded commands, keyed by origin, stream and sequence number. */
   readonly #commands = new Map<string, Forwarded>()
   /** Forwarded proposals whose outcome the core has not reported yet, by reference. */
   readonly #proposed = new WeakMap<Life, Map<number, { readonly origin: number; readonly hash: number }>>()

@@ -3,7 +3,7 @@ import type { Before, Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
-/** purged <= snapshot <= committed <= last and applied <= committed, on every member after every step (Raft paper, section 7). */
+/** Checks purged <= snapshot <= committed <= last and applied <= committed, on every member after every step (Raft paper, section 7). */
 export class IndexOrder implements Observer {
   readonly name = 'index-order'
 

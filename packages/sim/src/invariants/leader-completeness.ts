@@ -24,7 +24,7 @@ export class LeaderCompleteness implements Observer {
     if (before.role === 'leader' && before.term === core.term) return
     world.coverage.hit('elections won')
     if (core.isWitness) violate(world, this.name, `witness ${id} leads term ${core.term}`)
-    // A member that was frozen may learn late that it was elected, while a later leader commits already.
+    // Check only commits of earlier terms: a frozen member may learn of its election after a later leader has committed.
     const index = this.#ledger.committedBelow(core.term)
     if (index === 0 || index < core.firstIndex - 1) return
     const term = core.termAt(index as LogIndex)

@@ -1,6 +1,6 @@
 import { EntryType } from '@balsa/raft'
 
-/** An entry that some member has written. The ledger records all of them by index, and the one sequence that was committed. */
+/** An entry that some member has written. The ledger records all such entries by index, and which of them were committed. */
 export interface KnownEntry {
   readonly term: number
   /** The payload's hash. Null while only witnesses, which store no payloads, have written the entry. */

@@ -34,8 +34,8 @@ export function checkLinearizability(world: World, history: History, finalValues
 }
 
 /**
- * Checks a list key. Its final value orders all appends, and each read goes after the last token that it saw. An operation that returned
- * before another was called must not come later in that order.
+ * Checks a list key. Its final value orders all appends, and each read is placed after the last token that it saw. An operation that
+ * returned before another was called must not come later in that order.
  */
 function checkList(world: World, key: string, operations: readonly Each[], finalValue: string | null): void {
   const name = 'linearizability'

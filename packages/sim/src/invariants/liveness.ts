@@ -1,6 +1,6 @@
 /**
- * Liveness drills. Under random faults no deadline can be demanded, so each run ends with one known fault in the healed cluster, and the
- * reaction must come within a bound derived from the configured timeouts.
+ * Liveness drills. No deadline can be required under random faults, so each run ends by injecting one known fault into the healed cluster.
+ * The cluster must react within a bound derived from the configured timeouts.
  */
 import { encodeCommand } from '@balsa/kv'
 import type { SeededRandom } from '@balsa/raft'
@@ -15,15 +15,15 @@ import type { World } from '../world/world.js'
 import { hungDiskDrill, slownessDrill } from './slowness-drills.js'
 import { violate } from './violate.js'
 
-/** In election timeouts. The adaptive timeout is at most four; the rest covers clock drift and the last heartbeat. */
+/** The step-down limit, in election timeouts. The adaptive timeout is at most four; the rest covers clock drift and the last heartbeat. */
 const STEP_DOWN_TIMEOUTS = 6
-/** Leaves room for several split votes at the longest adaptive timeout. */
+/** The failover limit, in election timeouts. It allows several split votes at the longest adaptive timeout. */
 const FAILOVER_TIMEOUTS = 40
-/** Long enough for an isolated follower to campaign. */
+/** How long a follower is isolated, in election timeouts. This is long enough for it to campaign. */
 const ISOLATION_TIMEOUTS = 10
 /** An ample bound for a few round trips and fsyncs on the healed network and disks. */
 const IO_MS = 40
-/** Longer than the longest request timeout of a plan. */
+/** The time limit for pending calls to end. It exceeds the longest request timeout of any plan. */
 const DRAIN_MS = 15_000
 
 interface Running {
@@ -83,7 +83,7 @@ class Drill {
     const { lastIndex } = this.#leader.replica.status()
     const written = new Tracked(write(this.#leader))
     const isCommitted = (): boolean => readers.every(({ member }) => (member.life?.core?.commitIndex ?? 0) > lastIndex)
-    // If the leader compacts the entry at once, a follower needs a whole snapshot instead.
+    // Stop waiting if the leader has already compacted the entry, because a follower then needs a whole snapshot, which is slower.
     const isCompacted = (): boolean => (this.#leader.member.life?.core?.firstIndex ?? 0) > lastIndex + 1
     await this.#require('prompt-commit', 'every member to learn of a commit', boundMs, () => isCommitted() || isCompacted())
     await this.#require('prompt-commit', 'the result of a write', DRAIN_MS, () => written.state === 'fulfilled')
@@ -122,7 +122,7 @@ class Drill {
     await this.#require('minority-is-harmless', `member ${follower.member.id} to rejoin in term ${term}`, isolationMs, hasRejoined)
   }
 
-  /** A transfer to a reachable voter succeeds. One to an unreachable voter is abandoned, and writes resume. */
+  /** Checks that a leadership transfer to a reachable voter succeeds, and that writes resume after a transfer to an unreachable voter. */
   async transfer(target: Running, isReachable: boolean): Promise<void> {
     const boundMs = STEP_DOWN_TIMEOUTS * this.#timeoutMs
     if (!isReachable) this.#isolate(target, 'both')
@@ -135,7 +135,7 @@ class Drill {
 
 async function slowness(world: World, plan: Plan, { serving }: KvMembers, ...chosen: readonly Running[]): Promise<void> {
   const [leader, follower] = chosen.map(({ replica }) => serving.find((member) => member.replica === replica))
-  // Cluster version 1 has neither forwarding nor stall reports.
+  // Skip these drills at cluster version 1, which has neither forwarding nor stall reports.
   if (leader === undefined || follower === undefined || !hasRule(leader.replica.supportedClusterVersion() ?? 1, 'peerCalls')) return
   if (plan.seed % 3 === 0) return slownessDrill(world, plan, leader, follower)
   const victim = plan.seed % 3 === 1 ? leader : follower
@@ -143,14 +143,14 @@ async function slowness(world: World, plan: Plan, { serving }: KvMembers, ...cho
   await hungDiskDrill(world, plan, victim, others)
 }
 
-/** Call on a converged cluster, last in a run: the drill's fault is not healed. */
+/** Runs the liveness drills on a converged cluster. Call it last in a run, because a drill's fault is not healed. */
 export async function checkLiveness(world: World, plan: Plan, members: KvMembers, survival: Survival, random: SeededRandom): Promise<void> {
   const running = world.members.flatMap((member) => {
     const replica = member.life?.replica ?? null
     return replica === null ? [] : [{ member, replica }]
   })
   const leader = running.find(({ replica }) => replica.role === 'leader')
-  // A member with undetected corruption may stop at any moment.
+  // Skip the drills if a member may have undetected corruption, because that member may stop at any moment.
   if (leader === undefined || running.some(({ member }) => member.lost)) return
   const { voters, learners, witnesses } = leader.replica.status().configuration
   const followers = running.filter((each) => each !== leader && [...voters, ...learners].includes(each.member.id))
@@ -160,11 +160,11 @@ export async function checkLiveness(world: World, plan: Plan, members: KvMembers
     ({ member }) => voters.includes(member.id) && !witnesses.includes(member.id) && survival.mayLose(member),
   )
   if (expendable.length === 0 || !survival.mayLose(leader.member)) return
-  // Chosen by the seed alone, so that a recorded seed keeps its drill when other code changes.
+  // The seed alone chooses the drill, so that a recorded seed keeps its drill when other code changes.
   const kind = plan.seed % 5
   if (kind === 1) await slowness(world, plan, members, leader, random.pick(expendable))
   else if (kind === 2 && plan.core.preVote !== false) await drill.rejoin(random.pick(expendable))
   else if (kind >= 3) await drill.transfer(random.pick(expendable), kind === 4)
-  // Without pre-vote, a member that sends but cannot receive disrupts every election.
+  // Use a one-way cut only with pre-vote. Without it, a member that sends but cannot receive disrupts every election.
   else await drill.failover(plan.core.preVote !== false && random.bool() ? 'inbound' : 'both')
 }

@@ -15,9 +15,9 @@ async function writeAndList({ life, service }: KvMember): Promise<void> {
   await service.admin({ type: 'members' }, options, 'root')
 }
 
-/** In the healed cluster every member with data reports ready, takes a write and an admin call, and has dropped the closed watches. */
+/** Checks that every data member of the healed cluster reports ready, accepts a write and an admin call, and has dropped closed watches. */
 export async function checkMembersServe(world: World, { serving }: KvMembers): Promise<void> {
-  // A member with undetected corruption may stop at any moment.
+  // Skip the check if a member may have undetected corruption, because that member may stop at any moment.
   if (serving.some(({ life }) => life.member.lost)) return
   const listed = serving.find(({ replica }) => replica.role === 'leader')?.replica.status().configuration.members ?? []
   for (const member of serving) {
@@ -26,7 +26,7 @@ export async function checkMembersServe(world: World, { serving }: KvMembers): P
     await holdsWithin(world, DEADLINE_MS, () => converged(world))
     const { snapshotIndex } = replica.status()
     const outcome = await outcomeWithin(world, DEADLINE_MS, writeAndList(member))
-    // With a tiny log the member may receive its own write inside a snapshot, which carries no result.
+    // Allow an unknown outcome if the member received its own write inside a snapshot, which carries no result.
     const isUnknown = outcome.error instanceof BalsaError && outcome.error.code === 'OUTCOME_UNKNOWN'
     if (isUnknown && replica.status().snapshotIndex > snapshotIndex) continue
     if (outcome.state !== 'fulfilled') violate(world, 'every-member-serves', `member ${replica.id} does not serve: ${outcome.describe()}`)

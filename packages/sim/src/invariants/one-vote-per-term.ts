@@ -21,16 +21,16 @@ export class OneVotePerTerm implements Observer {
   }
 
   synced(member: SimMember): void {
-    // The old log stays on the disk during the first steps of a reset. Its vote belongs to the previous generation.
+    // Ignore the old log, which stays on disk during the first steps of a reset. Its vote belongs to the previous generation.
     if (member.repair.generation > 0 && member.repair.isResetting) return
     const { term, votedFor } = member.disk.durableLog().hardState
     if (votedFor !== null) this.#vote(member, term, votedFor)
   }
 
   #vote(member: SimMember, term: number, candidate: number): void {
-    // A wiped member has forgotten its votes, and its peers must ignore its new ones.
+    // Exempt a wiped member: it has forgotten its votes, and its peers must ignore its new votes.
     if (member.wiped) return
-    // Votes from before a log reset can no longer elect a leader; election-safety checks that.
+    // Track votes per generation. Votes from before a log reset can no longer elect a leader, which election-safety checks.
     const key = member.id * 1024 + member.repair.generation
     let votes = this.#votes.get(key)
     if (votes === undefined) {

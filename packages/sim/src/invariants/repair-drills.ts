@@ -1,6 +1,6 @@
 /**
- * Drills for the repairs whose faults would mislead the other checks: a diverged member gives wrong results until it finds out, and a
- * damaged majority cannot survive further faults. They run last, in a healed cluster with a fixed membership and intact disks.
+ * Drills for repairs whose faults would break the other checks: a diverged member returns wrong results until it detects the divergence,
+ * and a corrupted majority cannot survive further faults. They run last, in a healed cluster with a fixed membership and intact disks.
  */
 import { encodeCommand } from '@balsa/kv'
 import type { SeededRandom } from '@balsa/raft'
@@ -10,7 +10,7 @@ import { holdsWithin, outcomeWithin } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { violate } from './violate.js'
 
-/** Two of the longest intervals between comparisons, with clock drift. */
+/** The time limit for detecting a divergence: twice the longest interval between state comparisons, plus clock drift. */
 const DETECTION_MS = 20_000
 const RECOVERY_MS = 60_000
 
@@ -35,7 +35,7 @@ function corruptNextCommand({ machine, life: { member } }: KvMember): void {
   member.repair.divergedGeneration = member.repair.generation
 }
 
-/** A member that the majority contradicts stops, runs no replica on those files again, and returns with the state of the others. */
+/** Checks that a member whose state diverges from the majority stops, never runs on the same files again, and recovers the right state. */
 export async function checkDivergence(world: World, members: KvMembers, random: SeededRandom): Promise<void> {
   await holdsWithin(world, RECOVERY_MS, () => isHealthy(world, members))
   const victim = random.pick(members.serving)
@@ -55,17 +55,17 @@ export async function checkDivergence(world: World, members: KvMembers, random: 
     violate(world, 'damage-is-repaired', `member ${member.id} has not recovered from its divergence: ${describeMembers(world)}`)
 }
 
-/** All members but one lose their state, and that one has the shortest log. They recover without giving up a log. */
+/** Checks that the cluster recovers without a log reset when only the member with the shortest log keeps its state. */
 export async function checkStateLoss(world: World, members: KvMembers, random: SeededRandom): Promise<void> {
   await holdsWithin(world, RECOVERY_MS, () => isHealthy(world, members))
   const { member: good } = random.pick(members.serving.filter(({ replica }) => replica.role !== 'leader')).life
   const others = world.members.filter((member) => member !== good)
-  // Let its last log write finish.
+  // Let the good member's last log write finish.
   await world.run(world.nowMs + 100)
   world.crash(good, 'keeps the only good state')
   await write(world, members)
   for (const member of others) world.crash(member, 'may lose its state')
-  // A log that starts after the end of the good member's log would leave a gap that no repair can fill.
+  // Spare a member whose log starts after the good member's log ends, because no repair could fill that gap.
   for (const member of others.filter(({ disk }) => disk.durableLog().snapshotIndex <= good.disk.durableLog().lastIndex)) {
     member.damaged = true
     const { disk, tables } = member
@@ -76,7 +76,7 @@ export async function checkStateLoss(world: World, members: KvMembers, random: S
     member.start()
     await world.run(world.nowMs + random.next() * 1000)
   }
-  // The first limit ends before a member gives up, so that this check reports the failure.
+  // Wait only 10 s, which is less than a member waits before it gives up, so that this check reports the failure.
   const haveOpened = await holdsWithin(world, 10_000, () => world.members.every(({ life }) => life?.core))
   const recovers = haveOpened && (await holdsWithin(world, RECOVERY_MS, () => isHealthy(world, members)))
   if (!recovers || others.some(({ repair }) => repair.generation > 0))

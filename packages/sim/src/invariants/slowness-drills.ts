@@ -9,13 +9,13 @@ import type { World } from '../world/world.js'
 import { violate } from './violate.js'
 
 const REACTION_MS = 5000
-/** Leaves room for several failed elections. */
+/** The number of election timeouts to wait for a new leader. It allows several failed elections. */
 const ELECTION_TIMEOUTS = 40
 const HUNG = { syncMinMs: 1e9, syncAtOnceRate: 0 }
 const KEY = Uint8Array.of(0x64)
 const SMALL_WRITE = { type: 'delete', stamp: null, key: KEY } as const
 const LARGE_BYTES = 4000
-/** The large write takes a second, which is several retransmission timeouts. */
+/** The speed of the slow link. The large write takes a second, which is several retransmission timeouts. */
 const BYTES_PER_SECOND = LARGE_BYTES
 
 const pass = (world: World, ms: number): Promise<unknown> => holdsWithin(world, ms, () => false)
@@ -37,12 +37,12 @@ export async function hungDiskDrill(world: World, plan: Plan, victim: KvMember, 
   let watchesEnded = false
   service.store.onBehind?.(() => (watchesEnded = true))
   Object.assign(life.member.diskConditions, HUNG)
-  // Enough to fill all but the largest replication window.
+  // Send enough writes to fill the replication window, unless the plan uses the largest window.
   for (let count = 0; count < 10; count++) {
     execute(leader() ?? victim, SMALL_WRITE, REACTION_MS)
     await pass(world, 100)
   }
-  // With a tiny log the member may have been sent a snapshot, and no entry to write.
+  // End the drill if the member has no entry to write. With a tiny log, it may have been sent a snapshot instead.
   if (life.core?.lastIndex === life.core?.inner.stableIndex) return
   const { commitIndex } = (leader() ?? victim).replica.status()
   const read = new Tracked(replica.readIndex())
@@ -53,7 +53,7 @@ export async function hungDiskDrill(world: World, plan: Plan, victim: KvMember, 
   world.coverage.hit('checked stalled-member-steps-aside')
 }
 
-/** A follower forwards a large write over a slow link. Then all disks hang while a client retries. Neither may multiply the work. */
+/** Checks that a large write is sent only once over a slow link, and that a retried write is appended only once while all disks hang. */
 export async function slownessDrill(world: World, plan: Plan, leader: KvMember, follower: KvMember): Promise<void> {
   await overSlowLink(world, plan, leader, follower)
   for (const { diskConditions } of world.members) Object.assign(diskConditions, HUNG)
@@ -75,10 +75,10 @@ async function overSlowLink(world: World, plan: Plan, leader: KvMember, { replic
   const { network } = world
   const { id, term } = leader.replica
   const links = [network.link(replica.id, id)]
-  // With `retryMs` a leader repeats unanswered appends on purpose.
+  // Check the leader's link only without `retryMs`, because that option resends unacknowledged appends on purpose.
   if ((plan.core.retryMs ?? 0) === 0) links.push(network.link(id, replica.id))
   for (const link of links) link.appendLane = { bytesPerSecond: BYTES_PER_SECOND, freeAtMs: 0, sizes: [] }
-  // Losing the first append makes the leader probe.
+  // Drop the first append, so that the leader starts to probe.
   network.filters = [{ from: id, to: replica.id, type: 'appendEntries', rate: 1 }]
   const command = encodeCommand({ type: 'put', stamp: null, key: KEY, value: new Uint8Array(LARGE_BYTES) })
   const write = new Tracked(replica.propose(command, { forward: true }))

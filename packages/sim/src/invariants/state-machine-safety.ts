@@ -5,8 +5,8 @@ import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * Every member applies the same commands at the same indexes, in order, each once per start, only committed ones, and comes to the same
- * state (Raft paper, figure 3: State Machine Safety). Compares the fingerprint of the state at every index.
+ * Checks that all members apply the same committed commands at the same indexes, in order, and once per start (Raft paper, figure 3: State
+ * Machine Safety). It also compares the members' state fingerprints at every index.
  */
 export class StateMachineSafety implements Observer {
   readonly name = 'state-machine-safety'

@@ -60,7 +60,7 @@ export async function checkTouchedFiles(world: World, members: KvMembers, random
   await writeFor(500)
   await world.run(world.nowMs + 1000)
   for (const member of world.members) touch(member, pattern, how)
-  // A truncated log can be rewritten only up to its last committed entry. Later entries would need a majority with intact logs.
+  // After a truncation, pause the writes: a member can rewrite its log only up to the last committed entry.
   await (how === 'cut' ? world.run(world.nowMs + NOTICE_MS) : writeFor(NOTICE_MS))
   await writeFor(1000)
   for (const member of world.members) world.crash(member, 'after its files were touched', 'power')

@@ -26,7 +26,7 @@ export class TransferQuiet implements Observer {
   effects(life: Life, _core: RaftCore, { proposals, transfers }: Effects): void {
     const running = this.#running.get(life)
     if (running === undefined) return
-    // The effects do not show whether the transfer ended before or after a proposal in the same batch.
+    // Skip the batch in which the transfer ends, because the effects do not show whether a proposal came before or after the end.
     if (transfers.some(({ ref }) => ref === running.ref)) {
       this.#running.delete(life)
       return

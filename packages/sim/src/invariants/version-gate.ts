@@ -4,7 +4,7 @@ import type { Observer } from '../world/observer.js'
 import type { Life } from '../world/sim-member.js'
 import { violate } from './violate.js'
 
-/** A leader appends no command that the release of some member, running or not, cannot apply. */
+/** Checks that a leader appends only commands that every member's release can apply, including the releases of stopped members. */
 export class VersionGate implements Observer {
   readonly name = 'version-gate'
   readonly #maxVersionOf: (id: number) => number

@@ -7,7 +7,7 @@ import type { Lab } from './scenario.js'
 
 const options = { deadlineMs: Number.POSITIVE_INFINITY }
 
-/** The classic clerk: Put, Append and Get, each retried forever and executed exactly once. */
+/** The clerk (client) of the classic course: Put, Append and Get, each retried forever and executed exactly once. */
 export class ClassicClerk {
   readonly #lab: Lab
   readonly #store: SessionStore

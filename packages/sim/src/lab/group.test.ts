@@ -30,7 +30,7 @@ it('links a server only to other connected servers', () =>
     expect([reaches(a, b), reaches(b, a)]).toEqual([true, true])
   }))
 
-it('partitions the servers so that only those on the same side communicate', () =>
+it('partitions the servers so that only those in the same group communicate', () =>
   withGroup(async (group) => {
     const [a, b, c] = [group.at(0), group.at(1), group.at(2)]
     group.partition([[a, b], [c]])

@@ -157,7 +157,7 @@ export class Group<Result, Query, Answer> {
     this.connect(server)
   }
 
-  /** Links each listed server only to those on its own side. Other servers' links and client links are unchanged. */
+  /** Links each listed server only to the servers in its own group. Other servers' links and client links are unchanged. */
   partition(sides: readonly (readonly GroupServer<Result, Query, Answer>[])[]): void {
     for (const side of sides) {
       for (const server of side) {

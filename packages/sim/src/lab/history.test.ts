@@ -8,7 +8,7 @@ const digest = (text: string) => extendDigest(EMPTY_DIGEST, text)
 describe('a history of digests', () => {
   const empty = () => new History<DigestInput, DigestOutput>(new ManualClock())
 
-  it('is linearizable when reads return what was written', () => {
+  it('accepts a history whose reads return what was written', () => {
     const history = empty()
     history.invoke(1, 'k', { f: 'put', value: 'ab' })('done')
     history.invoke(1, 'k', { f: 'append', value: 'cd' })({ becameLength: 4 })

@@ -16,7 +16,7 @@ export class History<Input, Output> {
     return this.#operations.length
   }
 
-  /** Records a call, and returns a function that records its output. Pass it null, or never call it, if the outcome is unknown. */
+  /** Records a call, and returns a function that records its output. For an unknown outcome, pass that function null or never call it. */
   invoke(process: number, key: string, input: Input): (output: Output | null) => void {
     const at = this.#operations.length
     const called = { process, key, input, calledAt: this.#position++, calledMs: this.#clock.now() }

@@ -4,8 +4,8 @@ import { MemberService, type RequestHandler, type ServiceOptions } from '@balsa/
 import type { RpcServer } from './network.js'
 
 /**
- * A server handles client requests one at a time, each for this long. Otherwise a network without latency would have unlimited throughput,
- * and tests that run for one virtual second would never end.
+ * The time that a server spends on each client request, one at a time. Without it, a network without latency would have unlimited
+ * throughput, and tests that run for one virtual second would never end.
  */
 const SERVICE_MS = 0.5
 
@@ -29,7 +29,7 @@ function encodeResponse(response: ServerResponse): Uint8Array {
 /** Adapts the course's RPCs to the production service. As in the course, a follower rejects a write and the clerk finds the leader. */
 export function kvServer(options: Pick<ServiceOptions, 'replica' | 'machine' | 'clock' | 'random'>): RpcServer {
   const { clock, replica } = options
-  // The course counts every RPC, so the service must send nothing on its own.
+  // Disable background work, because the course counts every RPC.
   const service = new MemberService({ ...options, crc32: noChecksum, clusterId: 1, background: false })
   void replica.closed.then(() => service.close())
   return rpcServer(clock, service.handler({ forwarding: 'never' }))

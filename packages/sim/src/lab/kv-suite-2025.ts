@@ -88,7 +88,7 @@ async function onePartition(lab: Lab): Promise<void> {
   minorityClerk.connect()
   getter.connect()
   await lab.sleep(E)
-  // The course's own check of the get cannot fail, but this one can.
+  // Allow three more seconds, then require both calls. The course's own check of the get can never fail.
   await lab.sleep(put.done && get.done ? 0 : 3000)
   check(put.done, 'the put did not complete after the heal')
   check(get.done, 'the get did not complete after the heal')

@@ -70,7 +70,7 @@ export class KvTest {
     return new VersionedClerk(this.lab, store, process, this.versionedHistory)
   }
 
-  /** A clerk that reaches only these servers, until `connect` gives it the others too. */
+  /** Returns a clerk that reaches only these servers, until `connect` links it to the others too. */
   restricted(servers: readonly KvServer[]): { readonly clerk: VersionedClerk; readonly connect: () => void } {
     const { store, process, links } = this.#client(servers)
     return { clerk: new VersionedClerk(this.lab, store, process, this.versionedHistory), connect: () => enable(links) }
@@ -124,7 +124,7 @@ export class KvTest {
     return this.group.servers.find(({ replica }) => replica?.status().role === 'leader') ?? this.group.at(0)
   }
 
-  /** Checks that logs are at most eight times the limit, that no snapshot exists without a limit, and that no server has stopped. */
+  /** Checks that logs are at most eight times `maxLogBytes`, that no snapshot exists if that is -1, and that no server has stopped. */
   checkSizes(): void {
     this.verify()
     const { logBytes, snapshotBytes } = this.group

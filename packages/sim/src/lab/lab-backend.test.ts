@@ -80,7 +80,7 @@ describe('LabBackend', () => {
     expect([outcome.error?.family, outcome.retryAfterMs]).toEqual(['unknown', 0])
   })
 
-  it('gets its requests served one at a time', async () => {
+  it('a lab server handles concurrent requests one at a time', async () => {
     const { clock, network, attempt } = lab([null])
     network.setServer(
       1,

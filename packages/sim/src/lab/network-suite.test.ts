@@ -5,7 +5,7 @@ import { runScenario } from './run.js'
 import { ManualClock, SeededRandom } from '@balsa/raft'
 
 describe('the lab network', () => {
-  it.each(NETWORK_SCENARIOS.map((scenario) => [scenario.name, scenario] as const))('%s', async (_name, scenario) => {
+  it.each(NETWORK_SCENARIOS.map((scenario) => [scenario.name, scenario] as const))('passes %s', async (_name, scenario) => {
     for (const seed of [1, 2, 3]) expect(await runScenario(scenario, { seed })).toMatchObject({ failure: '' })
   })
 

@@ -75,7 +75,7 @@ async function unreliable(lab: Lab): Promise<void> {
   check(answered > 209 && answered < 277, `${answered} replies to 300 calls do not match a 10% loss of requests and replies`)
 }
 
-/** Calls that fail slowly must not delay later ones on the same link. */
+/** Checks that concurrent calls can share one unreliable link. */
 async function concurrentOneLink(lab: Lab): Promise<void> {
   lab.network.settings.reliable = false
   lab.network.setServer(SERVER, answering('handled'))

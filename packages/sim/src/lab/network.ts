@@ -2,7 +2,7 @@ import type { ManualClock, SeededRandom } from '@balsa/raft'
 
 /**
  * The course's network (labrpc), with the same delays and loss rates. An RPC is a request and a reply over a link from one caller to one
- * server name. The caller is told of every loss: at once, or late if the link is disabled. Nothing is delivered twice.
+ * server name. A lost call fails at once, or after a delay if the link is disabled. Nothing is delivered twice.
  */
 
 /** A reply, or null if the call failed. */
@@ -24,11 +24,11 @@ export interface Link {
 export interface NetworkSettings {
   /** If false, requests are delayed, and requests and replies may be lost. */
   reliable: boolean
-  /** Delays two of three replies by 0.2 to 2.2 seconds. */
+  /** If true, two out of three replies are delayed by 0.2 to 2.2 seconds. */
   longReordering: boolean
   /** Calls to an unreachable server fail within 7 seconds instead of 100 ms. */
   longDelays: boolean
-  /** A constant one-way latency. It stands in for the machine that runs the course's network, which adds none itself. */
+  /** A constant one-way latency. The course's network adds no latency, but the real machine that runs it does. */
   hopMs: number
 }
 

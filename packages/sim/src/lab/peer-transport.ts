@@ -24,7 +24,7 @@ const ANSWERS: ReadonlyMap<number, readonly number[]> = new Map<number, readonly
 ])
 
 const NOTHING = new Uint8Array(0)
-/** The most pending requests kept per peer. Some never get a response, such as a vote request to a member that has a leader. */
+/** The maximum number of pending requests per peer. Some are never answered, such as a vote request to a member that has a leader. */
 const MAX_UNANSWERED = 256
 
 interface Unanswered {
@@ -34,7 +34,7 @@ interface Unanswered {
 
 export class LabTransport implements Transport, RpcServer {
   readonly #network: LabNetwork
-  /** By member id. */
+  /** The links to the peers, by member id. */
   readonly #links: ReadonlyMap<number, Link>
   readonly #unanswered = new Map<number, Unanswered[]>()
   #handlers: TransportHandlers | null = null

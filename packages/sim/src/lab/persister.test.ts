@@ -17,7 +17,7 @@ async function* chunks(...parts: readonly string[]): AsyncGenerator<Uint8Array> 
 }
 
 describe('the persister', () => {
-  it('measures the hard state and log records, but not the snapshot', async () => {
+  it('counts the hard state and log records in raftStateBytes, but not the snapshot', async () => {
     const persister = new Persister(founding)
     const storage = new LabStorage(persister)
     expect(persister.raftStateBytes).toBe(32)
@@ -29,7 +29,7 @@ describe('the persister', () => {
     expect(persister.snapshotBytes).toBe(5)
   })
 
-  it("hides a crashed incarnation's later writes from the next one", async () => {
+  it("hides a crashed incarnation's later writes from the next incarnation", async () => {
     const first = new Persister(founding)
     const storage = new LabStorage(first)
     await storage.persist({ ...nothing, entries: [entry(1)] })
@@ -38,7 +38,7 @@ describe('the persister', () => {
     expect(new LabStorage(second).recovered).toMatchObject({ lastIndex: 1, termRuns: [{ term: 1, firstIndex: 1 }] })
   })
 
-  it('replaces the tail from the first entry that is written', async () => {
+  it('truncates the log at the first index that a write overwrites', async () => {
     const persister = new Persister(founding)
     const storage = new LabStorage(persister)
     await storage.persist({ ...nothing, entries: [entry(1), entry(2), entry(3)] })
@@ -47,7 +47,7 @@ describe('the persister', () => {
     expect(await storage.readEntries(asIndex(1), asIndex(2))).toHaveLength(2)
   })
 
-  it('receives a snapshot in chunks, and installs it only on request', async () => {
+  it('receives a snapshot in chunks, and installs it only when persist requests that', async () => {
     const source = new LabStorage(new Persister(founding))
     const meta: SnapshotMeta = await source.snapshots.write(
       { index: asIndex(9), term: asTerm(3), timeMs: 5, configuration: founding },

@@ -28,7 +28,7 @@ export class Persister {
   readonly founding: Configuration
   hardState: HardState
   snapshot: StoredSnapshot | null
-  /** Contiguous, ends at the last index. */
+  /** The log entries, without gaps, up to the last index. */
   entries: Entry[]
   /** Term of the entry before the first one. */
   previousTerm: Entry['term']
@@ -41,7 +41,7 @@ export class Persister {
     this.previousTerm = ZERO_TERM
   }
 
-  /** Copies the state for the next incarnation, so that the crashed one's later writes go to the unused original. */
+  /** Copies the state for the next incarnation, so that late writes by the crashed incarnation go to the unused original. */
   copy(): Persister {
     const copy = new Persister(this.founding)
     copy.hardState = this.hardState
@@ -175,7 +175,7 @@ class LabSnapshots implements SnapshotStore {
     let bytes = new Uint8Array(0)
     for await (const chunk of chunks) bytes = joined(bytes, chunk)
     const meta: SnapshotMeta = { ...description, sizeBytes: bytes.length, checksum: checksum(bytes) }
-    // A newer one may have been installed while the state was read.
+    // Keep a newer snapshot that was installed while the state was being read.
     if (meta.index > (this.latest?.index ?? ZERO_INDEX)) this.#persister.snapshot = { meta, bytes }
     return meta
   }

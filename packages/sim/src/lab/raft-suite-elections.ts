@@ -10,7 +10,7 @@ async function initialElection(lab: Lab): Promise<void> {
   const before = t.term()
   check(before >= 1, 'the term is 0, though there is a leader')
   await lab.sleep(2 * E)
-  // The course only warns about this, but without faults the term must not change.
+  // The term must not change without faults. The course only warns about such a change.
   check(t.term() === before, 'the term changed without any fault')
   await t.leader()
 }

@@ -61,7 +61,7 @@ async function persist3(lab: Lab): Promise<void> {
 /** The pause between two rounds of Figure 8. */
 const figure8Pause = (lab: Lab): number => (lab.int(1000) < 100 ? lab.int(500) : lab.int(13))
 
-/** Calls Start on every server, and returns the last one that accepts and satisfies `suits`. */
+/** Calls Start on every server, and returns the last server that accepts the command and satisfies `suits`. */
 async function lastLeader(t: RaftTest, lab: Lab, limit: number | null, suits: (server: number) => boolean): Promise<number | null> {
   const accepted = await Promise.all(t.all.map((server) => t.start(server, limit === null ? lab.unique() : lab.int(limit))))
   let leader: number | null = null

@@ -32,22 +32,22 @@ const custom = (test: (lab: Lab) => Promise<void>): Promise<ScenarioResult> =>
   runScenario({ name: 'custom', suite: 'raft', servers: 3, run: test }, { seed: 1, settle })
 
 describe('the Raft suites', () => {
-  it('are the 28 tests of the course', () => expect(ALL).toHaveLength(28))
+  it('has the 28 Raft tests of the course', () => expect(ALL).toHaveLength(28))
 
-  it.each(QUICK)('%s', async (name) => {
+  it.each(QUICK)('passes the scenario %s', async (name) => {
     for (const seed of [1, 2]) {
       expect(await run(name, seed), `again: npm run lab -- --filter ${name} --seed ${seed}`).toMatchObject({ failure: '' })
     }
   })
 
   // With these seeds, agreement within ten seconds depends on retrying lost requests.
-  it.each([13, 19, 31, 32, 42, 52])('Figure8Unreliable3C agrees in the end with seed %i', async (seed) => {
+  it.each([13, 19, 31, 32, 42, 52])('Figure8Unreliable3C reaches its final agreement with seed %i', async (seed) => {
     expect(await run('Figure8Unreliable3C', seed)).toMatchObject({ failure: '' })
   })
 })
 
 describe('the tester', () => {
-  it('detects a log that has entries other than the commands', async () => {
+  it('fails a run whose log has entries other than the commands, such as a no-op', async () => {
     const result = await custom(async (lab) => {
       const t = await RaftTest.open(lab, { servers: 3, core: { noop: true } })
       if ((await t.agree(100, 3, false)) !== 1) throw new Error('not index 1')
@@ -55,7 +55,7 @@ describe('the tester', () => {
     expect(result.failure).toContain('out of order: 2 applied after 0')
   })
 
-  it('finds no leader and no agreement without a majority', async () => {
+  it('fails the leader and agreement checks when no majority is connected', async () => {
     const isolated = async (lab: Lab): Promise<RaftTest> => {
       const t = await RaftTest.open(lab, { servers: 3 })
       const leader = await t.leader()

@@ -13,7 +13,7 @@ export type RaftServer = GroupServer<null, never, never>
 export interface RaftTestOptions {
   readonly servers: number
   readonly reliable?: boolean
-  /** The service takes a snapshot every ten entries. */
+  /** If true, the service takes a snapshot every ten entries. */
   readonly snapshots?: boolean
   readonly core?: Partial<CoreOptions>
 }

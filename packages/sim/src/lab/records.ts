@@ -2,7 +2,7 @@
 export interface LabRecord {
   readonly seconds: number
   readonly rpcs: number
-  /** The most client operations in the test's fixed time. Null if the count is fixed or unknown. */
+  /** The highest number of client operations completed in the test's fixed time. Null if that number is fixed or unknown. */
   readonly operations: number | null
   /** The seconds and RPCs of the reference run, or null if it did not include this test. */
   readonly reference: readonly [number, number] | null

@@ -166,7 +166,7 @@ async function leaderPartition(lab: Lab): Promise<void> {
   let returned = 0
   const submits = Array.from({ length: 100 }, async () => {
     const result = leader.replica === null ? null : await t.submit(leader.replica, Operation.decrement)
-    // The submits need not stay pending, because a leader may correctly step down and fail them.
+    // Require only that no submit succeeds. It need not stay pending, because the leader may correctly step down and fail it.
     check(result === null, 'a leader without a majority executed an operation')
     returned++
   })

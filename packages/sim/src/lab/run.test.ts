@@ -10,7 +10,7 @@ const scenario = (run: Scenario['run']): Scenario => ({ name: 'custom', suite: '
 
 describe('a lab run', () => {
   it.each(['ManyElections3A', 'UnreliableAgree3C', 'SnapshotInstallUnCrash3D', 'Unreliable4B', 'SnapshotRPC3B'])(
-    'is identical for the same seed, and differs for another: %s',
+    'gives the same result for the same seed, and a different result for another seed: %s',
     async (name) => {
       const one = ALL_SCENARIOS.find((candidate) => candidate.name === name)
       if (one === undefined) throw new Error(`no scenario ${name}`)
@@ -21,7 +21,7 @@ describe('a lab run', () => {
     },
   )
 
-  it('does not depend on the `settle` implementation', async () => {
+  it('gives the same result with either `settle` implementation', async () => {
     const one = ALL_SCENARIOS.find(({ name }) => name === 'Persist13C')
     if (one === undefined) throw new Error('no scenario')
     expect(await runScenario(one, { seed: 3 })).toEqual(await runScenario(one, { seed: 3, settle }))

@@ -3,7 +3,7 @@ import { LabNetwork } from './network.js'
 import { Lab, type Scenario, type SuiteName } from './scenario.js'
 import { LabFailure, runInVirtualTime, type Settle, settlePromises } from './virtual-time.js'
 
-/** The course's limit for every test. */
+/** The course's time limit for every test. */
 const MAX_SECONDS = 120
 
 export interface ScenarioResult {

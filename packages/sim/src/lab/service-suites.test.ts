@@ -36,11 +36,11 @@ async function expectPass(name: string, seed: number): Promise<void> {
 }
 
 describe('the service suites', () => {
-  it('have the generic scenario with all its parameters in both forms', () => {
+  it('has all 17 variants of the generic scenario, in both the 2025 and the classic form', () => {
     expect([GENERIC_2025.length, GENERIC_CLASSIC.length]).toEqual([17, 17])
   })
 
-  it.each(QUICK)('%s', async (name) => {
+  it.each(QUICK)('passes the scenario %s', async (name) => {
     for (const seed of [1, 2]) await expectPass(name, seed)
   })
 
@@ -57,7 +57,7 @@ describe('the service suites', () => {
     expect(Number(/in ([\d.]+) s/.exec(notes[0] ?? '')?.[1])).toBeLessThanOrEqual(1.1)
   })
 
-  it('detect a service that loses a write', async () => {
+  it('fails a scenario whose service loses a write', async () => {
     const forgetful: Scenario = {
       name: 'forgetful',
       suite: 'kv-classic',

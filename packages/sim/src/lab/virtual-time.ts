@@ -1,9 +1,9 @@
 import type { ManualClock } from '@balsa/raft'
 
-/** Resolves once all pending promise callbacks have run. One event-loop iteration does that exactly, but only the host can provide it. */
+/** Resolves once all pending promise callbacks have run. Waiting one event-loop iteration guarantees that, but needs a host API. */
 export type Settle = () => Promise<void>
 
-/** The portable fallback, which is enough for chains of about two hundred promises. */
+/** A portable `Settle`, which waits for promise chains of up to about two hundred steps. */
 export const settlePromises: Settle = async () => {
   for (let turn = 0; turn < 200; turn++) await Promise.resolve()
 }
@@ -22,7 +22,7 @@ export async function runInVirtualTime<T>(clock: ManualClock, settle: Settle, sc
   const result = script().finally(() => {
     ended = true
   })
-  // The caller gets the rejection below. Until then it must not count as unhandled.
+  // Mark the promise as handled for now. The caller receives any rejection from the `return` below.
   result.catch(() => undefined)
   await settle()
   while (!ended) {

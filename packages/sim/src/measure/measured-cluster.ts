@@ -111,7 +111,7 @@ export class MeasuredCluster {
     )
   }
 
-  /** Returns the longest gap between acknowledgements that ends after `fromMs`, or Infinity if none came after it. */
+  /** Returns the longest gap between acknowledgements that ends after `fromMs`, or Infinity if no write was acknowledged after `fromMs`. */
   longestGapMs(fromMs: number): number {
     let longest = this.answeredMs.some((atMs) => atMs > fromMs) ? 0 : Infinity
     for (const [position, atMs] of this.answeredMs.entries()) {

@@ -3,7 +3,7 @@ import { type MeasureOptions, MeasuredCluster } from './measured-cluster.js'
 
 const WRITERS = 2
 const WARM_UP_MS = 200
-/** How long to keep measuring, which exceeds any expected gap. */
+/** How long to keep measuring after the fault. This exceeds any expected write gap. */
 const AFTER_FAULT_MS = 1500
 
 type Settle = Pick<MeasureOptions, 'settle'>

@@ -3,10 +3,10 @@ import type { IncarnationTable } from '@balsa/raft'
 /** Why a peer refuses a member: it was removed, or its disk has changed since the peer first connected to it. */
 export type Refusal = 'REMOVED' | 'DISK_REPLACED'
 
-/** One incarnation's side of the simulated peer handshake. The host package's peer-acceptor.ts is the TCP equivalent. */
+/** One incarnation's end of the simulated peer handshake. The host package's peer-acceptor.ts is the TCP equivalent. */
 export interface Admission {
   readonly incarnation: number
-  /** Messages between different clusters are refused. */
+  /** This member's cluster id. Messages between different clusters are refused. */
   readonly clusterId?: number
   /** Called when this member refuses a member of another cluster. */
   foreign?(from: number, clusterId: number): void

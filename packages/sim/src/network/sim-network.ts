@@ -28,9 +28,9 @@ export interface NetworkConditions {
   lateCopyMs: number
   /** Share of messages that are held for up to `lateCopyMs`. */
   holdRate: number
-  /** Each lane delivers in order, like a TCP connection. */
+  /** If true, each lane delivers in order, like a TCP connection. */
   ordered: boolean
-  /** Members see a closed connection when a peer's process ends. Message loss also causes occasional false reports. */
+  /** If true, members see a closed connection when a peer's process ends. Message loss then also causes occasional false reports. */
   closeHints: boolean
 }
 
@@ -49,7 +49,7 @@ export const CALM_NETWORK: NetworkConditions = {
 export interface Link {
   readonly from: number
   readonly to: number
-  /** The cluster of the process that last sent on it. */
+  /** The cluster id of the process that last sent on this link. */
   clusterId?: number | undefined
   /** The faults that currently cut this link. It is open when the set is empty. */
   readonly cuts: Set<string>
@@ -103,9 +103,9 @@ export class SimNetwork {
   /** Whether peers refuse a removed member and tell it so. If false, only the Raft protocol protects them from it. */
   tellsRemoved = true
 
-  /** Sees each message before any fault does. */
+  /** Called for each message that is sent, before any fault applies. */
   onSend: ((from: number, to: number, message: Uint8Array) => void) | null = null
-  /** Sees each message that is now in flight. Calling `drop` before `arrivalMs` loses it. */
+  /** Called for each message that goes in flight. Calling `drop` before `arrivalMs` loses the message. */
   onTransit: ((link: Link, message: Uint8Array, arrivalMs: number, drop: () => void) => void) | null = null
 
   constructor(scheduler: Scheduler, random: SeededRandom, coverage: Coverage) {
@@ -280,12 +280,12 @@ export class SimNetwork {
       this.#scheduler.hold(transport.owner, () => this.#arrive(packet))
       return
     }
-    // A message dies with its connection, so it never reaches a process that was started with an older release since.
+    // Drop newer message types if the receiver was rolled back to version 1. Its restart would have closed a real connection.
     if (transport.versions.max === 1 && (message[0] ?? 0) >= MESSAGE_TYPES.length) return
     const { clusterId = link.clusterId } = transport.admission ?? {}
     if (link.clusterId !== undefined && link.clusterId !== clusterId) return transport.admission?.foreign?.(link.from, link.clusterId)
     if (!transport.admits(link.from, incarnation, packet)) return
-    // The sender also checks the receiver, as both sides of a handshake do.
+    // The sender also checks the receiver, because a real handshake checks in both directions.
     const caller = this.#transports.get(link.from)
     if (
       caller !== undefined &&
@@ -339,7 +339,7 @@ class SimTransport implements Transport {
     this.versions = range
   }
 
-  /** A partition does not close a connection, so a peer counts as connected while its process runs. */
+  /** Returns the peer's highest version, or null if it is down or incompatible. A partitioned peer still counts as connected. */
   peerVersion(peer: MemberId): number | null {
     const theirs = this.#network.transportOf(peer)?.versions
     return theirs === undefined || commonVersion(this.versions, theirs) === null ? null : theirs.max
@@ -354,8 +354,8 @@ class SimTransport implements Transport {
   }
 
   /**
-   * Makes the handshake's decision for each message: whether the peer still has the disk that it first connected with. A new peer must be
-   * recorded on disk first, and its messages queue meanwhile, as in the TCP transport.
+   * Decides for each message, as the handshake would, whether the peer still has the disk that it first connected with. A new peer must be
+   * recorded on disk first, and its messages are queued meanwhile, as in the TCP transport.
    */
   admits(from: number, incarnation: number, packet: Packet): boolean {
     if (this.#admitted[from] === incarnation) return true
@@ -380,7 +380,7 @@ class SimTransport implements Transport {
     return true
   }
 
-  /** A failed handshake drops its queue. */
+  /** Queues a peer's messages until the peer is recorded on disk, then delivers them. If recording fails, they are dropped. */
   #awaitHandshake(peer: number, recorded: Promise<number>, queue: Packet[]): void {
     this.#handshakes.set(peer, queue)
     const end = (): Packet[] => {

@@ -8,7 +8,7 @@ export interface StreamConditions {
   tailMs: number
   /** The probability per chunk that the connection breaks. The other side may notice much later. */
   resetRate: number
-  /** A write arrives in a few chunks, some of them at most this large. */
+  /** A larger write is split into a few chunks, the first of which have at most this many bytes. */
   maxPieceBytes: number
   /** The probability per chunk of a flipped bit, which the frame's checksum must detect. */
   corruptionRate: number
@@ -27,7 +27,7 @@ interface Listener {
 
 /** How long a broken connection can stay half-open. */
 const HALF_OPEN_MS = 3000
-/** Chunks per write: two short ones (inside the frame header), one of any length, and the rest. More would reach no other decoder state. */
+/** The maximum number of chunks per write: two short ones, one of any length, and the rest. More would test no new decoder state. */
 const MAX_CHUNKS = 4
 
 /** Connections from clients to members. They are ordered, but may be fragmented, slow, reset at any byte, silent or half-open. */
@@ -37,9 +37,9 @@ export class SimStreams {
   readonly random: SeededRandom
   readonly coverage: Coverage
   readonly #listeners = new Map<string, Listener>()
-  /** Routes, as "client endpoint", that drop all traffic. */
+  /** The routes that drop all traffic. A route is a client number and an endpoint, separated by a space. */
   readonly silenced = new Set<string>()
-  /** Routes, as "client endpoint", that drop the member's responses. */
+  /** The routes that drop only the member's responses. */
   readonly deafened = new Set<string>()
 
   constructor(scheduler: Scheduler, random: SeededRandom, coverage: Coverage) {
@@ -107,7 +107,7 @@ class StreamEnd implements Connection {
   onEnd: () => void = () => undefined
   bufferedBytes = 0
   #lastArrivalMs = 0
-  /** Keeps the bytes in order across a pause of the owner, whose held events are shuffled. */
+  /** The chunks not yet delivered. This queue keeps them in order, although the events held during a pause are shuffled. */
   readonly #unread: Uint8Array[] = []
 
   constructor(streams: SimStreams, owner: EventOwner, route: string, handlers: ConnectionHandlers | null, answers: boolean) {
@@ -118,7 +118,7 @@ class StreamEnd implements Connection {
     this.#answers = answers
   }
 
-  /** Runs `arrive` at the other side, in order. */
+  /** Schedules `arrive` after the network delay, and after everything that this end has sent before. */
   carry(arrive: () => void): void {
     const { scheduler, random, conditions } = this.#streams
     const tailMs = conditions.tailMs === 0 ? 0 : -Math.log(1 - random.next()) * conditions.tailMs

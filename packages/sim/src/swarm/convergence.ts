@@ -19,10 +19,10 @@ export function converged(world: World, ofRunning = false): boolean {
   const { leader, members } = expected(world)
   const core = leader?.life?.core
   if (leader === null || core === undefined || core === null || core.configuration.votersOutgoing.length > 0) return false
-  // A removed leader still leads until it has a successor.
+  // Not converged while a removed leader still leads, which it does until it has a successor.
   if (!core.configuration.voters.includes(leader.id)) return false
-  // A joining member is promoted automatically and may replace the leader. A witness never does, and its promotion may have to wait for
-  // another data member.
+  // Not converged while a data member is joining, because its automatic promotion may replace the leader. Ignore a joining witness, which
+  // never replaces the leader, and whose promotion may have to wait for another data member.
   const { joining, witnesses } = core.configuration
   if (joining.some(({ id }) => !witnesses.includes(id) && world.find(id)?.lost === false)) return false
   const { term, lastIndex } = core

@@ -10,8 +10,8 @@ const ENTRIES = 8
 const random = new SeededRandom(1)
 
 /**
- * One process: opens the log and appends `count` entries. Its fsync number `failingSync` fails, and the process dies before it can clean
- * up. Returns the last index, or null if the process died.
+ * Runs one process, which opens the log and appends `count` entries. Its fsync number `failingSync` fails, and the process dies before it
+ * can clean up. Returns the last index, or null if the process died.
  */
 async function runProcess(disk: SimDisk, count: number, failingSync = 0): Promise<number | null> {
   const scheduler = new Scheduler()

@@ -2,7 +2,7 @@ import type { FaultRates, Plan, Profile } from './plan.js'
 
 const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'replicated', 'model']
 
-/** These profiles end with a repair drill or run an exclusive workload. Both need a fixed membership, one version and intact disks. */
+/** Adjusts profiles with a final drill or an exclusive workload, which need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
   const { profile, seed } = drawn
   if (profile === 'jobs') return withJobs(drawn)
@@ -32,7 +32,7 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     const snapshots = { maxLogBytes: 2000, trailingEntries: 5 }
     return { ...drill, size: seed % 3 === 0 ? 1 : 3, snapshots, rates: { ...drill.rates, crash: 1, takeSnapshot: 0.5 } }
   }
-  // Without its first segment, a log cannot rebuild the state.
+  // Use small segments, so that compaction deletes the first one and the log alone cannot rebuild the state.
   return {
     ...drill,
     durableState: true,
@@ -42,8 +42,8 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
 }
 
 /**
- * Adjusts a plan that ends by re-creating the cluster. No member may be lost before that. Afterwards all clients check the history with a
- * linearizable read at once, so the read limits must allow for them.
+ * Adjusts a plan that ends by re-creating the cluster. No member may be lost before that. Afterwards all clients make a linearizable read
+ * at the same time, to check the cluster's history, so the read limits are raised.
  */
 export function recreated(plan: Plan, noFaults: FaultRates): Plan {
   const core = { ...plan.core, maxPendingReads: Math.max(100, plan.core.maxPendingReads ?? 0) }
@@ -51,7 +51,7 @@ export function recreated(plan: Plan, noFaults: FaultRates): Plan {
   return { ...plan, core, limits, chaosMs: 3000, rates: { ...noFaults, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
 }
 
-/** Keeps the drawn faults. Workers renew short leases, so the cluster must be quick, and their batches need the default limits. */
+/** Adjusts a plan for the job workload, keeping the drawn faults. Short leases need fast elections, and job batches the default limits. */
 function withJobs({ storeThinkMs: _store, ...plan }: Plan): Plan {
   return {
     ...plan,

@@ -1,9 +1,9 @@
 /**
- * A single node grows while empty members start around it, with random delays, partitions and crashes. The run may end with two clusters,
- * which the invariants of the other profiles rule out, so it has its own:
+ * Grows a single node into a cluster by starting empty members, with random delays, partitions and crashes. The run may end with two
+ * clusters, which the usual invariants forbid, so it checks its own:
  *
- *  - `growth-keeps-data`: without a partition, a node that starts within the wait of the others ends up in one cluster with them.
- *  - `one-cluster`: after two clusters have been in contact, only one takes writes, also after a restart behind a partition.
+ *  - `growth-keeps-data`: without a partition, a node that starts while the others still wait for it joins them in one cluster.
+ *  - `one-cluster`: after two clusters have been in contact, only one accepts writes, even after a restart behind a partition.
  */
 import { type AppliedCommand, SeededRandom, type StateMachine } from '@balsa/raft'
 import { violate } from '../invariants/violate.js'
@@ -17,7 +17,7 @@ const SINGLE_CLUSTER = 1
 const LISTED_CLUSTER = 2
 const WAIT_FOR_ALL_MS = 8000
 const WRITE_EVERY_MS = 250
-/** Covers a restart and a few rounds of probes. */
+/** How long two clusters need to detect each other. It allows for a restart and a few rounds of probes. */
 const CONTACT_MS = 6000
 const CUT = 'growth'
 
@@ -63,7 +63,7 @@ export class GrowthRun {
       crashStyle,
       killShare,
       probeLoss: 0,
-      // The settings of `openStore` and of `replicate`, respectively.
+      // `openStore` uses an `aloneAfterMs` of Infinity, and `replicate` a finite one.
       discovery: { waitForAllMs: WAIT_FOR_ALL_MS, aloneAfterMs: random.pick([Infinity, 1000]) },
       clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
       service: () => ({ machine: new Counter(), fingerprint: null }),
@@ -92,7 +92,7 @@ export class GrowthRun {
     await this.#checkOneCluster(side)
   }
 
-  /** Returns the count that the single node has acknowledged. */
+  /** Runs member 1 as a single node for two seconds, and returns the last count that it acknowledged. */
   async #runAlone(): Promise<number> {
     const { world } = this
     const first = world.member(1)
@@ -121,7 +121,7 @@ export class GrowthRun {
     this.#startAfter(member, this.#random.next() * 1000)
   }
 
-  /** Slows the member's disk, so that it takes longer to open than the others wait. */
+  /** Slows the member's disk, so that the member takes longer to open than the others wait for it. */
   #openSlowly({ diskConditions }: SimMember): void {
     Object.assign(diskConditions, { slowCallRate: 1, slowCallMs: 2000 })
     this.#later(4 * WAIT_FOR_ALL_MS, () => (diskConditions.slowCallRate = 0))
@@ -172,7 +172,7 @@ export class GrowthRun {
     const { world } = this
     if ((await this.#serving(2000)) > 1) world.coverage.hit('two clusters before contact')
     world.network.heal()
-    // Only the calls of the bootstrapped cluster get through.
+    // Sometimes block the probes of the single node's group, so that only the bootstrapped cluster can make contact.
     if (this.#random.bool(0.3)) for (const { id } of side) for (const to of world.members) world.member(id).unprobed.add(to.id)
     await world.run(world.nowMs + CONTACT_MS)
     if ((await this.#serving(2000)) > 1) violate(world, 'one-cluster', `two clusters take writes after contact: ${describeMembers(world)}`)

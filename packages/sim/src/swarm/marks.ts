@@ -200,7 +200,7 @@ const STORAGE_CALLS = [
   'close',
 ] as const
 
-/** Everything that a large batch of all profiles should reach at least once. */
+/** Returns the coverage points that a large batch of seeds from all profiles should reach at least once. */
 export function expectedMarks(): string[] {
   const tables = ROLES.flatMap((role) => [
     ...INPUTS.map((input) => `input ${role} ${input}`),

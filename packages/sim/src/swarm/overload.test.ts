@@ -28,11 +28,11 @@ async function mutedFollower(): Promise<{ world: World; replica: AnyReplica }> {
 }
 
 describe('an overloaded replica', () => {
-  it('waits to catch up without spinning', async () => {
+  it('waits to catch up without a busy loop while its read queue is full', async () => {
     const { world, replica } = await mutedFollower()
     const read = new Tracked(replica.readIndex())
     const caughtUp = replica.waitFor('caught-up')
-    // Promises run after every event, as in a real process.
+    // Drain promises after every event, as a real process does.
     await world.run(world.nowMs + 100, () => {
       world.scheduler.unsettled = true
       return false

@@ -7,11 +7,11 @@ const count = (from: number, has: (plan: Plan) => boolean): number =>
   Array.from({ length: SEEDS }, (_, at) => drawPlan(from + at, 'swarm')).filter(has).length
 
 describe.each([1, 1_000_000])('the default seeds from %i', (from) => {
-  it('check watches, leases and locks in at least a third of the runs', () => {
+  it('at least a third of the plans check watches, leases and locks', () => {
     expect(count(from, ({ storeThinkMs }) => storeThinkMs !== undefined)).toBeGreaterThanOrEqual(SEEDS / 3)
   })
 
-  it('enable authentication, mix cluster versions and re-create the cluster in every way', () => {
+  it('enough plans enable authentication, mix cluster versions, and use each kind of cluster re-creation', () => {
     expect(count(from, ({ service }) => service?.access === true)).toBeGreaterThan(SEEDS / 10)
     expect(count(from, ({ service }) => service?.upgrade === true)).toBeGreaterThan(SEEDS / 20)
     for (const kind of RECREATIONS) expect(count(from, ({ service }) => service?.recreation === kind)).toBeGreaterThan(SEEDS / 100)

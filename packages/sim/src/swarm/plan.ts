@@ -82,7 +82,7 @@ export type FaultRates = Readonly<Record<FaultName, number>>
 export interface Plan {
   readonly seed: number
   readonly profile: Profile
-  /** No faults are injected, so every call must succeed. */
+  /** If true, no faults are injected, so every call must succeed. */
   readonly calm: boolean
   readonly size: number
   readonly chaosMs: number
@@ -115,9 +115,9 @@ export interface Plan {
   readonly tellsRemoved: boolean
   readonly rates: FaultRates
   readonly workload: WorkloadPlan
-  /** Mean pause between the calls that check transactions, watches, leases and locks. Absent: the run has none. */
+  /** The mean pause between the calls that check transactions, watches, leases and locks. If absent, the run makes no such calls. */
   readonly storeThinkMs?: number
-  /** Absent: only native clients, without users, upgrades or admin calls. */
+  /** What the run does with the service layer. If absent, it has only native clients, and no users, upgrades or admin calls. */
   readonly service?: ServicePlan
 }
 
@@ -163,7 +163,7 @@ const FULL_RATES: FaultRates = {
 
 const NO_FAULTS = Object.fromEntries(FAULTS.map((fault) => [fault, 0])) as FaultRates
 
-/** Faults that a profile always has; the others are drawn. */
+/** The faults that each profile always enables. Other faults are enabled at random. */
 const ALWAYS: Readonly<Partial<Record<Profile, readonly FaultName[]>>> = {
   elections: ['partition', 'oneWay', 'crash', 'pause', 'transfer', 'handover', 'lateHandover', 'askCandidate'],
   disk: [...DISK, 'crash', 'clusterCrash'],
@@ -221,7 +221,7 @@ const GROUP_COMMIT_TURNS = 4
 
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
-/** Profiles chosen by the seed modulo 20 instead of by weight, so that other seeds keep their plans. They never displace `recreated`. */
+/** The profiles that the seed modulo 20 selects, instead of a weight, so that other seeds keep their plans. `recreated` takes priority. */
 const BY_REMAINDER: Readonly<Record<number, Profile>> = { 3: 'jobs', 13: 'growth', 18: 'touched' }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
@@ -247,7 +247,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   if (profile === 'leases') return leased(plan, random)
   if (profile === 'drills') return { ...plan, chaosMs: 3000 }
   if (profile === 'recreated') return recreated(plan, NO_FAULTS)
-  // Few faults, so that permissions change often; these make members lag behind the changes.
+  // Use few faults, so that many permission changes succeed. The chosen faults make members lag behind those changes.
   if (profile === 'access')
     return { ...plan, crashPerCall: 0, rates: { ...NO_FAULTS, clog: 0.5, partition: 0.1, crash: 0.2, transfer: 0.2 } }
   if (profile === 'repair') return repairing(plan, random)
@@ -257,7 +257,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   return profile === 'deposed' ? deposed(plan, random) : plan
 }
 
-/** In two of three seeds, makes a slow leader step down within a few election timeouts. Runs are too short for the defaults. */
+/** For two of three seeds, makes a slow leader step down within a few election timeouts. The default takes longer than a run allows. */
 function slownessOf({ core: { electionTimeoutMs }, calm }: Plan, seed: number): Partial<SlownessPolicy> {
   if (calm || seed % 3 === 0) return {}
   return { windowMs: electionTimeoutMs / 2, windows: 2, slowDiskMs: 10, slowTimerMs: 5, coolDownMs: 4 * electionTimeoutMs }
@@ -279,8 +279,8 @@ const CHURN_RATES = {
 }
 
 /**
- * Fast elections and many short faults, for the most leader, log and configuration changes per CPU second. Other profiles rarely reach bugs
- * that need several in a row, such as figure 8 of the Raft paper or a quorum of the wrong configuration.
+ * Adjusts a plan for fast elections and many short faults, which maximizes leader, log and configuration changes per CPU second. Other
+ * profiles rarely reach bugs that need several changes in a row, such as figure 8 of the Raft paper or a quorum of the wrong configuration.
  */
 function churned(plan: Plan, random: SeededRandom): Plan {
   const heartbeatIntervalMs = random.pick([10, 20, 30])
@@ -295,7 +295,7 @@ function churned(plan: Plan, random: SeededRandom): Plan {
       ...plan.core,
       heartbeatIntervalMs,
       electionTimeoutMs: heartbeatIntervalMs * random.pick([3, 4, 5]),
-      // Without pre-vote, partitioned members return with higher terms.
+      // Sometimes disable pre-vote, so that partitioned members return with higher terms.
       preVote: random.bool(0.7),
     },
     network: { ...plan.network, delayMs: 0.2 * 10 ** random.next(), tailMs: random.pick([0, 0.5, 3]), lossRate: plan.network.lossRate / 2 },
@@ -305,7 +305,7 @@ function churned(plan: Plan, random: SeededRandom): Plan {
   }
 }
 
-/** Leaders are partitioned and return as their successors crash (see depose.ts), under a heavy write load. */
+/** Adjusts a plan so that, under heavy writes, partitioned leaders return just as their successors crash (see depose.ts). */
 function deposed(plan: Plan, random: SeededRandom): Plan {
   const { rates: _churn, ...quick } = churned(plan, random)
   return {
@@ -324,7 +324,7 @@ function withLeases(plan: Plan, random: SeededRandom): Plan {
   return { ...plan, core: { ...plan.core, leaseReads: { maxClockDrift: plan.maxDrift ** 2 - 1 } } }
 }
 
-/** An election takes a few ms. */
+/** A network on which an election takes only a few ms. */
 const QUICK_NETWORK: NetworkConditions = { ...CALM_NETWORK, delayMs: 0.2, tailMs: 0.3 }
 const QUICK_DISK: Partial<DiskConditions> = { syncMinMs: 0.1, syncTailMs: 0.2, slowCallRate: 0, slowCallMs: 0 }
 
@@ -347,7 +347,7 @@ function leased(plan: Plan, random: SeededRandom): Plan {
   return withLeases({ ...quick, core, rates, workload, ...conditions }, random)
 }
 
-/** Three members, one kind of disk fault, and elections during the repair. */
+/** Adjusts a plan for self-repair: three members, one kind of disk fault, and elections during the repair. */
 function repairing(plan: Plan, random: SeededRandom): Plan {
   const fault = random.pick([{ bitFlip: 2 }, { bitFlip: 2 }, { lostFile: 1 }, { lostFile: 1 }, { wipe: 1, diskFull: 0.5 }])
   const core = { ...plan.core, heartbeatIntervalMs: 30, electionTimeoutMs: 120 }
@@ -355,7 +355,7 @@ function repairing(plan: Plan, random: SeededRandom): Plan {
   return { ...plan, size: 3, chaosMs: 8000, core, crashPerCall: 0, disk: QUICK_DISK, rates }
 }
 
-/** A single member that restarts repeatedly under load, with no peer to recover lost data from. */
+/** Adjusts a plan for a single member that restarts repeatedly under load, with no peer to recover lost data from. */
 function lone(plan: Plan, random: SeededRandom): Plan {
   const disk = { syncMinMs: 1, syncTailMs: random.pick([1, 10]), slowCallRate: 0, slowCallMs: 0 }
   const core = { ...plan.core, heartbeatIntervalMs: 30, electionTimeoutMs: 100 }
@@ -399,7 +399,7 @@ function late(plan: Plan, random: SeededRandom): Plan {
   }
 }
 
-/** Sessions that expire while their clients wait for responses. The retries must not be applied twice. */
+/** Adjusts a plan so that sessions expire while their clients wait for responses. The clients' retries must not be applied twice. */
 function shortSessions(plan: Plan, random: SeededRandom): Plan {
   const rates = { ...plan.rates, maroon: random.pick([0.5, 1, 2]) }
   const deadlines = { deadlineMinMs: 2500, deadlineMaxMs: 6000, attemptTimeoutMs: random.pick([50, 200]) }
@@ -427,7 +427,7 @@ function drawUsual(random: SeededRandom, seed: number, profile: Profile): Plan {
       heartbeatIntervalMs,
       electionTimeoutMs: calm ? Math.max(electionTimeoutMs, 4 * heartbeatIntervalMs) : electionTimeoutMs,
       ...cores,
-      // Without pre-vote, a partitioned member becomes a candidate even in the middle of a snapshot transfer.
+      // In `snapshots`, often disable pre-vote, so that a partitioned member becomes a candidate during a snapshot transfer.
       preVote: cores.preVote === true && (profile !== 'snapshots' || random.bool(0.6)),
     },
     snapshots: smallSnapshots

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest'
 import { REGRESSIONS } from './regressions.js'
 import { runSeed } from './run-seed.js'
 
-/** Code changes alter what a seed does, so up to this many seeds are tried until the regression's coverage points are reached. */
+/** The maximum number of seeds to try until a regression's coverage points are reached. Code changes alter what a single seed does. */
 const SEEDS = 12
 
 describe('simulator regressions', () => {
-  it.each(REGRESSIONS.map((regression) => [regression.name, regression] as const))('%s', async (_name, regression) => {
+  it.each(REGRESSIONS.map((regression) => [regression.name, regression] as const))('survives %s', async (_name, regression) => {
     const { profile, adjust, reaches, what } = regression
     const options = adjust === undefined ? { profile } : { profile, adjust }
     const missing = new Set(reaches)

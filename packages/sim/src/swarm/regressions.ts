@@ -7,9 +7,9 @@ export interface Regression {
   readonly what: string
   readonly profile: Profile
   readonly seed: number
-  /** Fixes the settings that matter, because code changes alter what a seed draws. */
+  /** Pins the settings that the bug depends on, because code changes alter what a seed draws. */
   readonly adjust?: (plan: Plan) => Plan
-  /** Coverage points that the run must reach to be meaningful. The following seeds are tried until all are reached. */
+  /** The coverage points that show that the run still tests the bug. Consecutive seeds are tried until all points are reached. */
   readonly reaches: readonly string[]
 }
 

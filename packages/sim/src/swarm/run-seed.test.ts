@@ -13,7 +13,7 @@ async function traced(seed: number, options: RunOptions): Promise<{ readonly rep
 }
 
 describe('a simulated run', () => {
-  it('is the same for the same seed, byte for byte', async () => {
+  it('produces the same trace and report for the same seed, byte for byte', async () => {
     for (const seed of [3, 8, 21]) {
       const first = await traced(seed, {})
       const second = await traced(seed, {})
@@ -40,7 +40,7 @@ describe('a simulated run', () => {
   })
 
   it('needs fewer proposal batches with a group commit delay, and finds no violation', async () => {
-    // Without faults, because they would come at other moments in the two runs and decide the comparison.
+    // Run without faults, because they would strike at different moments in the two runs and distort the comparison.
     const roundsPerCall = async (seed: number, gatherMs: number): Promise<number> => {
       const load = { clients: 10, callsPerSecond: 2000, seconds: 2 }
       const { trace, report } = await traced(seed, { profile: 'load', adjust: (plan) => ({ ...steadyLoad(plan, load), gatherMs }) })
@@ -50,7 +50,7 @@ describe('a simulated run', () => {
     for (const seed of [1, 2, 3]) expect(await roundsPerCall(seed, 5), `seed ${seed}`).toBeLessThan(0.8 * (await roundsPerCall(seed, 0)))
   })
 
-  it('differs for another seed', async () => {
+  it('produces a different trace for another seed', async () => {
     const [one, other] = await Promise.all([runSeed(101), runSeed(102)])
     expect(one.traceHash).not.toBe(other.traceHash)
   })

@@ -49,7 +49,7 @@ export interface RunOptions {
   readonly onTrace?: (line: string) => void
   /** Drains pending promises; see World. Default: derived from `globals`. */
   readonly settle?: Settle
-  /** The host's global object. With it, real time, real randomness and unhandled rejections are violations. One such run at a time. */
+  /** The host's global object. If given, real time, real randomness and unhandled rejections are violations, and runs must not overlap. */
   readonly globals?: Globals
   /** Modifies the drawn plan, for tests of the simulator itself. */
   readonly adjust?: (plan: Plan) => Plan
@@ -76,7 +76,7 @@ export interface SeedReport {
 
 /** The number of trace lines in a failure report. */
 const TAIL = 60
-/** The longest delay of a long command's time slice. */
+/** The longest delay before the next time slice of a long command. */
 const LATE_TURN_MS = 40
 /** Multipliers that give each member's incarnations distinct seeds. */
 const SMALL_SEED_STRIDE = 1000
@@ -84,22 +84,22 @@ const SEED_STRIDE = 100_000
 const CLUSTER_ID = 0xba15a
 /** The virtual time within which a healed cluster must recover from any faults. */
 const RECOVERY_MS = 60_000
-/** Far more events than replaying a whole log takes, at one entry per iteration. */
+/** The number of events at one instant that counts as a busy loop. It is far above what replaying a whole log entry by entry takes. */
 const MAX_INSTANT_EVENTS = 50_000
 const SURVEY_MS = 250
-/** The election timeouts that a cluster gets to settle after a disturbance. */
+/** The number of election timeouts that a cluster is given to settle after a disturbance. */
 const SETTLING_TIMEOUTS = 5
 
-/** The interval of local reads: about as often as elections can happen, because that is when reads go wrong. */
+/** Returns the interval of local reads. It is close to the election timeout, because reads go wrong during elections. */
 function localReadMs({ calm, seed, core }: Plan): number {
   return calm ? Infinity : Math.max(50, core.electionTimeoutMs) * (seed % 2 === 0 ? 1 : 4)
 }
 
-/** A workload beside the register clients. */
+/** A workload that runs alongside the register clients. */
 interface Activity {
   start(): void
   stop(): void
-  /** Its final checks, on the converged cluster. Advances the world. */
+  /** Runs the workload's final checks on the converged cluster. Advances the world. */
   finish(): Promise<void>
 }
 
@@ -149,7 +149,7 @@ class Run {
       killShare: plan.killShare,
       clock: (_id, random) => ({
         offsetMs: random.int(1_000_000_000),
-        // Leases must hold even between the slowest and the fastest clock.
+        // In `leases`, use only the slowest and the fastest rate, because leases must hold even between those two clocks.
         rate: plan.maxDrift ** (plan.profile === 'leases' ? random.pick([-1, 1]) : 2 * random.next() - 1),
         turnMs: plan.turnMs,
       }),
@@ -258,7 +258,7 @@ class Run {
   async play(): Promise<void> {
     const { world, plan, nemesis, workload } = this
     for (const member of world.members) member.start()
-    // A direct call fails while no member runs, and a calm run allows no failure.
+    // In a calm run, wait until all members run: an earlier direct call could fail, and a calm run allows no failure.
     if (plan.calm) await world.run(RECOVERY_MS, () => world.members.every(({ running }) => running))
     this.#survey()
     if (this.#exclusive !== null) return this.#playExclusive(this.#exclusive)
@@ -321,9 +321,9 @@ class Run {
 
   async #converge(): Promise<void> {
     const { world } = this
-    // An fsync that began to hang before healing can still make its member transfer leadership.
+    // Wait for fsyncs that began to hang before healing, because they can still make their member transfer leadership.
     for (const member of world.members) await world.run(world.nowMs + RECOVERY_MS, () => (member.life?.port.busy ?? 0) === 0)
-    // Healing does not speed up messages that are already queued on a slow link, and later ones wait behind them.
+    // Start the time limit after the last queued message arrives, because healing does not speed up messages on a slow link.
     await world.run(Math.max(world.nowMs, world.network.latestArrivalMs) + RECOVERY_MS, () => converged(world))
     checkConverged(world)
   }
@@ -347,7 +347,7 @@ class Run {
   async #staysQuiet(): Promise<void> {
     const { world, plan, invariants } = this
     const latestMs = world.network.latestArrivalMs
-    // A leader that was slow may still step down until its slowness windows have passed.
+    // Wait until the slowness windows have passed, because a leader that was slow may still step down until then.
     const { windows = 5, windowMs = 1000 } = plan.slowness
     if (!plan.calm) await world.run(Math.max(world.nowMs, plan.chaosMs + (windows + 2) * windowMs))
     // Also wait for messages delayed from before the healing, whose responses may carry a removed member's higher term.

@@ -10,7 +10,7 @@ interface Memory {
   round: number
   /** The index of the snapshot being received, or 0. */
   receiving: number
-  /** Revision of the store when a snapshot replaced it. */
+  /** The store's revision right after it was last restored from a snapshot. */
   restoredRevision: number
 }
 

@@ -9,21 +9,21 @@ export interface ServicePlan {
   readonly forwarding: Forwarding
   /** The share of register calls that go to a random member without a session. */
   readonly directShare: number
-  /** Authentication is enabled during the run, and permissions keep changing. */
+  /** If true, authentication is enabled during the run, and permissions keep changing. */
   readonly access: boolean
-  /** Members start at cluster version 1, and are upgraded and rolled back one by one. */
+  /** If true, members start at cluster version 1, and are upgraded and rolled back one by one. */
   readonly upgrade: boolean
-  /** The run ends by re-creating the cluster under live clients. */
+  /** How the cluster is re-created at the end of the run, while clients keep running. Null if it is not re-created. */
   readonly recreation: Recreation | null
-  /** Null: the default retention. A short history reaches compaction and keeps snapshots small. */
+  /** The number of revisions to retain, or null for the default. A short history triggers compaction and keeps snapshots small. */
   readonly maxHistoryRevisions: number | null
 }
 
 /** Profiles that tune their own workload to reach one kind of situation. */
 const TUNED: readonly Profile[] = ['churn', 'deposed', 'leases', 'lone', 'late', 'repair']
-/** Their clients live for the whole run and know only the initial members, so these must stay. */
+/** The profiles without membership changes, because their clients live for the whole run and know only the initial members. */
 const FIXED_MEMBERS: readonly Profile[] = ['store', 'upgrade', 'jobs']
-/** The approximate limit on register calls per run. More would mostly repeat the fault-free path, and another seed is worth more. */
+/** The approximate limit on register calls per run. More calls would mostly repeat the fault-free path. */
 const MAX_CALLS = 600
 
 /** Adds the service-level workloads and settings to a plan. */
@@ -38,9 +38,9 @@ export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
   const minThinkMs = (workload.clients * workload.parallel * chaosMs) / (hasStore ? MAX_CALLS / 2 : MAX_CALLS)
   return {
     ...plan,
-    // These runs allow no unknown outcome, which a sessionless write has when its member skips ahead by a snapshot.
+    // Keep a long log if no unknown outcome is allowed. A write without a session gets one if its member catches up by snapshot.
     ...(plan.calm || service.recreation !== null ? { snapshots: withLongTail(plan.snapshots) } : {}),
-    // Lock waiters keep renewing and retrying after healing. A log paced to 50 entries a second would never catch up with them.
+    // Speed up a log that is paced to 50 entries a second. It would never catch up with the lock waiters' renewals and retries.
     ...(hasStore && isStarved(plan.core) ? { core: { ...plan.core, appendIntervalMs: 2 } } : {}),
     workload: { ...workload, thinkMs: Math.max(workload.thinkMs, minThinkMs) },
     ...(hasStore ? { storeThinkMs: profile === 'store' ? chaosMs / 50 : Math.max(400, chaosMs / 15) } : {}),

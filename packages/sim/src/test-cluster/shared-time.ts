@@ -7,7 +7,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** Runs one world for concurrent callers. With a loop each, one caller would run it past the moment that another waits for. */
+/** Advances one world for concurrent callers. If each had its own loop, one could run past the moment that another waits for. */
 export class SharedTime {
   readonly #world: Pick<World, 'run' | 'scheduler'>
   readonly #waiters = new Set<Waiter>()

@@ -40,7 +40,7 @@ describe('testCluster', () => {
     expect(cluster.query(old, 'value')).toBe(5)
   })
 
-  it('commits nothing in a minority partition, which catches up after healing', async () => {
+  it('commits nothing in a minority partition, and lets the minority catch up after healing', async () => {
     const cluster = await testCluster({ size: 5, seed: 11, machine: () => new Counter() })
     const leader = await cluster.leader()
     const [other = 0] = cluster.members.filter((id) => id !== leader)
@@ -56,7 +56,7 @@ describe('testCluster', () => {
     expect(cluster.members.map((id) => cluster.query(id, 'value'))).toEqual([1, 1, 1, 1, 1])
   })
 
-  it('advances by exactly the time asked for while another call waits', async () => {
+  it('advances by exactly the requested time while a longer advance is pending', async () => {
     const cluster = await testCluster({ machine: () => new Counter() })
     const startMs = cluster.nowMs
     const longer = cluster.advance(5000)
@@ -108,7 +108,7 @@ describe('testCluster', () => {
     { machine: new Counter() },
     { machine: () => new Counter(), sede: 7 },
     { machine: () => new Counter(), size: 9 },
-  ])('refuses %o', async (options) => expect(testCluster(options as never)).rejects.toMatchObject({ code: 'INVALID' }))
+  ])('refuses the options %o', async (options) => expect(testCluster(options as never)).rejects.toMatchObject({ code: 'INVALID' }))
 
   it('gives the same run for the same seed', async () => {
     const traces: string[] = []
@@ -132,7 +132,7 @@ describe('testCluster', () => {
     const cluster = await testCluster({ machine: () => new Counter() })
     const leader = await cluster.leader()
     await cluster.converge()
-    // Otherwise the faster follower may commit the entry before the slower one has it.
+    // Block the followers' responses, or the entry could commit before the slower follower has it.
     for (const id of cluster.members) if (id !== leader) cluster.cut(id, leader)
     const { lastIndex } = cluster.status(leader)
     const outcome = cluster.propose(add(1), { member: leader }).catch((error: unknown) => error)

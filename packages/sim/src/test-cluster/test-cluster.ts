@@ -33,7 +33,7 @@ export interface TestClusterOptions<Result, Query, Answer> {
   readonly machine: (member: number) => StateMachine<Result, Query, Answer>
   /** Returns equal strings for equal states. With it, members are compared by state as well as by results after each command. */
   readonly fingerprint?: (machine: StateMachine<Result, Query, Answer>) => string
-  /** Called each time a member has started, with its virtual clock and seeded randomness: start code that runs beside the replica here. */
+  /** Called each time a member has started, with its virtual clock and seeded randomness. Use it to start code that uses the replica. */
   readonly opened?: (replica: SimReplica, ports: { readonly clock: Clock; readonly random: Random }) => void
   /** Timeouts and sizes of the consensus protocol. */
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
@@ -69,18 +69,18 @@ const RUN_PROMISES_EVERY_MS = 10
 
 const traces = new WeakMap<object, Trace>()
 
-/** The whole trace of a test cluster. Not a method, because the class is public. */
+/** Returns a test cluster's whole trace. It is not a method, so that it stays out of the public API. */
 export const traceOf = (cluster: TestCluster<unknown, unknown, unknown>): Trace => traces.get(cluster) as Trace
 
-/** Rejects other types, because a function that forgets its `return` would make all states look equal. */
+/** Throws unless the fingerprint is a string, because a function that forgets its `return` would make all states look equal. */
 function requireText(fingerprint: unknown): string {
   if (typeof fingerprint === 'string') return fingerprint
   throw new BalsaError('INVALID', `testCluster: fingerprint must return a string, not ${typeof fingerprint}`)
 }
 
 /**
- * Production replicas with your state machine, on virtual time and a simulated network and disks. Checks the Raft invariants, and
- * that members return equal results, at every step. Every failure names the seed.
+ * Runs production replicas with your state machine, on virtual time and a simulated network and disks. At every step it checks the Raft
+ * invariants, and that members return equal results. Every failure names the seed.
  */
 export class TestCluster<Result, Query, Answer> {
   /** The seed that replays this run. */
@@ -141,7 +141,7 @@ export class TestCluster<Result, Query, Answer> {
     return cluster
   }
 
-  /** The world runs promise chains only to a fixed depth after each event. An idle cluster must not starve the user's longer ones. */
+  /** Drains promises periodically, so that the user's long promise chains finish even while an idle cluster has no events. */
   #runPromises(): void {
     const { scheduler } = this.#world
     scheduler.after(RUN_PROMISES_EVERY_MS, null, () => {
@@ -217,7 +217,7 @@ export class TestCluster<Result, Query, Answer> {
     return (await this.call(options, 'UNAVAILABLE', (replica, call) => replica.read(query, call))) as Answer
   }
 
-  /** Queries one member's applied state at once; the result may be stale, also older than before a restart. */
+  /** Queries one member's applied state at once. The result may be stale, even older than a result from before a restart. */
   query(member: number, query: Query): Answer {
     try {
       return this.#replica(member).query(query) as Answer
@@ -247,7 +247,7 @@ export class TestCluster<Result, Query, Answer> {
     this.#world.resume(this.#world.member(member))
   }
 
-  /** Partitions the network into groups, and isolates members that are in none. Replaces earlier partitions. */
+  /** Partitions the network into groups, and isolates every member that is in no group. Replaces earlier partitions. */
   partition(...groups: readonly (readonly number[])[]): void {
     this.heal()
     for (const from of this.members) {
@@ -273,7 +273,7 @@ export class TestCluster<Result, Query, Answer> {
     await this.#guarded(() => this.#time.run(this.#world.nowMs + ms))
   }
 
-  /** Advances time until `condition`, which is checked after every event, holds. Otherwise rejects with DEADLINE. */
+  /** Advances time until `condition` holds, checking it after every event. Rejects with DEADLINE after `limitMs`. */
   async until(condition: () => boolean, limitMs: number = DEFAULT_LIMIT_MS, what = 'the condition'): Promise<void> {
     await this.#guarded(() => this.#time.run(this.#world.nowMs + limitMs, condition))
     if (!condition()) throw this.#error(`timed out after ${limitMs} ms of virtual time waiting for ${what}`)
@@ -291,8 +291,8 @@ export class TestCluster<Result, Query, Answer> {
   }
 
   /**
-   * Starts any call on the replica of the leader (or of `member`), and advances time until it ends. Throws the code `unanswered` if that
-   * member crashes, or is paused beyond the timeout.
+   * Starts any call on the replica of the leader (or of `member`), and advances time until the call ends. If that member crashes, or is
+   * paused beyond the timeout, rejects with the error code given as `unanswered`.
    */
   async call<T>(
     { member: chosen, ...rest }: CallOptions & { readonly member?: number },

@@ -14,7 +14,7 @@ export class Coverage {
     for (const [mark, times] of Object.entries(counts)) this.hit(mark, times)
   }
 
-  /** Sorted by name, so that equal runs give equal bytes. */
+  /** Returns the counts sorted by name, so that equal runs give equal bytes. */
   toRecord(): Record<string, number> {
     return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)))
   }

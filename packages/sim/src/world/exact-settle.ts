@@ -7,8 +7,8 @@ interface NodeGlobals {
 const READY = Promise.resolve()
 
 /**
- * A `Settle` that waits for promise chains of any length, or undefined if the host has no `process.nextTick`. Node.js runs a tick that
- * a promise callback has requested only when the microtask queue is empty. That costs less than an event-loop iteration.
+ * Returns a `Settle` that waits for promise chains of any length, or undefined if the host has no `process.nextTick`. When a promise
+ * callback calls `nextTick`, Node.js first empties the microtask queue. That costs less than an event-loop iteration.
  */
 export function exactSettle(globals: NodeGlobals): Settle | undefined {
   const nextTick = globals.process?.nextTick

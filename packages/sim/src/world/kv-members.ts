@@ -9,7 +9,7 @@ export interface KvMembersOptions {
   readonly streams: SimStreams
   readonly requestTimeoutMs: number
   readonly forwarding?: Forwarding
-  /** Members start at cluster version 1 and reach each other's client ports, which that version needs. */
+  /** If true, members start at cluster version 1. They can then connect to each other's client ports, which that version needs. */
   readonly startsOld?: boolean
   readonly machine?: (life: Life) => KvStateMachineOptions
   readonly opened?: (life: Life, replica: AnyReplica) => void
@@ -29,7 +29,7 @@ const FIRST_MEMBER_CALLER = 1000
 
 /** Runs the production state machine and service in every member process, as `balsad` does. */
 export class KvMembers {
-  /** With `startsOld`: the ids of the members that run the current release at their next start. */
+  /** The ids of the members that run the current release at their next start. Used only with `startsOld`. */
   readonly upgraded = new Set<number>()
   readonly #options: KvMembersOptions
   readonly #running = new Map<Life, KvMember>()

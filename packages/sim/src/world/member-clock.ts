@@ -5,7 +5,7 @@ import { cancel, type EventOwner, type ScheduledEvent, type Scheduler } from './
 export interface ClockShape {
   /** The clock's reading at the start. */
   readonly offsetMs: number
-  /** Ms of this clock per ms of virtual time. */
+  /** The clock's speed relative to virtual time. */
   readonly rate: number
   /** The virtual time that one event-loop iteration takes. It grows while the member is slow. */
   turnMs: number
@@ -37,7 +37,7 @@ export class MemberClock implements Clock {
     return reading > this.#floorMs ? reading : this.#floorMs
   }
 
-  /** Follows virtual time, so it drifts against `now`. */
+  /** Returns the wall time. It follows virtual time, so it drifts relative to `now`. */
   wallMs(): number {
     return WALL_START_MS + this.#scheduler.nowMs + (this.#shape.wallErrorMs ?? 0)
   }

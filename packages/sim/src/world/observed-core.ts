@@ -148,7 +148,7 @@ export class ObservedCore implements ConsensusCore {
       effects.persist !== null ||
       effects.proposals.length + effects.reads.length + effects.transfers.length + effects.loads.length > 0 ||
       effects.snapshotReads.length + effects.snapshotChunks.length + effects.events.length > 0
-    // A commit alone settles no promise. Applying the entries does, and ObservedMachine reports that.
+    // Ignore a commit alone, which settles no promise. Applying the entries does, and ObservedMachine reports that.
     if (settles) {
       world.scheduler.activity++
       world.scheduler.unsettled = true
@@ -159,10 +159,10 @@ export class ObservedCore implements ConsensusCore {
     return effects
   }
 
-  /** The replica calls this from its processing loop and its Raft timer, so it marks the current event as one that settles no promise. */
+  /** Also sets `quietTurn`, because a call shows that the current event is the replica's processing loop or its Raft timer. */
   deadlineMs(): number {
     const { replica, member } = this.#life
-    // The replica may settle forwarded proposals, which the core's effects do not show.
+    // Drain promises while forwarding, because the replica may settle forwarded proposals without any effect from the core.
     const isForwarding = this.inner.role !== 'leader' && (replica?.pendingProposals ?? 0) > 0
     if (isForwarding || this.#wasForwarding) member.world.scheduler.unsettled = true
     this.#wasForwarding = isForwarding

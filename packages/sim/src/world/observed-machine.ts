@@ -10,7 +10,7 @@ interface Moment {
 /** Returns a string that identifies a state machine's state. Equal states must give equal strings. */
 export type Fingerprint = () => string
 
-/** Wraps a state machine to notify the world's observers. It applies commands one at a time, so that they see the state at each index. */
+/** Wraps a state machine to notify the world's observers. It applies commands one at a time, so that observers see every state. */
 export class ObservedMachine implements StateMachine {
   readonly #inner: StateMachine
   /** For each `share` in flight, the states that it may return. */
@@ -49,7 +49,7 @@ export class ObservedMachine implements StateMachine {
       flush: (index) => durable.flush(index),
       reference: (index) => {
         const life = this.#life
-        // The first reference to a received state only stores it, and is not a local snapshot. A later one at the same index is.
+        // The first reference to a received state only stores that state. Report only other references as local snapshots.
         const isOwn = !this.#received.delete(index)
         if (life.alive && isOwn) for (const notify of life.member.world.observers.snapshotBegun) notify(life, index, null)
         return durable.reference(index)

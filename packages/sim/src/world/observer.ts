@@ -25,7 +25,7 @@ export interface Observer {
   moved?(life: Life, core: RaftCore, input: Input, before: Before): void
   /** The core is about to send these messages. Called before `effects`. */
   sends?(life: Life, core: RaftCore, messages: readonly Message[]): void
-  /** Any encoded message, as the member hands it to the network. */
+  /** The member is handing an encoded message of any type to the network. */
   transmits?(member: SimMember, to: number, bytes: Uint8Array): void
   /** The core's other effects are about to run. Not called if there are only messages. */
   effects?(life: Life, core: RaftCore, effects: Effects): void

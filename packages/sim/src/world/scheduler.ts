@@ -21,7 +21,7 @@ export function cancel(event: ScheduledEvent): void {
   event.what = null
 }
 
-/** Covers the usual promise chain between two port calls. Without an exact `settle`, a longer one continues after the next event. */
+/** Enough microtask rounds for the usual promise chain between two port calls. A longer chain needs an exact `settle`. */
 export const DEFAULT_IDLE_ROUNDS = 40
 
 const SMALLEST_QUEUE = 64

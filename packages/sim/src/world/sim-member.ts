@@ -29,9 +29,9 @@ import type { World } from './world.js'
 
 export type AnyReplica = Replica<unknown, unknown, unknown>
 
-/** How much likelier a crash is during a starting member's disk calls. */
+/** The factor by which a crash is more likely during a starting member's disk calls. */
 const STARTING_FACTOR = 10
-/** How much likelier a crash is during `remove`, which is rare. */
+/** The factor by which a crash is more likely during `remove`, because that call is rare. */
 const REMOVING_FACTOR = 10
 const CHANGES: ReadonlySet<DiskOperation> = new Set(['create', 'rename', 'remove', 'datasync', 'syncDirectory'])
 
@@ -69,9 +69,9 @@ export class Life implements EventOwner {
   /** Changes the membership from any member, even a follower. Null during startup. */
   changeMembership: AnyReplica['changeMembership'] | null = null
   appliedIndex = 0
-  /** The disk incarnations that it has recorded for its peers. Null during startup. */
+  /** The disk incarnations that this member has recorded for its peers. Null during startup. */
   peerIncarnations: IncarnationTable | null = null
-  /** Null while it starts. */
+  /** The disk space monitor. Null during startup. */
   space: DiskSpace | null = null
   refused = false
   /** The error codes injected into this incarnation. A stop caused by one of them is expected. */
@@ -125,27 +125,27 @@ export class SimMember {
   readonly initialConfiguration: Configuration
   /** The flags for its next process. */
   flags: { readonly clusterId: number; readonly members: readonly Member[]; readonly address: string }
-  /** The members that its probes do not reach, although their messages reach it. */
+  /** The members that this member's probes do not reach, although their messages reach this member. */
   readonly unprobed = new Set<number>()
   process: SimProcess | null = null
   life: Life | null = null
   lives = 0
-  /** Its disk was corrupted, so it may refuse to start, and invariants cannot rely on that disk. */
+  /** Whether its disk was corrupted. It may then refuse to start, and invariants cannot rely on that disk. */
   damaged = false
-  /** A future write will corrupt its disk. */
+  /** Whether a future write will corrupt its disk. */
   willBeCorrupted = false
-  /** Its disk was erased. It keeps none of its promises, so its peers must refuse it. */
+  /** Whether its disk was erased. It has then lost its votes and entries, so its peers must refuse it. */
   wiped = false
   /** The id of its current disk, or 0 until it has one. */
   incarnation = 0
-  /** It is not a bootstrap member, so a membership change must add it. */
+  /** Whether it is missing from the bootstrap configuration, so that a membership change must add it. */
   readonly isJoiner: boolean
-  /** Whether it was created as a witness. The change that adds it must agree. */
+  /** Whether it was created as a witness. The membership change that adds it must have the same `witness` value. */
   readonly isWitness: boolean
   #timesRemoved = 0
-  /** The members that this one has accepted with their original disk, across restarts. */
+  /** The peers that this member has accepted while they had their original disk, across restarts. */
   readonly #met = new Set<number>()
-  /** It stays down permanently, because of unrepairable corruption or a fault. */
+  /** Whether it stays down permanently, because of unrepairable corruption or a fault. */
   out = false
   /** The error that ended its latest incarnation. */
   lastError: { readonly code: string; readonly message: string } | null = null
@@ -216,7 +216,7 @@ export class SimMember {
   /** Handles a peer's refusal of this incarnation, which stops the process. */
   #refused(life: Life, why: Refusal): void {
     const { world } = this
-    // A member under repair has no core. As over TCP, its transport reports the refusal.
+    // A member under repair has no core, so report the refusal through its transport, as the TCP transport does.
     if (life.alive && life.core === null && why === 'DISK_REPLACED')
       world.network.transportOf(this.id)?.handlers?.onExpelled?.(new BalsaError(why, 'a peer has refused this member'))
     if (!life.alive || life.replica === null || life.refused) return
@@ -232,7 +232,7 @@ export class SimMember {
     if (life.refused) return
     life.refused = true
     this.world.trace.add(this.world.nowMs, this.id, 'refused', 0, life.number, 0, why)
-    // The operator restarts a removed member a few times. Before it runs, it may have been told of a removal that is never committed.
+    // Keep a removed member down only after its third refusal while running. At startup it may hear of a removal that never commits.
     if (why === 'DISK_REPLACED' || (life.replica !== null && ++this.#timesRemoved > 2)) this.out = true
   }
 
@@ -243,7 +243,7 @@ export class SimMember {
   #crashHere(operation: DiskOperation, moment: 0 | 1 | 2): boolean {
     const { life, world } = this
     if (life === null) return true
-    // Startup makes few calls, and a crash in any of them may do harm. Boost only every fourth start, or members would rarely run.
+    // Raise the crash rate during startup, which makes few calls. Do so only at every fourth start, or members would rarely run.
     const starting = this.lives % 4 === 2 ? STARTING_FACTOR : 1
     const removing = operation === 'remove' ? REMOVING_FACTOR : 1
     const usual = this.running ? world.crashPerCall * removing : Math.min(0.1, world.crashPerCall * starting * removing)

@@ -22,10 +22,10 @@ import { Violation } from './violation.js'
 
 const PROBE_MS = 1
 const OPENING: PeerState = { type: 'starting', hasData: true }
-/** Some probes are lost, so that the peer handshake also has to refuse a member that has lost its disk. */
+/** The share of probes that are lost. Losses force the peer handshake, too, to refuse a member that has lost its disk. */
 const PROBE_LOSS = 0.5
 
-/** Coverage points, by the beginning of the lifecycle's log message. */
+/** Maps the beginning of a lifecycle log message to a coverage point. */
 const LOG_MARKS = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
 
 /** Converts a view to a probe response. It restores the original names, as if an operator had updated the flags after each rename. */
@@ -33,15 +33,15 @@ const toState = (view: ClusterView | null): PeerState | null =>
   view && { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
 
 export class SimProcess {
-  /** What the process tells a peer that is starting. */
+  /** Returns the view of the cluster with which the process answers a starting peer's probe. */
   view: () => ClusterView | null = () => null
-  /** Resolves to null or the error, unless the process crashes. */
+  /** Resolves to null or an error when the process stops. It stays pending if the process crashes. */
   readonly ended: Promise<unknown>
   readonly #member: SimMember
   #life: Life
   /** Null until it has started. */
   #lifecycle: Lifecycle<AnyReplica, MemberFront> | null = null
-  /** Its response to probes while it has no view. */
+  /** The process's response to probes while it has no view of the cluster. */
   #announced: PeerState | null = null
   #hasOpened = false
   #isStopping = false
@@ -73,16 +73,16 @@ export class SimProcess {
     if (!this.#life.alive) return
     const isRefusal = error instanceof BalsaError && (error.code === 'REMOVED' || error.code === 'DISK_REPLACED')
     if (isRefusal) this.#member.recordRefusal(this.#life, error.code)
-    // A stop that interrupts a repair leaves the damage to the next process.
+    // Ignore a corruption error during a graceful stop, because the next process will finish the interrupted repair.
     this.#member.world.lifeEnded(this.#life, isRefusal || (this.#isStopping && isDamage(error)) ? null : error)
   }
 
-  /** Returns false if the process cannot handle a signal now. */
+  /** Begins a graceful stop. Returns false if the process is starting or paused. */
   stop(): boolean {
     if (this.#lifecycle === null || this.#life.paused) return false
     this.#isStopping = true
     this.#record('graceful stop')
-    // `ended` waits for the same promise.
+    // Ignore a rejection here, because `ended` reports it.
     this.#lifecycle.close().catch(() => undefined)
     return true
   }
@@ -114,7 +114,7 @@ export class SimProcess {
       ...discovering,
       identity,
       members,
-      // A fault renames members.
+      // Accept any name, because the `change` fault renames members.
       acceptsAnyName: true,
       random: member.random.fork(),
       network: this.#network(),
@@ -155,7 +155,7 @@ export class SimProcess {
     if (world.options.discovery !== undefined && !isCut && peer.life !== null && peer.process !== null) {
       const early = peer.process.#announced
       if (early !== null) return early
-      // The transport listens, and the replica may not serve yet.
+      // Respond as soon as the peer's transport listens, even if its replica does not serve yet.
       if (world.network.transportOf(to) !== undefined) return toState(peer.process.view()) ?? OPENING
     }
     const responds = peer.running && peer.life?.paused === false && !isCut && !random.bool(world.options.probeLoss ?? PROBE_LOSS)

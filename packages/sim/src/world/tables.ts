@@ -5,7 +5,7 @@ interface Count {
   times: number
 }
 
-/** Counts by type. A Map is faster than a computed property, and the last type's counter is cached. */
+/** Counters for each input or message type. For speed, it uses a Map and caches the counter of the last type. */
 class Counts {
   readonly all = new Map<string, Count>()
   #newest = ''

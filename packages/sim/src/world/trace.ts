@@ -51,7 +51,7 @@ export class Trace {
     this.#b = (Math.imul(this.#b + this.#a, 0xc2b2ae3d) ^ (this.#b >>> 13)) | 0
   }
 
-  /** 16 hexadecimal digits over all events. */
+  /** A hash of all events, as 16 hexadecimal digits. */
   get hash(): string {
     return (this.#a >>> 0).toString(16).padStart(8, '0') + (this.#b >>> 0).toString(16).padStart(8, '0')
   }

@@ -37,7 +37,7 @@ export class Tracked<Value> {
     )
   }
 
-  /** For violation messages. */
+  /** Returns the error's message or the state, for violation messages. */
   describe(): string {
     return this.error?.message ?? this.state
   }

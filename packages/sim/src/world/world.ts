@@ -40,7 +40,7 @@ export interface WorldOptions {
   readonly killShare: number
   readonly clock: (member: number, random: SeededRandom) => ClockShape
   readonly service: (life: Life) => Service
-  /** Each member runs the storage engine on its disk. */
+  /** If true, each member runs the storage engine on its disk. */
   readonly durableState?: boolean
   readonly maxClusterVersionOf?: (member: number) => number
   readonly observers: readonly Observer[]
@@ -48,7 +48,7 @@ export interface WorldOptions {
   readonly probeLoss?: number
   /** Enables discovery as in `openStore`: members wait for each other, a single node grows, and a second cluster is detected. */
   readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number }
-  /** Members monitor their files. Off by default, because they would undo the faults that corrupt a running member's files. */
+  /** If true, members monitor their files. Off by default, because they would undo the faults that corrupt a running member's files. */
   readonly watchesFiles?: boolean
   /** Receives the lifecycle's log messages. */
   readonly log?: (message: string, member: number) => void
@@ -102,7 +102,7 @@ export class World {
   readonly founding: Configuration
   /** The probability that a process crashes at each point (before, during or after) of a storage call. */
   crashPerCall = 0
-  /** The same probability for each disk change that a repair makes. */
+  /** Like `crashPerCall`, but for the calls with which a repair changes the disk. */
   crashPerRepairCall = 0
   /** The first violation. It is recorded, because the code under test may swallow the thrown error. */
   #violation: Error | null = null
@@ -184,7 +184,7 @@ export class World {
         }
       }
       const settled = (): void => {
-        // This also covers promises that the drained callbacks settled.
+        // Clear the flag only now, because the drained callbacks may have set it again, and their promises are drained too.
         this.scheduler.unsettled = false
         go()
       }
