@@ -17,7 +17,7 @@ export const CLUSTER_ID = 7
 const ignore = (): void => undefined
 const LOGGER = { info: ignore, warn: ignore, error: ignore }
 
-/** `Lifecycle` calls it only to grow a single node or to announce an address, and these members do neither. */
+/** A stub. `Lifecycle` calls it only to grow a single node or to announce an address, and these members do neither. */
 const FRONT: MemberFront = { changeMembership: () => Promise.reject(new Error('the lifecycle of a test member changed the membership')) }
 
 export const memberOf = (id: number): Member => ({

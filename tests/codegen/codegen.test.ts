@@ -8,11 +8,11 @@ const files = (body: string, others: Readonly<Record<string, string>> = {}): Rea
   generate(new Map([['in/test.proto', HEAD + body], ...Object.entries(others)]), 'proto')
 const written = (body: string): string => files(body).get('in/test.ts') ?? ''
 
-describe('the generator reports the file and line when it rejects', () => {
+describe("the generator's errors, which name the file and line", () => {
   it.each([
     ['proto2', 'syntax = "proto2";\npackage test;', 'test.proto:1: only proto3'],
     ['a file without a package', 'syntax = "proto3";\nmessage A {}', 'test.proto:1: the file needs a package'],
-  ])('%s', (_name, text, message) => expect(() => generate(new Map([['in/test.proto', text]]), 'proto')).toThrow(message))
+  ])('rejects %s', (_name, text, message) => expect(() => generate(new Map([['in/test.proto', text]]), 'proto')).toThrow(message))
 
   it.each([
     ['syntax errors', 'message A { int32 = 1; }', 'in/test.proto:3:'],
@@ -27,9 +27,9 @@ describe('the generator reports the file and line when it rejects', () => {
     ['directives where they mean nothing', 'message A { int32 a = 1; // @bigint\n}', '@bigint is for int64 and uint64 only'],
     ['conflicting directives', 'message A {\n// @clamp\nint64 a = 1; // @bigint\n}', 'exclude each other'],
     ['invalid HTTP paths', 'message A {}\nservice S {\n// @http v3/x\nrpc M(A) returns (A); }', '@http: v3/x is not a path'],
-  ])('%s', (_name, body, message) => expect(() => files(body)).toThrow(message))
+  ])('rejects %s', (_name, body, message) => expect(() => files(body)).toThrow(message))
 
-  it('types of files that are not imported', () => {
+  it('rejects a type from a file that is not imported, and accepts it after an import', () => {
     const other = { 'in/other.proto': 'syntax = "proto3";\npackage other;\nmessage B {}' }
     expect(() => files('message A { other.B b = 1; }', other)).toThrow('test.proto:3:')
     expect(files('import "in/other.proto"; message A { other.B b = 1; }', other).get('in/test.ts')).toContain(

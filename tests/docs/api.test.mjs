@@ -86,7 +86,7 @@ test('runs the replicate examples of replicate.md and the README', async (t) => 
   }
 })
 
-/** The variables and servers that an example takes for granted. @param {string} code @param {Awaited<ReturnType<typeof library>>} given */
+/** Creates the variables and servers that an example assumes. @param {string} code @param {Awaited<ReturnType<typeof library>>} given */
 async function contextOf(code, { api, local, place, remote, instances }) {
   const own = { ...place(), Counter, stateMachine: new Counter(), command: Uint8Array.of(1), query: 'value' }
   if (code.includes('connect(')) return { remote: await remote() }
@@ -116,7 +116,7 @@ const examples = files
   .split('\n')
   .flatMap((file) => apiExamplesOf(readFileSync(join(root, file), 'utf8')).map((code) => ({ file, code })))
 
-// Most of the time goes to waiting for elections.
+// Run the examples concurrently, because they mostly wait for elections.
 test('runs every example in an API comment', { concurrency: 6 }, async (parent) => {
   assert.notDeepEqual(examples, [])
   await Promise.all(

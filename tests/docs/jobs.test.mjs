@@ -8,7 +8,7 @@ import { evaluate } from './evaluate.mjs'
 
 const { testStore } = await evaluate(`export { testStore } from 'balsa'`)
 
-/** Runs an example for a day. Returns the first argument of each call that it made. @param {string} code */
+/** Runs an example for one virtual day. Returns the first argument of each call that it made. @param {string} code */
 async function runForADay(code) {
   const store = await testStore({ now: 0 })
   /** @type {unknown[]} */

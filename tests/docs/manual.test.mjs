@@ -114,7 +114,7 @@ test('upgrade three members from 0.1.0, and roll back', async (t) => {
   assert.match(await run(`${old} balsactl snapshot restore before-upgrade.snapshot --data-dir rollback`), / 1 keys/)
 })
 
-test('operate three members', async (t) => {
+test('operate a three-member cluster as the manual describes', async (t) => {
   const { run, write, shows, admit } = await newUser(t)
   const ready = (/** @type {string} */ network) =>
     run(`curl -fs --retry 60 --retry-delay 1 --retry-all-errors http://${network}.{1,2,3}:2379/readyz`)
@@ -150,7 +150,7 @@ test('operate three members', async (t) => {
 
   await t.test('migration', async () => {
     await run('balsad --listen-client-urls http://10.0.1.1:2379,http://10.0.1.2:2379 --listen-peer-urls http://10.0.1.1:2380 &')
-    // Keys that expire during the comparison would count as writes to the source.
+    // Delete the expiring keys first, because an expiry during the comparison would count as a write to the source.
     await run(`balsactl del token || true; balsactl del config/mode || true; ${codeOf('docs/migrate.md', 'sh').trim()} &`)
     await shows(/everything is copied; following/)
     assert.match(await run('kill -INT $!; wait $!'), /both are equal/)
@@ -170,7 +170,7 @@ test('operate three members', async (t) => {
   })
 })
 
-test('testing.md passes under Vitest', async (t) => {
+test('the example of testing.md passes under Vitest', async (t) => {
   const { run, write } = await newUser(t)
   write('counter.test.ts', codeOf('docs/testing.md', 'ts'))
   assert.match(await run(`"${tool('vitest')}" run`), /Tests +\d+ passed/)

@@ -1,5 +1,5 @@
 // @ts-check
-/** Runs the recipes' blocks with the real frameworks. They are installed here, so that an install from git does not fetch them. */
+/** Runs the recipes' code with the real frameworks. This test installs them, so that installing Balsa from git does not fetch them. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { EventEmitter, once } from 'node:events'

@@ -16,7 +16,7 @@ const OTHER_PORTS = [2479, 2579, 3001, 3002, 3003, 7001, 7002, 7003, 7101, 7102,
 /** Returns a function that replaces the hosts and ports in an example. */
 export async function localAddresses() {
   let [client, peer] = [0, 0]
-  // The start commands that balsactl prints put the client port just below the peer port.
+  // Find two adjacent ports, because the start commands that balsactl prints put the client port just below the peer port.
   while (peer !== client + 1) peer = await pickPort((client = await pickPort()) + 1)
   const ports = new Map().set(2379, client).set(2380, peer)
   for (const port of OTHER_PORTS) ports.set(port, await pickPort())

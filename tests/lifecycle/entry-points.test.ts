@@ -14,7 +14,7 @@ async function startAll(site: Site) {
   return nodes
 }
 
-/** Writes until the shortage is logged. Each write may wait or be refused. `highest` is the highest sum that was acknowledged. */
+/** Injects a shortage of disk space or descriptors, and writes until it is logged. `highest` resolves to the highest acknowledged sum. */
 async function starve(site: Site, node: Node, code: 'ENOSPC' | 'EMFILE', logged: string) {
   const sums = [Promise.resolve(await node.add())]
   site.starve(code)
@@ -66,12 +66,12 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     expect(await third.add()).toBe(6)
   })
 
-  it.each(SHORTAGES)('pauses during %s, and resumes', async (code, logged) => {
+  it.each(SHORTAGES)('pauses writes during %s errors, and resumes when they end', async (code, logged) => {
     const site = await openSite()
     expect(await survives(site, await startAll(site), code, logged)).not.toContain('fatal error')
   })
 
-  it('stops when its directory is removed', async () => {
+  it('stops when its data directory is removed', async () => {
     const site = await openSite()
     const [, , m3] = await startAll(site)
     await site.erase('m3')
@@ -86,7 +86,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     expect((await m1.view()).addresses).not.toContain(site.spare)
   })
 
-  it('announces its new address', async () => {
+  it('announces its new address after a restart at that address', async () => {
     const site = await openSite()
     const [m1, , m3] = await startAll(site)
     await m3.close()
@@ -103,7 +103,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     expect(await site.files('m3')).toEqual([])
   })
 
-  it('changes the membership at a follower', async () => {
+  it('accepts a membership change at a follower', async () => {
     const site = await openSite()
     const [m1, m2, m3] = await startAll(site)
     await ((await m1.view()).isLeader ? m2 : m1).addLearner(site.spare)
@@ -122,7 +122,7 @@ describe.each(REAL)('%s', (entryPoint) => {
       expect(metrics).toMatch(line)
   })
 
-  it('comes back under its name after a replacement, even if it started while its peers were down', async () => {
+  it('rejoins under its old name after replaceMember, even if it had started empty while its peers were down', async () => {
     const site = await nodeSite(entryPoint)
     await Promise.all((await startAll(site)).map((node) => node.close()))
     await site.erase('m3')
@@ -136,7 +136,7 @@ describe.each(REAL)('%s', (entryPoint) => {
     expect(await (await site.start('m3')).add()).toBe(6)
   })
 
-  it('reports two histories after two lost volumes, and advises keeping every directory', async () => {
+  it('reports two histories after two members lose their volumes and bootstrap again, and advises keeping all data', async () => {
     const site = await nodeSite(entryPoint)
     const nodes = await startAll(site)
     await expect.poll(() => site.log().match(/peer connected/g)?.length, LONG_TIMEOUT).toBeGreaterThanOrEqual(6)
@@ -182,12 +182,12 @@ describe.each(REAL)('%s', (entryPoint) => {
 })
 
 describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entryPoint) => {
-  it.each(SHORTAGES)('pauses during %s, and resumes', async (code, logged) => {
+  it.each(SHORTAGES)('pauses writes during %s errors, and resumes when they end', async (code, logged) => {
     const site = await nodeSite(entryPoint)
     expect(await survives(site, [await site.start('m1', { single: true })], code, logged)).not.toContain('fatal error')
   })
 
-  it.each(SHORTAGES)('closes during %s, and loses nothing', async (code, logged) => {
+  it.each(SHORTAGES)('closes during %s errors, and loses no acknowledged write', async (code, logged) => {
     const site = await nodeSite(entryPoint)
     const node = await site.start('m1', { single: true })
     const { highest } = await starve(site, node, code, logged)
@@ -204,7 +204,7 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
     await expect(node.add()).rejects.toThrow(site.path('m1'))
   })
 
-  it.each([{ single: true }, { alone: true }])('grows into a cluster from %j', async (start) => {
+  it.each([{ single: true }, { alone: true }])('grows into a three-member cluster after starting with %j', async (start) => {
     const site = await nodeSite(entryPoint)
     const node = await site.start('m1', start)
     await node.add()

@@ -55,7 +55,7 @@ async function pathsOf(files: MemoryFileSystem): Promise<string[]> {
   return [...(await below(DIRECTORY)), ...(await below(`${DIRECTORY}/tables`))]
 }
 
-/** A stopped node whose log no longer reaches back to its first entry, and an earlier copy of its files. */
+/** Returns the files of a stopped node whose log has been compacted, and an earlier copy of those files. */
 async function usedNode(random: SeededRandom) {
   const [files, model] = [new MemoryFileSystem(), new Map() as Model]
   const node = new MemoryNode(files)
@@ -84,7 +84,7 @@ function mayBeFatal({ path, touch, moment }: Case): boolean {
   return /wal-\d|\.seg$/.test(path)
 }
 
-/** Salvage keeps every key that it does not report as lost. */
+/** Checks that a salvage keeps every key that it does not report as lost. */
 async function expectSalvage(files: MemoryFileSystem, model: Model, { path, moment }: Case) {
   const found = await withSalvage(
     DIRECTORY,
@@ -156,7 +156,7 @@ async function runCase(used: Awaited<ReturnType<typeof usedNode>>, each: Case, r
   )
 }
 
-it.each(SEEDS)('keeps every acknowledged write, or advises a salvage that does (seed %i)', async (seed) => {
+it.each(SEEDS)('keeps every acknowledged write after damage to any one file, or advises a salvage (seed %i)', async (seed) => {
   const used = await usedNode(new SeededRandom(seed))
   const [paths, earlierPaths] = [await pathsOf(used.files), await pathsOf(used.earlier)]
   const cases = paths

@@ -32,7 +32,7 @@ async function watching(hold: (path: string) => ReturnType<typeof holdFile> = ho
 
 // Windows does not let another program replace or remove an open file in the same way.
 describe.skipIf(process.platform === 'win32')('the file watch', () => {
-  it('does not bring back a removed directory that lacked one of the watched files', async () => {
+  it('does not recreate a removed directory in which a watched file had never existed', async () => {
     const { root, directory, watch, events } = await watching()
     watch.watch(`${directory}/kind`)
     await rm(directory, { recursive: true })
@@ -41,7 +41,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(events).toEqual(['gone'])
   })
 
-  it('changes nothing in a directory that has replaced its own, even before it detects the replacement', async () => {
+  it('changes nothing in a directory that has replaced the watched one, even before it detects the replacement', async () => {
     const { root, directory, watch, events, write, contents } = await watching()
     await cp(directory, `${root}/other`, { recursive: true })
     for (const name of ['identity', 'peers']) await writeFile(`${root}/other/${name}`, 'other')
@@ -61,7 +61,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(events).toEqual(['gone'])
   })
 
-  it('reports a truncated temporary file again under its final name', async () => {
+  it('reports a truncated temporary file as lost, and reports it again after its rename', async () => {
     const { directory, watch, events } = await watching()
     const handle = await watch.open(`${directory}/snapshot.tmp`, 'create')
     handle.write(0, Buffer.alloc(1000, 'a'))
@@ -74,7 +74,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(events).toEqual(['lost snapshot.tmp', 'lost snapshot'])
   })
 
-  it('leaves no partial copy on a full disk', async () => {
+  it('leaves no partial copy when a full disk prevents it from restoring a removed file', async () => {
     const { directory, fileSystem, watch, events } = await watching()
     const open = fileSystem.open.bind(fileSystem)
     vi.spyOn(fileSystem, 'open').mockImplementation(async (path, mode) => {
@@ -89,7 +89,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(await readdir(directory)).toEqual(['identity'])
   })
 
-  it('removes a file that another program removes at the same moment, and reports any other failure', async () => {
+  it('ignores a concurrent removal of the file that it is removing, but reports other removal errors', async () => {
     const { directory, fileSystem, watch, events, contents } = await watching()
     const remove = fileSystem.remove.bind(fileSystem)
     const spy = vi.spyOn(fileSystem, 'remove').mockImplementationOnce((path) => rm(path).then(() => remove(path)))

@@ -27,7 +27,7 @@ const ENTRY_POINTS: Record<string, (options: Options, ports: readonly number[]) 
   },
 }
 
-it.each(Object.entries(ENTRY_POINTS))('%s', async (_name, entryPoint) => {
+it.each(Object.entries(ENTRY_POINTS))('%s waits for a locked data directory, up to waitForDataDirMs', async (_name, entryPoint) => {
   const [dataDir, ports] = [await mkdtemp(join(tmpdir(), 'balsa-locked-')), await freePorts(2)]
   onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
   const open = (options = {}) => entryPoint({ dataDir, ...options }, ports)

@@ -10,7 +10,7 @@ import { tableRepairs } from '../../packages/server/src/member/member-tables.js'
 
 export const DIRECTORY = 'data'
 
-/** So small that a few hundred writes make deep trees and several files of each kind. */
+/** Engine limits so small that a few hundred writes create deep trees and several files of each kind. */
 const LIMITS = { leafBytes: 512, fanout: 8, inlineBytes: 64, chunkBytes: 4096, sectorBytes: 512, segmentBytes: 32_768, maxDelayMs: 500 }
 const ID = asMemberId(1)
 
@@ -117,7 +117,7 @@ export class MemoryNode {
     return { engine, replica }
   }
 
-  /** Lets time pass until `work` has settled. The repairs yield to the real event loop. */
+  /** Advances virtual time until `work` has settled. It also runs the real event loop, because repairs yield to it. */
   async during<Result>(work: Promise<Result>): Promise<Result> {
     let isSettled = false
     void Promise.allSettled([work]).then(() => (isSettled = true))
@@ -132,7 +132,7 @@ export class MemoryNode {
     return this.during(new Promise((resolve) => this.#clock.setTimer(ms, resolve)))
   }
 
-  /** Repeats `use` across repairs. Throws the error with which the member has stopped for good. */
+  /** Calls `use`, and calls it again after each repair. If the member stops permanently, throws the member's error. */
   async serving<Result>(use: (parts: Parts) => Promise<Result>): Promise<Result> {
     for (;;) {
       const { front, superseded } = this.lifecycle
@@ -144,7 +144,7 @@ export class MemoryNode {
     }
   }
 
-  /** The commands must be safe to repeat. */
+  /** Proposes the commands. They must be idempotent, because they are proposed again after a repair. */
   async run(...commands: Command[]): Promise<void> {
     await this.serving(({ replica }) => Promise.all(commands.map((command) => replica.propose(encodeCommand(command)))))
   }

@@ -69,7 +69,7 @@ describe.each(EVERY_ENTRY_POINT)('%s', (entryPoint) => {
   it.each([
     ['missing', (path: string) => rm(path)],
     ['short', async (path: string) => truncate(path, Math.floor((await stat(path)).size / 2))],
-  ])('compacts past the old revisions in a %s file', async (_, damage) => {
+  ])('compacts the history when the data file with old revisions is %s, and keeps the current values', async (_, damage) => {
     const { dataDir, warnings, start } = await copyOfSource()
     await damage((await find(dataDir, OLD)).path)
     const store = await start(entryPoint)
@@ -78,10 +78,10 @@ describe.each(EVERY_ENTRY_POINT)('%s', (entryPoint) => {
     await expect(store.get('large', { revision: 2 })).rejects.toMatchObject({ code: 'COMPACTED' })
   })
 
-  it('replays the log after damage to a value that no checkpoint has', async () => {
+  it('replays the log after corruption of a value that was written since the last checkpoint', async () => {
     const { dataDir, warnings, start } = await copyOfSource()
     const store = await start(entryPoint)
-    // A checkpoint can come between the put and the damage on a slow machine. The test then takes another value.
+    // Try again with another value if a checkpoint comes between the put and the corruption, as it can on a slow machine.
     const manifest = () => readFile(join(dataDir, 'tables', 'MANIFEST'))
     for (let attempt = 0; !warnings.join().includes('replaying the log'); attempt++) {
       const [key, text] = [`fresh/${attempt}`, `<value ${attempt}>`]

@@ -1,4 +1,4 @@
-/** One interface over every entry point: three members, m1 to m3, that replicate a counter. */
+/** A running member behind an interface common to all entry points. A site has three members, m1 to m3, that replicate a counter. */
 import { cp, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ import { onTestFinished, vi } from 'vitest'
 import { discoveryOf, peerProbes, startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 
 export interface Node {
-  /** Adds one, and returns the sum. */
+  /** Increments the counter, and returns its new value. */
   add(): Promise<number>
   view(): Promise<{ readonly isLeader: boolean; readonly addresses: readonly string[] }>
   addLearner(address: string): Promise<unknown>
@@ -43,7 +43,7 @@ export interface Site {
   files(name: string): Promise<readonly string[]>
   erase(name: string): Promise<void>
   loseLog(name: string): Promise<void>
-  /** Returns the function that rolls the directory back. */
+  /** Copies the member's directory, and returns a function that rolls the directory back to that copy. */
   copy(name: string): Promise<() => Promise<void>>
 }
 

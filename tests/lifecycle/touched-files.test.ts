@@ -13,7 +13,7 @@ type NodeSite = Awaited<ReturnType<typeof nodeSite>>
 const namesOf = async (site: NodeSite, member: string, pattern: RegExp): Promise<string[]> =>
   (await readdir(site.path(member), { recursive: true })).filter((name) => pattern.test(name))
 
-/** The member itself removes a snapshot as soon as it has a newer one, which can happen just after the test has listed it. */
+/** Ignores ENOENT for a snapshot, because the member may delete a superseded snapshot just after the test has listed it. */
 const unlessSuperseded = (path: string) => (error: NodeJS.ErrnoException) => {
   if (error.code !== 'ENOENT' || !/snapshot-\d[^/]*$/.test(path)) throw error
 }
@@ -38,7 +38,7 @@ async function startSingle(entryPoint: EntryPoint) {
   return { site, node, start }
 }
 
-/** A call may fail while the member reopens. Returns the sum that was acknowledged. */
+/** Retries an increment, which may fail while the member reopens. Returns the acknowledged sum. */
 async function addEventually(node: Node): Promise<number> {
   let sum = 0
   await expect.poll(async () => (sum = await node.add()), PATIENT).toBeGreaterThan(0)
@@ -57,10 +57,10 @@ const reported = (site: NodeSite, path: string) =>
 
 // Windows does not let another program replace or remove an open file in the same way.
 describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
-  it('writes each file of a single member again after it was removed or replaced', async () => {
+  it('rewrites each file of a single member after another program has removed or replaced it', async () => {
     const { site, node, start } = await startSingle(entryPoint)
     const names = await namesOf(site, 'm1', IN_USE)
-    // One file stays, or the directory would count as emptied.
+    // Leave one file in place, or the member would treat the whole directory as removed.
     const paths = names.filter((name) => name !== 'kind').map((name) => site.path('m1', name))
     expect(names).toContain('identity')
     await Promise.all(paths.map((path, at) => TOUCHES[at % 2 === 0 ? 'removed' : 'replaced'](path)))
@@ -126,7 +126,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     await using second = await open()
     const [path = ''] = (await namesOf(site, 'm1', /^snapshot-\d/)).map((name) => site.path('m1', name))
     await TOUCHES.cut(path)
-    // An entry after the start can cause a snapshot by itself.
+    // Wait for the file size, not a log message, because an entry written after the start can also trigger the snapshot.
     const sizes = async () =>
       Promise.all((await namesOf(site, 'm1', /^snapshot-\d/)).map(async (name) => (await stat(site.path('m1', name))).size))
     await expect.poll(async () => Math.min(...(await sizes())), PATIENT).toBeGreaterThan(200_000)
@@ -158,7 +158,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(lines.join()).not.toContain('storage is corrupt')
   })
 
-  it('leaves the files alone once it has stopped after a fatal error', async () => {
+  it('rewrites no removed file once it has stopped after a fatal error', async () => {
     const site = await nodeSite('Replica')
     const members = { m1: site.members.m1 }
     const replica = await Replica.open({ id: 'm1', members, dataDir: site.path('m1'), stateMachine: new Counter(), logger: SILENT_LOGGER })
@@ -186,21 +186,18 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(await addEventually(node)).toBe(2)
   })
 
-  it.each(['replicate', 'openStore'] as const)(
-    'of %s stops, and writes nothing, when a copy replaces its directory',
-    async (entryPoint) => {
-      const { site, node: first, start } = await startSingle(entryPoint)
-      await first.close()
-      await cp(site.path('m1'), site.path('copy'), { recursive: true })
-      const node = await start()
-      await node.add()
-      const before = await site.files('copy')
-      await rename(site.path('m1'), site.path('moved'))
-      await rename(site.path('copy'), site.path('m1'))
-      expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
-      await node.close()
-      const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
-      expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
-    },
-  )
+  it.each(['replicate', 'openStore'] as const)('%s stops, and writes nothing, when a copy replaces its directory', async (entryPoint) => {
+    const { site, node: first, start } = await startSingle(entryPoint)
+    await first.close()
+    await cp(site.path('m1'), site.path('copy'), { recursive: true })
+    const node = await start()
+    await node.add()
+    const before = await site.files('copy')
+    await rename(site.path('m1'), site.path('moved'))
+    await rename(site.path('copy'), site.path('m1'))
+    expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
+    await node.close()
+    const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
+    expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
+  })
 })

@@ -19,7 +19,7 @@ async function siteWithData(entryPoint: EntryPoint): Promise<NodeSite> {
   return site
 }
 
-/** Connections to `address` fail. */
+/** Makes connections to `address` fail. */
 function block(site: NodeSite, address: string): void {
   const connect = Reflect.get(Socket.prototype, 'connect') as (this: Socket, ...args: unknown[]) => Socket
   const portOf = (text: string) => Number(text.split(':')[1])
@@ -34,7 +34,7 @@ function block(site: NodeSite, address: string): void {
 const bootstrapOthers = (site: NodeSite) => Promise.all([site.start('m2', NO_WAIT), site.start('m3', NO_WAIT)])
 
 describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
-  it('stops the node with the data when the others bootstrap without it, and keeps it stopped until they are empty again', async () => {
+  it('stops a node with data when its peers bootstrap without it, and keeps it stopped until the peers are erased', async () => {
     const site = await siteWithData(entryPoint)
     const m1 = await site.start('m1')
     block(site, site.members.m1)
@@ -44,7 +44,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     expect(await others[0].add()).toBe(1)
     await expect(site.start('m1')).rejects.toMatchObject(ANOTHER_CLUSTER)
     await Promise.all(others.map((node) => node.close()))
-    // balsad has no timeout to shorten.
+    // Skip balsad, which has no open timeout to shorten.
     if (entryPoint !== 'balsad') await expect(site.start('m1', { openTimeoutMs: 200 })).rejects.toMatchObject(ANOTHER_CLUSTER)
     await Promise.all([site.erase('m2'), site.erase('m3')])
     const joining = ['m2', 'm3'].map((name) => site.start(name, { join: true, openTimeoutMs: 3000 }).catch(() => null))
@@ -52,11 +52,11 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     await Promise.all(joining)
   })
 
-  it('lets a recovered member serve beside its old cluster, but not beside a new one', async () => {
+  it('lets a recovered member serve while its old cluster runs, but not while a new cluster runs', async () => {
     const site = await nodeSite(entryPoint)
     const old = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
     for (const node of old) await node.add()
-    // Peers count as met only once they have connected, and a write does not need every connection.
+    // Wait until all peers have connected to each other, which a successful write does not prove.
     const views = () => Promise.all(Object.values(site.members).map(async (address) => (await fetch(`http://${address}/members`)).text()))
     await expect.poll(async () => (await views()).join().match(/"met":true/g)?.length, LONG_TIMEOUT).toBe(6)
     await Promise.all(old.map((node) => node.close()))
@@ -74,7 +74,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     await expect(site.start('m1')).rejects.toMatchObject(ANOTHER_CLUSTER)
   })
 
-  it('waits for all members when told to', async () => {
+  it('does not bootstrap until all members are up if waitForAllMembersMs is Infinity', async () => {
     const site = await nodeSite(entryPoint)
     const all = { waitForAllMembersMs: Infinity }
     const early = Promise.all([site.start('m1', all), site.start('m2', all)])
@@ -87,7 +87,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
 })
 
 describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entryPoint) => {
-  it('grows although it starts long after the others', async () => {
+  it('grows into a cluster although it starts long after the other members', async () => {
     const site = await siteWithData(entryPoint)
     const others = Promise.all([site.start('m2'), site.start('m3')])
     await expect.poll(() => site.log(), LONG_TIMEOUT).toMatch(/is waiting: .*missing m1/)
@@ -95,7 +95,7 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
     expect(await (await others)[1].add()).toBe(2)
   })
 
-  it('stops when a cluster connects to it that answers no probes, as release 0.1.0 does', async () => {
+  it('stops when another cluster connects to it without answering probes, as release 0.1.0 does', async () => {
     const site = await siteWithData(entryPoint)
     const others = await bootstrapOthers(site)
     await others[0].add()
@@ -121,7 +121,7 @@ describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entry
   })
 })
 
-it.each(['replicate', 'Replica'] as const)('a member of %s that has started alone joins the node with the data', async (entryPoint) => {
+it.each(['replicate', 'Replica'] as const)('%s: an empty member that started alone joins the node with data', async (entryPoint) => {
   const site = await siteWithData(entryPoint)
   const m2 = await site.start('m2')
   await site.start('m1')

@@ -6,7 +6,7 @@ import { PROOFS } from '../../scripts/mutants/proofs.mjs'
 
 const sources = new URL('../../packages/sim/src/', import.meta.url)
 const DEPLOY_RUN = '../../balsa/src/replicate/simulation/deploy-run.ts'
-/** A hyphenated literal where the simulator names a check: an observer's name, or an argument of a call that reports a violation. */
+/** Matches a check's name in the simulator's source: an observer's name, or an argument of a call that reports a violation. */
 const CHECK_NAME = /(?:\bname = |(?:violate|Violation|#require|#succeeds)\(\s*(?:[\w.#]+,\s*)?)'([a-z]+(?:-[a-z]+)+|linearizability)'/g
 
 function implementedChecks(): string[] {
@@ -26,15 +26,15 @@ function documentedChecks(): string[] {
 }
 
 describe('every check of the simulator', () => {
-  it('is documented', () => {
+  it('every check is documented in docs/simulation.md', () => {
     expect(documentedChecks()).toEqual(implementedChecks())
   })
 
-  it('has a mutant of its own', () => {
+  it('every check has a mutant of its own', () => {
     expect(Object.keys(PROOFS).sort()).toEqual(implementedChecks())
   })
 
-  it('has caught that mutant (record it with `npm run mutants -- --checks --stale`)', () => {
+  it('every check has caught its mutant (record it with `npm run mutants -- --checks --stale`)', () => {
     const record = readRecord()
     const exists = (wanted: string): boolean => catalogue.some(({ key }) => key === wanted)
     expect(Object.entries(PROOFS).filter(([check, key]) => !exists(key) || record.get(key)?.by !== check)).toEqual([])
@@ -54,13 +54,13 @@ describe('the mutants', () => {
     expect(mismatches).toEqual([])
   })
 
-  it('cover every entry of the bug list, at least a hundred of them with a patch', () => {
+  it('every entry of the bug list has a mutant, and at least a hundred have a patch', () => {
     expect(new Set(catalogue.map(entryOf).filter((entry) => /^[A-H]/.test(entry))).size).toBe(ENTRIES)
     expect(new Set(catalogue.filter(({ patches }) => patches.length > 0).map(entryOf)).size).toBeGreaterThanOrEqual(100)
     expect(new Set(catalogue.map(({ key }) => key)).size).toBe(catalogue.length)
   })
 
-  it('give a reason if they have no patch', () => {
+  it('every mutant without a patch gives a reason', () => {
     expect(catalogue.filter(({ patches, reason }) => patches.length === 0 && reason === undefined)).toEqual([])
     expect(FIRST.filter((entry) => !catalogue.some((mutant) => entryOf(mutant) === entry && mutant.patches.length > 0))).toEqual([])
   })

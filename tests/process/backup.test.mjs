@@ -53,7 +53,7 @@ async function start() {
   await cluster.ready(member)
 }
 
-/** @param {number} revision of the next write */
+/** @param {number} revision the revision that the next write must get */
 async function expectBumped(revision) {
   const store = await connect({ endpoints: cluster.endpoints })
   try {

@@ -237,7 +237,7 @@ test('bounds memory for watchers that do not read, and delivers every event when
     assert.equal((await put('big', value)).code, 0)
     peak = Math.max(peak, ownMemory())
   }
-  // Buffering every event for every reader would take 1.2 GiB.
+  // The bound is far below the 1.2 GiB that buffering every event for every reader would take.
   assert.ok(peak - before < 300 * MIB, `${Math.round((peak - before) / MIB)} MiB more`)
   /** @type {number[]} */
   const seen = []

@@ -205,7 +205,7 @@ test('leases are granted, listed, kept alive until Ctrl-C, and revoked with thei
 })
 
 for (const command of ['lock', 'elect']) {
-  test(`${command} NAME -- COMMAND passes on its exit code, its signals and its output`, async () => {
+  test(`${command} NAME -- COMMAND forwards signals to the command, and returns its exit code and output`, async () => {
     assert.deepEqual(
       await balsactl(command, 'name', '--', 'sh', '-c', 'echo $BALSA_FENCING_TOKEN > /dev/stderr; exit 9').then(({ code }) => code),
       9,
@@ -334,7 +334,7 @@ test('ignores Ctrl-Z while a command holds a lock', async () => {
   const holder = start(['lock', 'unstopped', '--', 'sh', '-c', 'echo ready; exec sleep 1000'])
   await waitForOutput(holder, /^ready\n/)
   holder.child.kill('SIGTSTP')
-  // A stopped process would not handle this signal.
+  // If SIGTSTP had suspended the process, it would not handle this signal.
   holder.child.kill('SIGTERM')
   await until(() => !running.has(holder.child), { what: 'the end of the command' })
   assert.equal(await holder.exited, 128 + 15)

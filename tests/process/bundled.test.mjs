@@ -1,8 +1,7 @@
 // @ts-check
 /**
- * Applications often convert the packages to CommonJS, with a bundler or at load time as tsx does. `import.meta` is then empty, and named
- * functions are wrapped in a helper that preserves their names. Worker threads that start from a function's source text do not have that
- * helper.
+ * Tests a CommonJS build, such as a bundler or tsx produces. `import.meta` is then empty, and named functions are wrapped in a helper that
+ * preserves their names. Worker threads that start from a function's source text do not have that helper.
  */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

@@ -1,5 +1,5 @@
 // @ts-check
-/** An application that occupies every thread of Node's pool does not hold up its store. */
+/** Tests that a store keeps writing while the application occupies every thread of Node's thread pool. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'

@@ -16,7 +16,7 @@ const skip = await execute('openssl', ['version']).then(
   () => 'openssl is not installed',
 )
 
-test('certificates are accepted and refused as by etcd', { skip }, async (t) => {
+test('accepts and refuses the same certificates as etcd', { skip }, async (t) => {
   const issue = issuerIn(scratch(t))
   const own = issue({})
   for (const [name, { etcd, balsa = etcd, ...spec }] of Object.entries(CASES))

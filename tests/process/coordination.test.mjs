@@ -82,7 +82,7 @@ async function storeOf(context) {
 }
 
 test('the cron example runs each tick on one of its instances', async () => {
-  // A lost lease could repeat a line.
+  // Use a long TTL, because a lost lease could run a tick twice.
   const instances = [1, 2].map(() => example('cron', { PATTERN: '* * * * * *', TTL_MS: '600000' }))
   const ticks = () => instances.flatMap(({ lines }) => lines().map((line) => Date.parse(line.split(' ')[1] ?? '')))
   await until(() => ticks().length >= 3, { what: 'three ticks' })
@@ -242,7 +242,7 @@ test("the presence, cron and job examples survive an outage that is longer than 
   assert.equal(await example('jobs', {}, ['add', 'a job before']).exited, 0)
   await worker.says('done: a job before')
   for (const member of members) await cluster.kill(member)
-  // By then a call has reached its deadline. The queue's worker waits for the cluster without a message.
+  // Wait until a call has reached its deadline. Only the presence example prints that; the queue's worker waits silently.
   await guest.says('retrying: ')
   for (const member of members) await cluster.start(member)
   for (const member of members) await cluster.ready(member)

@@ -17,7 +17,7 @@ const TIMEOUT_MS = 120_000
 const root = mkdtempSync(join(tmpdir(), 'balsa-damaged-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-/** A text in the data files, and the distance from it to the damaged byte. Keys are stored without the prefix that they share. */
+/** Where each fault flips a bit: a text in the data files, and an offset from it. Keys are stored without their common prefix. */
 const FAULTS = {
   'leaf key': { text: '-victim', offset: 1 },
   'entry header': { text: '-victim', offset: -2 },
@@ -38,7 +38,7 @@ async function call({ endpoint }, method, request) {
     .catch(() => null)
 }
 
-/** The first successful response must already be right. @param {{ endpoint: string }} member */
+/** Checks that the member's first successful range response has all keys and values. @param {{ endpoint: string }} member */
 async function assertAllKeys(member) {
   const range = { key: btoa('key/'), range_end: btoa('key0') }
   const { kvs } = await until(() => call(member, 'kv/range', range), { what: 'a range', timeoutMs: TIMEOUT_MS })
@@ -107,7 +107,7 @@ test('a cluster of three recovers from corrupt data files', async (context) => {
     const file = join(root, 'backup')
     const save = () => cluster.balsactl(['snapshot', 'save', file, '--endpoints', n1.endpoint, '-o', 'json'])
     const first = await save()
-    // The client may have retried until the repair was done.
+    // The first backup may also succeed, if the client retried until the repair was done.
     assert.equal(existsSync(file), first.code === 0)
     await repaired()
     if (first.code !== 0) assert.equal((await save()).code, 0)

@@ -15,7 +15,7 @@ const LIMIT = { timeout: 150_000 }
 /** The snippet on free ports. @param {Record<string, string>} members */
 const snippetFor = (members) => SNIPPET.replace(/(?<=const members = ).*/, JSON.stringify(members))
 
-test('the snippet runs as three instances, closes cleanly and keeps its data', LIMIT, async (context) => {
+test("the README's cluster snippet runs as three instances, closes cleanly and keeps its data", LIMIT, async (context) => {
   assert.equal(codeOf('README.md', 'js', 0), SNIPPET)
   const { members, write, start } = await appDirectory(context)
   write('app.js', snippetFor(members))
@@ -31,7 +31,7 @@ test('the snippet runs as three instances, closes cleanly and keeps its data', L
 test('an application that blocks its event loop causes no election; the examples of the manual run', LIMIT, async (context) => {
   const { members, sparePorts, write, start } = await appDirectory(context)
   const examples = codeOf('docs/embedding.md#status-and-membership', 'js')
-  // The two-second block exceeds twice this timeout, which is still long enough for a busy machine.
+  // This timeout is less than half of the two-second block, but still long enough for a busy machine.
   const opening = snippetFor(members).replace('secret })', 'secret, electionTimeoutMs: 900 })')
   const blocker = `
     await store.transferLeadership('a')

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * A piece of an application for each entry point. It opens a member from `balsa`, `dataDir` and `place` (the cluster options), and defines
- * `write(text)` and `close()`.
+ * Application source code for each entry point. Each snippet opens a member from `balsa`, `dataDir` and `place` (the cluster options), and
+ * defines `write(text)` and `close()`.
  */
 const STORE = "const [write, close] = [(value) => store.put('key', value), () => store.close()]"
 const replicated = (/** @type {string} */ options) => `

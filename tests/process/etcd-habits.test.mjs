@@ -70,7 +70,7 @@ test('the gateway reports the effective limit when --max-request-bytes exceeds t
   assert.match(await response.text(), /request is too large \(the limit is 10485760 bytes/)
 })
 
-test("no empty store is started beside etcd's default directory", async (t) => {
+test("balsad refuses to create an empty store when etcd's default data directory exists", async (t) => {
   const cwd = scratch(t)
   mkdirSync(join(cwd, 'default.etcd/member/wal'), { recursive: true })
   await assert.rejects(single(cwd), /default\.etcd holds the data of etcd.*balsactl snapshot restore/)
@@ -95,7 +95,7 @@ test('one port serves http and https, and the metrics count what it served', asy
     assert.match(text, line)
 })
 
-test('raised limits hold for every shape of transaction and in balsactl', async (t) => {
+test('raised request limits apply to every shape of transaction, and to balsactl', async (t) => {
   const cwd = scratch(t)
   const { url, ctl } = await single(cwd, '--max-txn-ops=999999', '--max-request-bytes=33554432', '--election-timeout=5000')
   const keys = (/** @type {number} */ count) => Array.from({ length: count }, (_, at) => btoa(`k${at}`))

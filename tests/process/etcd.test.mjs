@@ -70,7 +70,7 @@ function watch(member, request) {
   return { seen, isCreated: () => created, end: () => stream.cancel() }
 }
 
-test('every member reads what any other wrote, at once', async () => {
+test('every member immediately reads a write made through any other member', async () => {
   for (const { name } of cluster.members) {
     const { header } = await persistently(() => call(name, KVService.methods.Put, { key: b('who'), value: b(name) }))
     for (const { name: other } of cluster.members) {

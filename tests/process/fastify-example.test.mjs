@@ -91,7 +91,7 @@ test('the Fastify example loses and duplicates nothing', { timeout: 300_000 }, a
   load.abort()
   await Promise.all(loops)
 
-  // A lost increment would hand out a number twice. A doubled one would make the total exceed the requests.
+  // A lost increment would return a number twice. A duplicated increment would make the total exceed the number of requests.
   numbers.push((await call('c', '/hello/last')).body.number)
   assert.equal(new Set(numbers).size, numbers.length)
   assert.equal(numbers.at(-1), Math.max(...numbers))

@@ -4,7 +4,7 @@ import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:
 import { join } from 'node:path'
 
 /**
- * Flips one bit, `offset` bytes from each occurrence of `text` in the data files. They may be open.
+ * Flips one bit, `offset` bytes from each occurrence of `text` in the data files. A running member may have the files open.
  * @param {string} dataDir @param {string} text
  */
 export function flipBits(dataDir, text, offset = 0) {

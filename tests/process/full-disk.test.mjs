@@ -72,7 +72,7 @@ for (const [what, folder = ''] of [['the data directory'], ['the data file', 'ta
       for (let at = 0; at < 40; at++) await store.put(`key${at}`, valueOf(at))
       await gauge(1)
       await until(async () => ![null, member].includes(await cluster.leader()), { what: 'another leader' })
-      // A follower still forwards writes for a second after it has released its reserve.
+      // Poll, because a follower still forwards writes for a second after it has released its reserved disk space.
       await until(async () => (await ask('put', 'other')).includes('space exceeded'), { what: 'a refusal', intervalMs: 200 })
       assert.ok((await ask('range')).includes(btoa('before')))
       for (let at = 40; at < 80; at++) await store.put(`key${at}`, valueOf(at))
@@ -116,7 +116,7 @@ test('creating a data file, installing a streamed snapshot and receiving a file 
   const disk = join(root, 'install')
   const ballast = join(disk, 'ballast')
   mount(disk)
-  // Each wait frees one page, so that the disk is full at every point of every step.
+  // Free one page at each wait, so that every step meets a full disk at every point.
   let waits = 0
   const clock = new NodeClock()
   const setTimer = clock.setTimer.bind(clock)
@@ -171,7 +171,7 @@ test('openStore rejects on a full disk and loses nothing', { skip }, async () =>
   }
   /** @type {(typeof openStore)[]} */
   const releases = [(await import(releasedBuild('0.2.0').index)).openStore, openStore]
-  // A new directory needs space, and so does a conversion.
+  // Open twice: creating a new directory needs space, and so does converting a directory of 0.2.0.
   for (const [at, open] of releases.entries()) {
     await openWhenFull()
     const store = await open({ dataDir })

@@ -1,5 +1,5 @@
 // @ts-check
-/** Every entry point on a tmpfs that is too small for its usual log: the log gives way, and a full member can still shrink its state. */
+/** Tests every entry point on a tmpfs too small for its usual log. The log is compacted early, and a full member can shrink its state. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { balsad, freeUrl } from './deployment.mjs'
 /** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
 const DISK_MIB = 64
-/** A store also needs room for its data files and its reserve. */
+/** The disk size for a store, which also needs space for its data files and its reserve. */
 const STORE_DISK_MIB = 96
 const VALUE = 'x'.repeat(400_000)
 const FULL = { code: 'NO_SPACE' }
@@ -39,7 +39,7 @@ function newDisk(mebibytes = DISK_MIB) {
 const ignore = () => undefined
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 
-/** A command is `key=value`, or only the key to delete it. */
+/** A key/value state machine. The command `key=value` sets a key, and `key` alone deletes it. */
 class Table {
   /** @type {Map<string, string>} */
   #values = new Map()

@@ -42,7 +42,7 @@ const server = createGrpcServer({
   methods,
   clock: new NodeClock(),
   limits: {
-    // nghttp tries CONTINUATION with 24 KiB.
+    // Allow large headers, because nghttp sends 24 KiB of them to test CONTINUATION frames.
     maxHeaderListBytes: 65_536,
     slowReaderTimeoutMs: 300,
     sweepIntervalMs: 50,

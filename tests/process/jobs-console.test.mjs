@@ -1,4 +1,4 @@
-/** `balsactl jobs`, the metrics and the console's screen in Chromium, on the jobs of a store in this process. */
+/** Tests `balsactl jobs`, the job metrics and the console's jobs page in Chromium, against a store in this process. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

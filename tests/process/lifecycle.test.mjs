@@ -7,7 +7,7 @@ import { appDirectory } from './apps.mjs'
 
 const LIMIT = { timeout: 150_000 }
 
-/** Each configuration makes every write open a new file. */
+/** Code that opens each entry point, configured so that every write opens a new file. */
 const OPENINGS = {
   'openStore in a worker': 'await openStore({ dataDir: "data", id: "a", members, maxLogBytes: 1, logger })',
   'a single openStore': 'await openStore({ dataDir: "data", maxLogBytes: 1, logger })',
@@ -63,7 +63,7 @@ test("worker threads do not run the application's preloads", LIMIT, async (conte
   }
 })
 
-test('a command that never returns is named, and does not run again after a restart', LIMIT, async (context) => {
+test('replicate reports a command that never returns by name, and does not rerun it after a restart', LIMIT, async (context) => {
   const { write, start } = await appDirectory(context)
   write(
     'app.js',

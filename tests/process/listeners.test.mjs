@@ -17,7 +17,7 @@ const ALONE = '--listen-peer-urls=http://localhost:0'
 /** A PutRequest of k=v. */
 const PUT = Buffer.from('\n\x01k\x12\x01v')
 
-/** The gRPC status. @param {string} url @param {Buffer} compressed @param {import('./deployment.mjs').Tls} [tls] */
+/** Returns the gRPC status of a put. @param {string} url @param {Buffer} compressed @param {import('./deployment.mjs').Tls} [tls] */
 async function putGzip(url, compressed, tls = {}) {
   const prefix = Buffer.of(1, 0, 0, 0, 0)
   prefix.writeUInt32BE(compressed.length, 1)
@@ -136,7 +136,7 @@ for (const [type, parts, flag] of /** @type {const} */ ([
     const { token } = await call(url, 'auth/authenticate', root)
     const use = async () => (await request(url, '/v3/kv/range', { body: '{"key":"AA=="}', headers: { authorization: token } })).status
     assert.deepEqual([token.split('.').length, await use()], [parts, 200])
-    // Polling would renew the token.
+    // Sleep instead of polling, because each use would renew the token.
     await sleep(4100)
     assert.equal(await use(), 401)
     const headers = { authorization: (await call(url, 'auth/authenticate', root)).token }
@@ -160,7 +160,7 @@ test('notifies systemd from the main process, and logs to a file that can be rot
   const systemd = new Running('python3', ['-c', SYSTEMD], { cwd: directory })
   await systemd.until('listening')
   const flags = [ALONE, `--listen-client-urls=${await freeUrl()}`, '--log-outputs=log', '--enable-v2']
-  // Without a PATH there is no systemd-notify to fall back on.
+  // Clear PATH, so that the member cannot fall back on the systemd-notify program.
   const member = await balsad(directory, flags, { NOTIFY_SOCKET: join(directory, 'notify'), PATH: '' })
   const pid = Number(/pid (\d+)/.exec(member.out)?.[1])
   await systemd.until(`READY=1 from ${pid}\n`)

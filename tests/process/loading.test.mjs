@@ -28,7 +28,7 @@ test('both builds have the same exports, and Node.js loads only one', async () =
 for (const [kind, load] of Object.entries({ 'ES modules': (name) => import(`balsa/${name}`), CommonJS: commonJs })) {
   test(`${kind}: a class or function is the same from every entry point`, async () => {
     assert.equal((await load('index')).Member, (await load('server')).Member)
-    // The compiler's output has one copy of everything, so it tells which exports must be identical.
+    // The unbundled output has one copy of each function, so it shows which exports of the bundle must be identical.
     const copies = new Map()
     for (const { name, file } of entryPoints()) {
       const built = await load(name)
@@ -105,7 +105,7 @@ for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' }))
   })
 }
 
-test('a runtime without pre-shared keys refuses a secret at once, and ":memory:" warns', LIMIT, async (context) => {
+test('openStore rejects a secret on a runtime without TLS pre-shared keys, and warns about ":memory:"', LIMIT, async (context) => {
   const { members, write, start } = await appDirectory(context)
   write(
     'app.js',

@@ -27,13 +27,13 @@ export const newDirectory = () => mkdtempSync(join(scratch, 'd'))
  * @property {string} [checkout] the build to run; default: this one
  */
 
-/** 0.1.0 has no `fs` folder. @param {string} checkout */
+/** Returns the URL of a checkout's lock module. In 0.1.0 it is not in the `fs` folder. @param {string} checkout */
 function lockModuleOf(checkout) {
   const dist = join(checkout, 'packages/host/dist')
   return pathToFileURL(join(dist, existsSync(join(dist, 'fs')) ? 'fs' : '', 'data-directory.js')).href
 }
 
-/** Exits at the first line of input. @param {string} directory @param {Surroundings} surroundings */
+/** Returns a program that takes the lock, and exits on any input. @param {string} directory @param {Surroundings} surroundings */
 const program = (directory, { imitate = '', noShell = false, checkout = root }) => `
   import childProcess from 'node:child_process'
   import { syncBuiltinESMExports } from 'node:module'

@@ -94,7 +94,7 @@ async function disturbed({ cluster, journal, client, say }, change, changing) {
   const name = random.pick(Object.keys(faults))
   const asked = client.admin.changeMembership([change], { force: true, deadlineMs: 5_000 }).catch(() => null)
   if (changing.child === null) await cluster.start(changing)
-  // A change commits in a few ms, but adding a member lasts until that member has started and caught up.
+  // Vary the delay widely: a change commits in a few ms, but an addition lasts until the new member has caught up.
   const delayMs = random.int(random.pick([20, 100, 900]))
   await sleep(delayMs)
   say(`${change.type} ${changing.name}: ${name} after ${delayMs} ms; ${journal.acknowledged} acknowledged`)

@@ -29,7 +29,7 @@ const SECURITY = {
 }
 
 for (const [name, prepare] of Object.entries(SECURITY))
-  test(`joins on any ports with what MemberAdd returns: ${name}`, async (t) => {
+  test(`a member joins on any ports with the peer URLs that MemberAdd returns: ${name}`, async (t) => {
     const directory = scratch(t)
     const security = prepare(directory)
     const scheme = security.length === 0 ? 'http' : 'https'

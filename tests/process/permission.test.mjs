@@ -11,7 +11,7 @@ const LIMIT = { timeout: 120_000 }
 const has = (/** @type {string} */ flag) => process.allowedNodeEnvironmentFlags.has(flag)
 const SWITCH = has('--permission') ? '--permission' : '--experimental-permission'
 const NETWORK = has('--allow-net') ? ['--allow-net'] : []
-/** Later versions of Node.js allow no fsync at all. */
+/** Matches Balsa's error on later versions of Node.js, whose permission model forbids fsync entirely. */
 const NO_FSYNC = /^CONFIG --permission does not allow Balsa to fsync its files/m
 
 /** @type {Record<string, string>} */
@@ -42,7 +42,7 @@ async function restricted(context, program) {
 }
 
 for (const [name, program] of Object.entries(PROGRAMS)) {
-  test(`${name} names a missing permission, and works with it`, LIMIT, async (context) => {
+  test(`${name} names a missing Node.js permission, and works once it is granted`, LIMIT, async (context) => {
     const { dataDir, run } = await restricted(context, program)
     assert.match(await run([...NETWORK, '--allow-worker']), /^CONFIG .*add --allow-fs-write=.*data/m)
     assert.equal(existsSync(dataDir), false)

@@ -31,7 +31,7 @@ after(async () => {
   assert.deepEqual(await exited, [0, null])
 })
 
-/** `body` gets a function that opens an address in a new tab. Any error in a page, or request for a resource, fails the test. */
+/** Defines a browser test. `body` gets a function that opens a URL in a new tab. Any page error or resource request fails the test. */
 function browserTest(name, body) {
   void test(name, { skip: chromiumPath === undefined && 'needs chromium' }, async (t) => {
     const context = await browser.newContext({ viewport: { width: 1280, height: 800 } })
@@ -81,7 +81,7 @@ test('the command serves one page of at most 500 KB gzipped, and nothing else', 
   assert.equal((await fetch(url, { method: 'POST' })).status, 405)
 })
 
-test('the command refuses a bad port, a port in use, and to overwrite a file', async () => {
+test('the command refuses a bad port and a port in use, and does not overwrite a file', async () => {
   const file = join(folder, 'notes.txt')
   writeFileSync(file, 'notes')
   for (const [flag, reason] of [

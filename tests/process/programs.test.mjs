@@ -89,7 +89,7 @@ test('balsad prints a ready line, exits with 0 at SIGTERM or SIGINT, and unlocks
     const put = await finish('balsactl', ['--endpoints', endpoint, 'put', 'key', signal])
     assert.deepEqual(put, { code: 0, out: 'OK\n', err: '' })
     daemon.child.kill(signal)
-    // A signal can arrive twice: from the terminal and from a wrapper process.
+    // Send the signal twice, as happens when both the terminal and a wrapper process send it.
     daemon.child.kill(signal)
     assert.equal(await daemon.exited, 0, daemon.err)
     for (const line of daemon.err.trimEnd().split('\n')) assert.equal(JSON.parse(line).member, 'default')
@@ -193,7 +193,7 @@ test('balsactl exits quietly when the reader of its pipe closes', async () => {
   await daemon.exited
 })
 
-test('the lab rejects an unwritable results file before it runs', async () => {
+test('scripts/lab.mjs rejects an unwritable results file before it runs', async () => {
   const file = join(directory, 'no-such-folder', 'results.json')
   const lab = spawn(process.execPath, [join(root, 'scripts/lab.mjs'), '--no-build', '--filter', 'Killed', '--json', file], { env })
   running.add(lab)

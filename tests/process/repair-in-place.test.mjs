@@ -1,5 +1,5 @@
 // @ts-check
-/** Real members keep what is intact: the log if the state is damaged, the state if the log is damaged, and the cluster after a rollback. */
+/** Tests that repairs on real members keep whichever of the log and the state is intact, and that a cluster survives a rollback. */
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,7 +27,7 @@ async function started(context, size) {
   return { cluster, store, stopAll: () => Promise.all(cluster.members.map((member) => cluster.stop(member, TIMEOUT_MS))) }
 }
 
-/** Flips a bit of the value in the log, or in every other file. @param {LocalMember} member @param {'log' | 'state'} part */
+/** Flips a bit of the value in the log, or in all files except the log. @param {LocalMember} member @param {'log' | 'state'} part */
 function damage({ dataDir }, part) {
   let flips = 0
   for (const name of readdirSync(dataDir, { recursive: true, encoding: 'utf8' })) {
@@ -53,7 +53,7 @@ async function readAt({ endpoint, name }, key) {
 /** @param {LocalMember} member @param {string} text */
 const logged = ({ logFile }, text) => until(() => readFileSync(logFile, 'utf8').includes(text), { what: text, timeoutMs: TIMEOUT_MS })
 
-test('one intact state repairs the cluster, although the damaged members have the longer log', async (context) => {
+test('one member with an intact state repairs the others, although they have the longer logs', async (context) => {
   const { cluster, store, stopAll } = await started(context, 3)
   const isCompacted = () =>
     cluster.members.every(({ dataDir }) => !readdirSync(dataDir).some((name) => name.startsWith('wal-0000000000000001.')))

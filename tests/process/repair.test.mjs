@@ -29,7 +29,7 @@ async function started(context, flags = []) {
   const write = async () => {
     for (let at = 0; at < KEYS; at++) await store.put(`key${at}`, valueOf(at))
   }
-  /** Makes the members drop their first log segment. */
+  /** Writes large values until all running members have deleted their first log segment. */
   const churn = async () => {
     const isCompacted = () =>
       cluster.members.every(
@@ -52,7 +52,7 @@ function damage(directory, ending, text) {
   assert.ok(flips > 0, `${text} is in ${directory}`)
 }
 
-/** Each member serves every key from its own state. @param {LocalCluster} cluster */
+/** Checks that each member serves every key from its own state. @param {LocalCluster} cluster */
 async function checkAll(cluster) {
   for (const member of cluster.members) {
     await cluster.ready(member, TIMEOUT_MS)
@@ -75,7 +75,7 @@ async function checkRepaired(cluster, member, method) {
   await until(async () => (await metrics()).match(`balsa_repairs_total{method="${method}"} 1`), wait)
   assert.match(JSON.stringify(await until(() => cluster.status(member), wait)), /"corruptions":1,"lastCorruption":"/)
   assert.match(readFileSync(member.logFile, 'utf8'), /storage is corrupt[^]*repair: /)
-  // Release 0.1.0 opens the directory again once the repair record is gone.
+  // Wait until the repair record is gone from the identity file, because release 0.1.0 cannot open the directory before that.
   await until(() => statSync(join(member.dataDir, 'identity')).size === 40, wait)
 }
 
@@ -111,13 +111,13 @@ test('repairs a damaged value on the running leader while a follower needs a sta
   const lagging = cluster.member('n3')
   await cluster.stop(lagging)
   await write()
-  // These keys keep the churn out of the page to damage, which a commit in flight could otherwise replace with an intact copy.
+  // Add filler keys, so that the large writes go to another page. They could otherwise replace the corrupted page with an intact copy.
   for (let at = 0; at < 40; at++) await store.put(`key~${at}`, Buffer.alloc(500))
   await churn()
   const leader = await until(() => cluster.leader(), { what: 'a leader' })
   damage(join(leader.dataDir, 'tables'), '.seg', valueOf(5))
   await cluster.start(lagging)
-  // If the healthy member is slow to send its state, the value is patched first.
+  // Accept either repair: the value is patched first if the healthy member is slow to send its state.
   await checkRepaired(cluster, leader, '(patch|fetch)')
   await checkAll(cluster)
   assert.doesNotMatch(readFileSync(lagging.logFile, 'utf8'), /storage is corrupt/)
@@ -145,7 +145,7 @@ test('an older copy of a directory is detected after all members have restarted'
   await checkAll(cluster)
 })
 
-test('two members that are beyond repair stop, and recover keeps the third', async (context) => {
+test("two members that cannot be repaired stop, and `balsactl recover` keeps the third member's directory", async (context) => {
   const { cluster, write } = await started(context)
   await write()
   await checkAll(cluster)

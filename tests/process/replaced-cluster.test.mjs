@@ -36,7 +36,7 @@ async function setUp(t, options) {
     stores.push(store)
     return store
   }
-  /** Kills all members, changes the given ones, and starts those again. @param {(member: LocalMember) => unknown} change */
+  /** Kills all members, then applies `change` to each of `members` and starts them. @param {(member: LocalMember) => unknown} change */
   const restart = async (change, members = cluster.members) => {
     await Promise.all(cluster.members.map((member) => cluster.kill(member)))
     for (const member of members) await change(member)

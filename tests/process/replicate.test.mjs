@@ -13,7 +13,7 @@ import { appDirectory } from './apps.mjs'
 
 const IDS = ['a', 'b', 'c']
 
-/** Each process numbers its commands, and the state counts them: a lost or doubled command makes the two differ. */
+/** Each process counts the commands that it sends, and so does the state. A lost or duplicated command makes the counts differ. */
 const PROGRAM = `
 import { replicate } from 'balsa'
 const commands = { count: (counts, writer) => counts.set(writer, (counts.get(writer) ?? 0) + 1).get(writer) }
@@ -68,7 +68,7 @@ test('replicate() applies every command once through kill -9 of the leader', asy
   assert.deepEqual(wrong, [])
 })
 
-test('a command that blocks for several election timeouts takes effect once, beside other commands', async (context) => {
+test('a command that blocks for several election timeouts takes effect once, while other commands keep arriving', async (context) => {
   const { members, write, start } = await appDirectory(context)
   write(
     'app.js',
@@ -127,7 +127,7 @@ async function consoles(context) {
   return { ...site, launch: site.start, running, start, run, kill }
 }
 
-test('a member that restarts alone serves and backs up no older state than it has served, or refuses', async (context) => {
+test('a member that restarts without a quorum never serves or backs up an older state than it served before', async (context) => {
   const { directory, launch, start, run, kill } = await consoles(context)
   /** @param {string} name */
   async function restored(name) {
@@ -139,7 +139,7 @@ test('a member that restarts alone serves and backs up no older state than it ha
   await kill('a')
   start('a')
   assert.equal(await run('a', '{ for (let left = 20; left > 0; left--) await app.commands.add(); return stale() }'), 23)
-  // Without c, a commit needs the disk of a.
+  // Kill c, so that the next commit requires the entry to be on a's disk.
   await kill('c')
   await run('b', 'app.commands.add()')
   assert.equal(await run('a', 'app.read(({ n }) => n)'), 24)
@@ -148,7 +148,7 @@ test('a member that restarts alone serves and backs up no older state than it ha
   assert.equal(await run('a', 'stale()'), 24)
   assert.equal(typeof (await run('a', "app.backup('killed.backup', { stale: true })")).omittedEntries, 'number')
 
-  // After a power loss, the record of the applied index cannot be trusted.
+  // Simulate a power loss, after which the record of the applied index cannot be trusted.
   await kill('a')
   truncateSync(join(directory, 'a', 'applied'))
   start('a')
@@ -158,7 +158,7 @@ test('a member that restarts alone serves and backs up no older state than it ha
   assert.deepEqual([await restored('killed'), await restored('lost')], [24, 24])
 })
 
-test('a bad command harms at most one member', async (context) => {
+test('a command that changes the state late, rejects or hangs harms at most one member', async (context) => {
   const { apps, running, start, run, kill } = await consoles(context)
   let total = 3
   for (const name of ['late', 'reject', 'hang']) {

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
 
-test('a store member that restarts alone serves no older state than before, or refuses', async (context) => {
+test('a store member that restarts without a quorum never serves an older state than it served before', async (context) => {
   const cluster = await LocalCluster.start({ directory: mkdtempSync(join(tmpdir(), 'balsa-restart-')), size: 2 })
   context.after(() => cluster.destroy())
   const [member, other] = [cluster.member('n1'), cluster.member('n2')]
-  /** The first message of the response. @param {string} path @param {object} body */
+  /** Sends a request, and returns the first message of the response. @param {string} path @param {object} body */
   async function post(path, body) {
     const response = await fetch(`http://${member.endpoint}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
     let text = ''
@@ -46,7 +46,7 @@ test('a store member that restarts alone serves no older state than before, or r
   await start()
   assert.deepEqual(await revisions(), [revision, revision, revision])
 
-  // After a power loss, the record of the applied index cannot be trusted.
+  // Simulate a power loss, after which the record of the applied index cannot be trusted.
   await cluster.kill(member)
   truncateSync(join(member.dataDir, 'applied'))
   await start()

@@ -51,7 +51,7 @@ async function pairOf(t, open = ENTRY_POINTS.openStore) {
   return { directory, port, restart }
 }
 
-/** Returns files under one intermediate CA, and a function that moves them to another. @param {string} directory */
+/** Returns TLS files from one intermediate CA, and a function that replaces them with files from another CA. @param {string} directory */
 function renewable(directory) {
   const issue = issuerIn(directory)
   const [tlsFiles, next] = [issue({ by: 'issuing', trust: 'issuing' }), issue({ by: 'sibling', trust: 'sibling' })]

@@ -16,7 +16,7 @@ const balsactl = (...args) => run([process.execPath, BALSACTL, ...args])
 const KEYS = Array.from({ length: 50 }, (_, at) => `key/${100 + at}`)
 const valueOf = (name) => `<${name}>`.padStart(500)
 
-/** Returns a directory as a crash leaves it: the last put is only in the log. */
+/** Creates a data directory in the state that a crash leaves: the last put is only in the log. */
 async function written(name, open) {
   const dataDir = join(root, `${name}-source`)
   const first = await open({ dataDir, maxLogBytes: 1_000_000 })

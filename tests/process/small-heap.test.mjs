@@ -16,9 +16,9 @@ import { LocalCluster } from '../../scripts/local-cluster.mjs'
 const { DeleteRange, Put, Range, Txn } = etcdserverpb.KVService.methods
 const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = etcdserverpb.LeaseService.methods
 const TIMEOUT_MS = 600_000
-/** BALSA_TEST_LARGE=1 goes to the limits, and replays the deletion after a kill. It takes several minutes longer. */
+/** With BALSA_TEST_LARGE=1, the tests use the maximum sizes and replay the deletion after a kill. That takes several minutes longer. */
 const IS_LARGE = 'BALSA_TEST_LARGE' in process.env
-/** The smaller number still exceeds the read and sort budgets. */
+/** The number of keys on one lease. Even the smaller value exceeds the read and sort budgets. */
 const LEASED_KEYS = IS_LARGE ? MAX_DELETED_KEYS : 240_000
 
 Object.assign(process.env, { NODE_OPTIONS: '--max-old-space-size=256' })
@@ -55,7 +55,7 @@ async function fill(count, perTxn, keyBytes, lease = 0n) {
   }
 }
 
-/** The command may outlast the member's request timeout, and still completes. @param {() => Promise<unknown>} send */
+/** Checks that `send` deletes all keys in one revision, even if its request times out. @param {() => Promise<unknown>} send */
 async function emptiesInOneRevision(send) {
   const poll = () => alive(client.call(Range, { ...all, countOnly: true }))
   const before = (await poll()).header?.revision ?? 0
@@ -64,7 +64,7 @@ async function emptiesInOneRevision(send) {
   assert.deepEqual([count, header?.revision], [0, before + 1])
 }
 
-/** A write waits until the large command before it is on disk. */
+/** Waits until the preceding large command is on disk, by making a write that must wait for it. */
 const flushed = () => alive(client.call(Put, { key: Buffer.from('after') }, { repeatable: true }))
 
 test('a value of the largest size is written, watched and read, also by the native client', async () => {

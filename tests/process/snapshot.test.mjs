@@ -190,7 +190,7 @@ test('save uses a member without a leader only as a last resort, and warns that 
   const alone = await save([own])
   assert.equal(alone.code, 0, alone.err)
   assert.match(alone.err, /^Warning: the newest writes may be missing: .* is not ready: no leader is known/)
-  // These endpoints belong to another cluster, which save does not check.
+  // The added endpoints belong to another cluster. That works, because save does not compare cluster ids.
   const { code, err } = await save([own, ...(clusters.at(-1)?.endpoints ?? [])])
   assert.deepEqual([code, err], [0, ''])
 })

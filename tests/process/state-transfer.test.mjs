@@ -17,9 +17,9 @@ const ROUNDS = 8
 const KEYS = 40_000
 const KEYS_PER_COMMAND = 10
 const FOLLOWER_ID = 2
-/** Small enough that most of the log is compacted. */
+/** A log limit small enough that most of the log is compacted. */
 const MAX_LOG_BYTES = 300_000
-/** Ends a round in which no transfer starts, because the follower can catch up from the log. */
+/** The time limit for a round. It ends rounds without a state transfer, in which the follower catches up from the log. */
 const LONGEST_ROUND_MS = 5000
 
 /** @param {number} from @param {number} seed */
@@ -54,7 +54,7 @@ async function runFollower({ directory, ports, leader, clusterId }) {
     try {
       process.send?.({ appliedIndex, stats: member.replica.query({ type: 'stats' }) })
     } catch {
-      // A snapshot is replacing the state.
+      // The query fails while a snapshot is replacing the state.
       process.send?.({ appliedIndex: 0, stats: null })
     }
   })
@@ -85,7 +85,7 @@ async function startAndKill(given, afterMs) {
     let last
     child.once('message', () => (last = setTimeout(kill, LONGEST_ROUND_MS)))
     const poll = async () => {
-      // A start removes an incomplete state, so count from the lowest number seen.
+      // Detect a transfer as a rise above the fewest states seen, because startup removes an incomplete state.
       const { length } = await statesIn(given.directory)
       fewest = Math.min(fewest, length)
       if (length === fewest && !restored) return

@@ -22,7 +22,7 @@ const isSupported =
   process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0 && spawnSync('openssl', ['version']).status === 0
 const OPTIONS = { timeout: 120_000, skip: !isSupported && 'needs Linux, a C compiler and openssl' }
 const UNCHECKED = { NODE_TLS_REJECT_UNAUTHORIZED: '0' }
-/** That many writes fill a log segment, and the next segment is put in place by a rename. */
+/** These writes fill a log segment, so that the member must rename the next segment into place. */
 const [WRITES, VALUE_BYTES] = [36, 500_000]
 
 const scratch = mkdtempSync(join(tmpdir(), 'balsa-surroundings-'))
@@ -78,7 +78,7 @@ async function siteOf(context, name) {
 }
 
 for (const name of ['balsad', ...Object.keys(PROGRAMS)]) {
-  test(`${name} outlasts refused renames, keeps a directory without sockets while paused, and can be copied`, OPTIONS, async (context) => {
+  test(`${name} retries failed renames, stays locked while paused, and leaves a copyable directory`, OPTIONS, async (context) => {
     const { directory, start, write, fillSegment } = await siteOf(context, name)
     const flag = join(directory, 'refuse')
     const env = { LD_PRELOAD: shim, LOCK_SHIM: 'no-sockets', DISK_REFUSE: flag, UV_USE_IO_URING: '0' }
@@ -106,13 +106,13 @@ for (const name of ['balsad', ...Object.keys(PROGRAMS)]) {
 
   if (name.includes('single')) continue
 
-  test(`${name} refuses a revoked peer and a peer of another CA, whatever the environment says`, OPTIONS, async (context) => {
+  test(`${name} refuses a revoked peer and a peer of another CA, even with NODE_TLS_REJECT_UNAUTHORIZED=0`, OPTIONS, async (context) => {
     const { directory, members, start } = await siteOf(context, name)
     const authority = new TestAuthority(join(directory, 'own'))
     const [own, revoked] = [authority.issue('own'), authority.issue('revoked')]
     const tlsFiles = { ...own, crl: authority.revoke('revoked', 'PEM') }
     const foreign = new TestAuthority(join(directory, 'foreign')).issue('foreign')
-    // The member probes b and c. The response does not matter, only whether it sends its request.
+    // Pose as the peers b and c, and count the bytes that the member sends when it probes them.
     const dials = [/** @type {const} */ ([foreign, members.b]), /** @type {const} */ ([revoked, members.c])].map(
       async ([files, address]) => {
         const server = createServer({ cert: readFileSync(files.cert), key: readFileSync(files.key) }).listen(portOf(address), HOST)
@@ -132,7 +132,7 @@ for (const name of ['balsad', ...Object.keys(PROGRAMS)]) {
 }
 
 for (const protocol of ['balsa', 'etcd']) {
-  test(`connect over the ${protocol} protocol enforces its CA, whatever the environment says`, OPTIONS, async (context) => {
+  test(`connect over the ${protocol} protocol enforces its CA, even with NODE_TLS_REJECT_UNAUTHORIZED=0`, OPTIONS, async (context) => {
     const { directory, write, start } = await appDirectory(context)
     const [own, foreign] = ['own', 'foreign'].map((name) => new TestAuthority(join(directory, name)).issue(name))
     assert.ok(own && foreign)

@@ -36,7 +36,7 @@ function assertWholeBatches(backend) {
   assert.deepEqual(new Map(found.map(({ key, value }) => [key, Buffer.from(value).toString()])), expected)
 }
 
-/** Each runs in a child process. @type {Record<string, (directory: string) => Promise<void>>} */
+/** The scenarios, each of which runs in a child process. @type {Record<string, (directory: string) => Promise<void>>} */
 const SCENARIOS = {
   async full(directory) {
     let failures = 0
@@ -80,7 +80,7 @@ const SCENARIOS = {
     await first.close()
     const store = await openStore({ dataDir })
     await store.get('another')
-    // An expiring put waits for the leader's clock entry, which must not be the first to meet the fault.
+    // A put with a TTL waits for the leader's clock entry. That entry must be applied now, so that the get is the first to hit the fault.
     await store.put('another', '', { ttlMs: 600_000 })
     writeFileSync(`${dataDir}.fail-read`, '')
     await assert.rejects(store.get('key'), { message: /EIO/ })
@@ -123,7 +123,7 @@ else {
     return directory
   }
 
-  /** Returns the applied index. @param {string} directory */
+  /** Verifies the tables, and returns their applied index. @param {string} directory */
   const check = async (directory) => {
     const backend = await open(directory)
     assertWholeBatches(backend)

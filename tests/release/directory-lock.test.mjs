@@ -1,5 +1,5 @@
 // @ts-check
-/** Every release and this one keep each other out of a data directory. */
+/** Tests that each earlier release and this build lock each other out of a data directory. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'

@@ -1,5 +1,5 @@
 // @ts-check
-/** Release 0.2.0 restores an etcd snapshot at auth revision 1, below the revision in every JWT that etcd has issued. */
+/** Tests JWTs after release 0.2.0 has restored an etcd snapshot. It resets the auth revision to 1, below that of every JWT from etcd. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createHmac, randomBytes } from 'node:crypto'
@@ -55,7 +55,7 @@ test("a password change revokes etcd's JWTs in a store that 0.2.0 restored", { t
   /** @param {string} name @param {string} password @returns {Promise<string>} */
   const login = async (name, password) => /** @type {any} */ (await (await post('auth/authenticate', { name, password })).json()).token
 
-  // etcd had revoked the first of these before the snapshot, and issued the last after it.
+  // Three tokens from etcd: one revoked before the snapshot, one current at the snapshot, and one issued after it.
   const earlier = [ETCD_REVISION - 1, ETCD_REVISION, ETCD_REVISION + 100].map((revision) => etcdToken(key, 'app', revision))
   await run(release.balsad)
   earlier.push(await login('app', 'pässword'))

@@ -17,7 +17,7 @@ for (const name of RELEASES) {
       const [store, old] = [await connect(options), await (await import(release.index)).connect(options)]
       const locker = await connect(options)
       try {
-        // The first write of a client may be sent before it knows the cluster version.
+        // Test a lock as a client's first write, which may be sent before the client knows the cluster version.
         await (await locker.lock('first')).release()
         await store.put('put', 'v', { ttlMs })
         await store.transaction({ success: [{ type: 'put', key: 'txn', value: 'v', ttlMs }] })

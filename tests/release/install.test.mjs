@@ -12,7 +12,7 @@ import { until } from '../../scripts/local-cluster.mjs'
 import { pickPort } from '../../scripts/ports.mjs'
 import { root, signalGroup, tool } from '../../scripts/processes.mjs'
 
-// Under `npm test` these would point nested npm commands at this checkout.
+// Remove npm's variables. Under `npm test` they would point nested npm commands at this checkout.
 for (const name of Object.keys(process.env)) if (/^npm_(config_(local_)?prefix|package_|lifecycle_)/.test(name)) delete process.env[name]
 process.env.PATH = process.env.PATH.split(':')
   .filter((folder) => !folder.startsWith(root))

@@ -21,7 +21,7 @@ const valueOf = (at) => String(at).padEnd(256, '.')
 const folder = await mkdtemp(join(tmpdir(), 'balsa-upgrade-'))
 after(() => rm(folder, { recursive: true, force: true }))
 
-/** Returns the path of balsad. */
+/** Installs the packed package, and returns the path of its balsad. */
 async function install() {
   const [tarball, app] = [await packTarball(folder), join(folder, 'app')]
   await succeed(['npm', 'install', '--prefix', app, '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', tarball], {
@@ -31,7 +31,7 @@ async function install() {
   return join(app, 'node_modules/.bin/balsad')
 }
 
-/** A prime stride scatters the keys, which fills the change buffer of a large store. */
+/** Writes all keys in a scattered order (a prime stride), which fills the change buffer of a large store. */
 async function load([endpoint]) {
   let next = 0
   const loader = async () => {

@@ -55,7 +55,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     assert.deepEqual(await keys(), [])
   })
 
-  test(`${name}: namespaces stay apart, whichever is cleared`, async (t) => {
+  test(`${name}: clearing one namespace leaves all other namespaces intact`, async (t) => {
     const { open } = await setUp(t)
     const all = [undefined, 'a', 'a/b', 'a::b', '%'].map((namespace) => open(Keyv, namespace))
     const names = ['k', 'a::k', 'b::k', '::1']
@@ -99,7 +99,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     ['users', undefined],
     [undefined, 'users', 'cache'],
   ]) {
-    test(`${name}: instances on one adapter keep their entries of 0.2.0 apart: ${namespaces.map(String).join()}`, async (t) => {
+    test(`${name}: instances on one adapter find only their own 0.2.0 entries: ${namespaces.map(String).join()}`, async (t) => {
       const { share } = await setUp(t)
       for (const [at, keyv] of share(Released, Keyv, namespaces).entries()) for (const key of 'abc') await keyv.set(key, at)
       const all = share(KeyvBalsa, Keyv, namespaces)
@@ -122,7 +122,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   }
 
   for (const first of ['read', 'clear']) {
-    test(`${name} with its own adapter finds what Keyv 5 stored through a shared one: ${first} first`, async (t) => {
+    test(`${name} with its own adapter finds what Keyv 5 stored through a shared adapter: ${first} first`, async (t) => {
       const { store, keys, open, share } = await setUp(t)
       const [users, cache] = share(Released, Keyv5, ['users', 'cache'])
       await open(Keyv, 'users').set('stale', 0)
@@ -138,7 +138,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     })
   }
 
-  test(`${name} without a namespace finds its entries of 0.2.0, and leaves the others alone`, async (t) => {
+  test(`${name} without a namespace finds its entries from 0.2.0, and clears no other namespace`, async (t) => {
     const { open, old } = await setUp(t)
     await old(Keyv6, 'sessions').set('ann', 1)
     for (const key of ['k', 'fe80::1']) await old(Keyv).set(key, 2)
@@ -157,7 +157,7 @@ test('Keyv 5 keeps its entries when a second instance attaches later', async (t)
   assert.deepEqual([await users.get('k'), await cache.get('k')], [1, undefined])
 })
 
-test('a key that only looks like that of another namespace stays where it is', async (t) => {
+test("a key that merely starts with another namespace's prefix is not moved into that namespace", async (t) => {
   const { open } = await setUp(t)
   const owners = [open(Keyv5, 'app', { useKeyPrefix: false }), open(Keyv5), open(Keyv5, 'users:eu')]
   for (const keyv of owners) await keyv.set('users:1', 1)
@@ -177,7 +177,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 }))
     assert.deepEqual([await open(Keyv, 'users').get('1'), await app.get('users:1')], ['own', undefined])
   })
 
-test('Keyv 6 may join the adapter of Keyv 5, but not the reverse', async (t) => {
+test('Keyv 6 can attach to an adapter that Keyv 5 uses, but not the reverse', async (t) => {
   const { store } = await setUp(t)
   const on = (adapter) => [new Keyv5({ store: adapter, namespace: 'a' }), new Keyv6({ store: adapter, namespace: 'b' })]
   for (const [at, keyv] of on(new Released(store)).entries()) await keyv.set('k', at)

@@ -1,5 +1,5 @@
 // @ts-check
-/** The names of log segments and the growth of a single node, against earlier releases. */
+/** Tests log segment names and the growth of a single node together with earlier releases. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,7 +25,7 @@ async function add(balsa, options) {
   }
 }
 
-test('the log keeps its name until cluster version 4, and then every earlier release refuses the directory', LIMIT, async (context) => {
+test('log segments keep their names until cluster version 4; then earlier releases refuse the directory', LIMIT, async (context) => {
   const dataDir = join((await appDirectory(context)).directory, 'a')
   const previous = await load('0.3.0')
   assert.equal(await add(previous, { dataDir }), 1)

@@ -1,11 +1,11 @@
-/** Real members of an earlier release, while old and new clients write. */
+/** Starts real members of an earlier release, with old and new clients that keep writing. */
 import assert from 'node:assert/strict'
 import { connect } from 'balsa'
 import { Journal } from '../../scripts/journal.mjs'
 import { until } from '../../scripts/local-cluster.mjs'
 import { startCluster } from './support.mjs'
 
-/** Long enough to convert or hash a large store. */
+/** A timeout long enough to convert or hash a large store. */
 const TIMEOUT_MS = 300_000
 
 /** `load` fills the cluster before the clients start. */
@@ -23,7 +23,7 @@ export async function oldClusterUnderWrites(t, release, { flags = [], load } = {
     journals.push(new Journal({ endpoints, writers: 2, thinkMs: 20, prefix, connect: open }))
   for (const journal of journals) journal.start()
 
-  /** Both clients make progress, and each member takes a write on etcd's API, which a follower must forward. */
+  /** Waits until both clients make progress and each member accepts a write on etcd's API, which a follower must forward. */
   const writes = async () => {
     const before = journals.map((journal) => journal.acknowledged)
     await until(() => journals.every((journal, at) => journal.acknowledged > before[at] + 10), { what: 'writes of both clients' })

@@ -1,4 +1,4 @@
-/** Data written by the real programs of each release opens whole. */
+/** Tests that data written by the real programs of each release opens without loss. */
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -43,7 +43,7 @@ async function fill(store, keys = 300) {
   await store.put('leased', 'x', { lease: (await store.grantLease(3_600_000)).id })
 }
 
-/** Keys with their metadata, now and at an old revision, and leases. */
+/** Returns the leases, and all keys with their metadata, both now and at an old revision. */
 async function contents(store) {
   const entries = []
   for (const options of [{}, { revision: 100 }]) {
@@ -85,7 +85,7 @@ async function verifyWithUsers(cluster, expected) {
   await startWith(cluster, BALSAD)
   await using(connect({ endpoints, login }), async (store) => {
     assert.deepEqual(await contents(store), expected)
-    // The 0.1.0 client connects by listing leases, which this user may no longer do.
+    // The 0.1.0 client lists leases when it connects, so it must still be allowed to, although the current client is denied that call.
     const app = { endpoints, protocol: 'etcd', login: { user: 'app', password: 'other' } }
     const { id } = await store.grantLease(60_000)
     assert.deepEqual(await using(builds[0].old.connect(app), (client) => client.leases()), [id])
@@ -164,7 +164,7 @@ test('0.1.0: opens a data directory with a non-empty change buffer', async (t) =
   await using(old.connect({ endpoints }), (store) => fill(store, 5000))
   await cluster.stop(member)
 
-  // The thresholds are not part of the format. Lowered, a few hundred writes reach the buffer instead of millions.
+  // Lower the thresholds, which are not part of the format, so that hundreds of writes reach the buffer instead of millions.
   const host = join(release.root, 'packages/host/dist')
   const eager = `${member.dataDir}-balsad.mjs`
   await writeFile(

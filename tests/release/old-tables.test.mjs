@@ -1,5 +1,5 @@
 // @ts-check
-/** LMDB files that the real earlier releases write or send. 0.1.0 does not maintain the digests of 0.2.0. */
+/** Tests LMDB files that the real earlier releases write or send. 0.1.0 does not update the digests that 0.2.0 stores. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -74,7 +74,7 @@ test('converts a file in which 0.1.0 merged the change buffer but stopped before
   assert.equal(await isStale('merged'), false)
 })
 
-test('a state transfer arrives from each release, which can still open it afterwards', async () => {
+test('receives a state transfer from each release, and that release can still open the received files', async () => {
   for (const [round, release] of [first, second].entries()) {
     const sender = await open(release, `sender${round}`)
     await write(sender, 1)

@@ -50,7 +50,7 @@ function exportsOf(checkout) {
     const module = source && checker.getSymbolAtLocation(source)
     if (module === undefined) throw new Error(`${file} is not built`)
     const symbols = checker.getExportsOfModule(module)
-    // Generated codecs follow from the messages, which protocolOf describes.
+    // List only the services here. The generated codecs derive from the messages, which protocolOf describes.
     if (name.startsWith('@balsa/proto/'))
       return [/** @type {Item} */ ([name, symbols.map((symbol) => symbol.name).filter((each) => each.endsWith('Service'))])]
     return symbols.map((symbol) => /** @type {Item} */ ([`${name} ${symbol.name}`, factsOf(checker, symbol)]))

@@ -9,7 +9,7 @@ import { startCluster } from './support.mjs'
 
 const current = await publicApi(root)
 
-/** Types that programs construct or implement. A new required member would break their compilation. */
+/** Matches the types that programs construct or implement. A new required member in one would break their compilation. */
 const SUPPLIED =
   /(Options| (Transport|TransportHandlers|StateMachine|DurableState|FileSystem|Clock|Random|Dialer|Connection|Backend|StoreBackend|Logger|Storage))$/
 const memberOf = (fact) => fact.split(/[?/]/)[0]

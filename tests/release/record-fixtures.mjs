@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Has release 0.2.0 write the LMDB files that the importer's unit tests read, with a digest of what that release reads from each.
- * Run it only to add a case: `node tests/release/record-fixtures.mjs`.
+ * Uses release 0.2.0 to write the LMDB files that the importer's unit tests read, and a digest of what that release reads from each. Run it
+ * only to add a case: `node tests/release/record-fixtures.mjs`.
  */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'

@@ -15,7 +15,7 @@ const RELEASED = {
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
 export const clusterVersionOf = (/** @type {Release} */ release) => RELEASED[release].clusterVersion
-/** Outside the checkout, so that fresh clones share it. A native module ties a build to the platform and to Node's ABI. */
+/** The build cache. It is outside the checkout, so that clones share it, and per platform and Node.js ABI, because of a native module. */
 const CACHE = join(
   process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
   'balsa-releases',

@@ -17,7 +17,7 @@ const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
 const PREVIOUS = pathToFileURL(releasedBuild('0.3.0').index).href
 const NEW = 'balsa'
 
-/** Counts its own commands in the background, and answers each line of its input. */
+/** An application that keeps sending counted commands in the background, and runs the call named on each line of its input. */
 const PROGRAM = `
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -75,7 +75,7 @@ async function oldCluster(context, first = OLD) {
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
       until(async () => (await ask('a', 'version')) === 4 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
-    /** Member b is killed, so that it replays its log. The others write a snapshot. @param {string} id @param {string} release */
+    /** Restarts a member on `release`. Only b is killed, so that it replays its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
       running.get(id).child.kill('SIGKILL')
@@ -86,7 +86,7 @@ async function oldCluster(context, first = OLD) {
   }
 }
 
-test('replicate upgrades from 0.2.0 under load, and rolls back until the cluster switches', LIMIT, async (context) => {
+test('replicate upgrades from 0.2.0 under load, and can roll back until the cluster version rises', LIMIT, async (context) => {
   const { site, ask, askAll, deploy, switched } = await oldCluster(context)
   await ask('a', 'fill')
   for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: 2 } : {})
@@ -131,7 +131,7 @@ for (const { name, release, snapshots } of [
   { name: '0.2.0', release: OLD, snapshots: { maxLogBytes: 1000, trailingEntries: 0 } },
   { name: '0.3.0', release: PREVIOUS, snapshots: {} },
 ]) {
-  test(`${name} does not serve a switched directory, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
+  test(`${name} refuses a directory at cluster version 4, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
     const commands = { add: (/** @type {{ n: number }} */ state, /** @type {string} */ text) => ++Object.assign(state, { text }).n }
     const options = { id: 'a', members: { a: members.a }, dataDir: join(directory, 'a'), snapshots, initial: { n: 0 }, commands }
@@ -152,7 +152,7 @@ for (const { name, release, snapshots } of [
   })
 }
 
-test("members that diverged under 0.2.0 say so, take the majority's state and keep their own", LIMIT, async (context) => {
+test("a member that diverged under 0.2.0 reports it, takes the majority's state and backs up its own", LIMIT, async (context) => {
   const { site, ask, askAll, deploy, switched } = await oldCluster(context)
   await ask('a', 'mark')
   assert.deepEqual(await askAll('marked'), ['majority', 'majority', 'minority'])

@@ -1,4 +1,4 @@
-/** One directory passes between this release and the real earlier ones. */
+/** Tests one data directory that this build and the real earlier releases open in turn. */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ for (const release of RELEASES) {
   const old = { program: releasedBuild(release).balsad, flags: [] }
   const held = { program: BALSAD, flags: [`--max-cluster-version=${clusterVersionOf(release)}`] }
 
-  test(`upgrades and rollbacks to ${release} alternate, until the version rises`, async (t) => {
+  test(`a member alternates between ${release} and this build, until the cluster version rises`, async (t) => {
     const cluster = await startCluster(t, { size: 1, program: old.program, flags: ['--max-log-bytes=65536'] })
     const [member] = cluster.members
     let expected = ''

@@ -4,7 +4,7 @@ import ts from 'typescript'
 import { expect, it } from 'vitest'
 import { createProgram, entries, exportsOf, isGenerated, membersOf } from '../../scripts/api/surface.mjs'
 
-/** These files describe a type in its own comment or in the file's header, and not each of its members. */
+/** Matches the files whose members need no doc comment, because the type's comment or the file's header describes them. */
 const DESCRIBED_AS_A_WHOLE = /\/packages\/raft\/src\/(?:errors|types|ports\/[\w-]+|log\/storage|core\/(?:effects|messages))\.ts$/
 
 const program = createProgram()
@@ -16,7 +16,7 @@ function statementsOf(file: string): readonly ts.ExportDeclaration[] {
   return ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true).statements.filter(ts.isExportDeclaration)
 }
 
-it.each(written)('$name lists its exports', ({ file }) => {
+it.each(written)('$name lists its exports by name, without `export *`', ({ file }) => {
   expect(statementsOf(file).flatMap((node) => (node.exportClause === undefined ? [node.getText()] : []))).toEqual([])
 })
 
@@ -28,7 +28,7 @@ it.each(written)('$name has the same deprecated names in its built declarations'
   expect(new Set(built.map((specifier) => specifier.name.text))).toEqual(new Set(expected.map((each) => each.name)))
 })
 
-it('a name is supported from every entry point that has it, or from none', () => {
+it('a name is deprecated either in every entry point that exports it, or in none', () => {
   const supported = new Set(exported.flatMap(({ symbol, isDeprecated }) => (isDeprecated ? [] : [symbol])))
   expect(
     exported.flatMap(({ entry, name, symbol, isDeprecated }) => (isDeprecated && supported.has(symbol) ? [`${entry} ${name}`] : [])),

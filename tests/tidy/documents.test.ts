@@ -9,16 +9,16 @@ import { repositoryRoot } from './source.js'
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8')
 
 describe(documentPath, () => {
-  it('is what `npm run docs:errors` writes', () => {
+  it('the error page matches what `npm run docs:errors` writes', () => {
     expect(read(documentPath)).toBe(renderErrors(readCodes(read(sourcePath))))
   })
 
-  it('lists every error code', () => {
+  it('the error page lists every error code', () => {
     const codes = readCodes(read(sourcePath))
     expect(Object.fromEntries(codes.map(({ code, family }) => [code, family]))).toEqual(ERROR_FAMILIES)
   })
 
-  it('is not generated if a code lacks a comment', () => {
+  it('generating the error page fails if a code lacks a comment', () => {
     expect(() => readCodes(`const ERROR_FAMILIES = { LOST: 'refused' }`)).toThrow(/LOST has no comment/)
     expect(() => readCodes('')).toThrow(/not found/)
   })

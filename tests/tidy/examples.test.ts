@@ -1,11 +1,11 @@
-/** A test runs every fenced block of the documentation, unless it is listed here. */
+/** Checks that some test runs every fenced block of the documentation, unless the block is listed in NOT_RUN. */
 import { expect, it } from 'vitest'
 import { apiExamplesOf, type Block, blocksOf, selectBlocks } from '../docs/blocks.mjs'
 import { hasTests, readRepository, type Source } from './source.js'
 
 const SUITE_COMMANDS = 'starts a test suite'
 
-/** Each entry excuses one block: the first of its language at that place, or the one with the index. */
+/** The blocks that no test runs. Each entry names the first block of that language at that place, or the block with the given index. */
 const NOT_RUN: readonly (readonly [place: string, language: string, reason: string, index?: number])[] = [
   ['ARCHITECTURE.md', 'text', 'a diagram'],
   ['README.md', 'sh', 'has a placeholder URL; tests/release/install.test.mjs takes the same steps'],
@@ -34,7 +34,7 @@ const untested = ({ path, text }: Source): string[] =>
     .map(nameOf)
     .filter((name) => !run.includes(name) && !listed.includes(name))
 
-it('every block is either run or listed', () => {
+it('every fenced block in the docs is either run by a test or listed in NOT_RUN', () => {
   expect(pages.flatMap(untested), 'run these in tests/docs, or list them in NOT_RUN').toEqual([])
   expect(listed.filter((name) => run.includes(name))).toEqual([])
 })

@@ -1,4 +1,4 @@
-/** A package declares only packages of lower layers. knip and the compiler then refuse any import that it has not declared. */
+/** Checks that a package depends only on lower layers. knip and the compiler then refuse any import that the package has not declared. */
 import { posix } from 'node:path'
 import type { Finding } from './source.js'
 
@@ -29,7 +29,7 @@ export interface Manifest {
 /** Returns the folder of a workspace package, or undefined for a third-party library. */
 const folderOf = (name: string): string | undefined => (name === 'balsa' ? name : /^@balsa\/([\w-]+)$/.exec(name)?.[1])
 
-/** The manifests and the compiler's project references agree with the layers. */
+/** Reports where a package's manifest or its tsconfig.json references disagree with the layers or with each other. */
 export function manifestFaults(folder: string, manifest: Manifest, references: readonly string[]): Finding[] {
   const path = `packages/${folder}/package.json`
   const findings: Finding[] = []

@@ -38,7 +38,7 @@ const SHIPPED =
   /^(package\.json|README\.md|LICENSE|bin\/\w+\.js|dist\/bundle\/.+(\/package\.json|\.html|\.cjs|\.d\.cts)|dist\/.+\.(js|d\.ts)(\.map)?|src\/.+\.ts|proto\/.+\.proto)$/
 const NOT_SHIPPED = /\.(test|test-support)\./
 
-/** Files that must not be in the package. */
+/** Returns the paths that must not be in a package. */
 const strays = (paths: readonly string[]): readonly string[] => paths.filter((path) => !SHIPPED.test(path) || NOT_SHIPPED.test(path))
 
 /** Runtime dependencies that have an install script. */
@@ -86,7 +86,7 @@ describe.each(packed)('package $name', ({ name, files }) => {
 
   it('builds before it is packed', () => expect(manifest.scripts?.['prepack']?.split(' && ')[0]).toBe('node ../../scripts/build.mjs'))
 
-  it('points to entries that the build writes', () => {
+  it('has a source file for every entry in `exports`', () => {
     const entries = Object.entries(manifest.exports).filter(([entry]) => entry !== './*' && entry !== './package.json')
     const targets = entries.flatMap(([, conditions]) => Object.values(conditions).filter((target) => typeof target === 'string'))
     expect(targets.length).toBeGreaterThan(0)
@@ -108,7 +108,7 @@ describe('the bundled package', () => {
     }
   })
 
-  it('is also the root package, which is what an install from git packs', () => {
+  it("the root package.json, which an install from git packs, matches the bundled package's", () => {
     const root = JSON.parse(read('package.json').replaceAll('./packages/balsa/', './'))
     for (const field of ['name', 'version', 'engines', 'types', 'main', 'typesVersions', 'exports', 'bin', 'dependencies'])
       expect(root[field], field).toEqual(balsa[field])
@@ -121,7 +121,7 @@ describe('programs', () => {
     return Object.values(bin).map((path) => join(repositoryRoot, folderOf(name), path))
   })
 
-  it('are executable files in the repository, because npm links them before the build', () => {
+  it('the bin scripts are executable files in the repository, because npm links them before the build', () => {
     expect(programs.length).toBeGreaterThan(0)
     for (const path of programs) {
       expect(statSync(path).mode & 0o111, path).toBe(0o111)
@@ -147,7 +147,7 @@ describe('package-lock.json', () => {
 })
 
 describe('the package checks', () => {
-  it('find stray files, install scripts, missing platforms and unverified downloads', () => {
+  it('the checks find stray files, install scripts, missing platforms and unverified downloads', () => {
     const bad = ['dist/.tsbuildinfo', 'src/a.test.ts', 'src/a.test-support.ts', 'tsconfig.json', 'dist/a.test.js', '.env']
     expect(strays([...bad, 'dist/a.js', 'dist/a.d.ts.map', 'src/deep/a.ts', 'LICENSE'])).toEqual(bad)
     expect(withScripts({ 'node_modules/a': { hasInstallScript: true }, 'node_modules/b': { hasInstallScript: true, dev: true } })).toEqual([

@@ -34,7 +34,7 @@ describe('manifests', () => {
 })
 
 describe('comment width', () => {
-  it.each(['// ', '/** ', ' * '])('is limited for comments that begin with %s', (head) => {
+  it.each(['// ', '/** ', ' * '])('reports an overlong comment that begins with %s', (head) => {
     const words = 'x '.repeat(70)
     expect(commentWidth(inRaft(`${head}${words}`.slice(0, 139)))).toEqual([])
     expect(messages(commentWidth(inRaft(`${head}${words}x`)))).toEqual([`a comment of ${head.length + 141} columns; at most 140`])
@@ -62,18 +62,18 @@ describe('the rule against skipped tests', () => {
 })
 
 describe('the text rules', () => {
-  it('report mocked modules', () => {
+  it('reports mocked modules', () => {
     expect(mockedModules(inRaft(`vi.${'mock'}('node:crypto')`))).toHaveLength(1)
     expect(mockedModules(inRaft(`vi.spyOn(clock, 'now').mockReturnValue(1)`))).toEqual([])
   })
 
-  it('report hooks in shared modules', () => {
+  it('reports hooks in shared modules', () => {
     const text = 'afterEach(() => undefined)'
     expect(sharedHooks({ ...inRaft(text), path: 'packages/raft/src/a.test-support.ts' })).toHaveLength(1)
     expect(sharedHooks({ ...inRaft(text), path: 'packages/raft/src/a.test.ts' })).toEqual([])
   })
 
-  it('report markers of unfinished work', () => {
+  it('reports markers of unfinished work', () => {
     expect(unfinishedMarks(inRaft(`\n// ${'TO' + 'DO'}: later`))[0]).toMatchObject({ line: 2 })
     expect(unfinishedMarks(file('README.md', 'FIX' + 'ME'))).toHaveLength(1)
     expect(unfinishedMarks(inRaft('XX' + 'X'))).toHaveLength(1)
@@ -81,15 +81,15 @@ describe('the text rules', () => {
   })
 
   it.each(['/' + 'work/main/a.ts', 'see `/' + 'root`', "'/" + 'home/someone/x', 'cd /' + 'tmp/balsa/run'])(
-    'report a machine-specific path: %s',
+    'reports a machine-specific path: %s',
     (text) => expect(machinePaths(file('README.md', `first\n${text}`))[0]).toMatchObject({ line: 2 }),
   )
   it.each(['src/work/main', './root', 'https://example.com/home/x', '/var/lib/balsa', '${base}/root/a', '/workers', '/tmp/balsa-data'])(
-    'accept a portable path: %s',
+    'accepts a portable path: %s',
     (text) => expect(machinePaths(file('README.md', text))).toEqual([]),
   )
 
-  it('report references to documents outside the repository', () => {
+  it('reports references to documents outside the repository', () => {
     expect(workingNotes(inRaft(`\n// so the log goes (${'LES' + 'SONS'} C9)`))[0]).toMatchObject({ line: 2 })
     expect(workingNotes(file('README.md', 'MIS' + 'SION.md'))).toHaveLength(1)
     expect(workingNotes(inRaft('// the lessons of C9, a mission, FAULTS'))).toEqual([])
@@ -116,7 +116,7 @@ describe('the text rules', () => {
     ['# Here\n[a](#there)', /no such heading/],
     ['[a](../../outside.md)', /does not exist/],
     ['[a](/etc/hosts)', /absolute/],
-  ])('report a broken link: %s', (text, expected) => {
+  ])('reports a broken link: %s', (text, expected) => {
     expect(links(text)).toHaveLength(1)
     expect(links(text)[0]).toMatch(expected)
   })
@@ -125,5 +125,5 @@ describe('the text rules', () => {
     '[a](errors.md#not_leader-refused) [b](errors.md#same-1)',
     '# Here now\n[a](#here-now)',
     '`[a](missing.md)`\n```\n[a](missing.md)\n```',
-  ])('accept a valid link: %s', (text) => expect(links(text)).toEqual([]))
+  ])('accepts a valid link: %s', (text) => expect(links(text)).toEqual([]))
 })

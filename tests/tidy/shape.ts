@@ -30,14 +30,14 @@ export function leftOutTests(source: Source): Finding[] {
   return findings
 }
 
-/** `it.concurrent.each` -> it */
+/** Returns the first identifier of a property chain, such as `it` for `it.concurrent.each`. */
 function firstName(node: ts.Expression): string | undefined {
   let current = node
   while (ts.isPropertyAccessExpression(current)) current = current.expression
   return ts.isIdentifier(current) ? current.text : undefined
 }
 
-/** node:test and vitest also take `{ skip: true }`. A computed value is a condition, which is allowed. */
+/** Returns the constant options, such as `{ skip: true }`, that drop a test. A computed value is a condition, which is allowed. */
 function skipOptions(argument: ts.Expression): readonly ts.PropertyAssignment[] {
   if (!ts.isObjectLiteralExpression(argument)) return []
   return argument.properties.filter(ts.isPropertyAssignment).filter((property) => {

@@ -15,10 +15,10 @@ const vitest = (exitCode: number, ...files: readonly ReturnType<typeof file>[]) 
 }
 
 describe('vitest report', () => {
-  it('counts tests', () => {
+  it('counts passed and failed tests', () => {
     expect(vitest(1, file('failed', 'passed', 'failed'), file('passed', 'passed'))).toEqual({ passed: 2, failed: 1 })
   })
-  it('counts a file that could not be loaded', () =>
+  it('counts a file that fails to load as failed', () =>
     expect(vitest(1, file('failed'), file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
   it('reports skipped tests separately', () =>
     expect(countVitest({ testResults: [file('passed', 'passed', 'skipped')] }, 0, '', false)).toMatchObject({
@@ -26,8 +26,8 @@ describe('vitest report', () => {
       skipped: ['a.test.ts: a skipped test'],
       times: [{ file: 'a.test.ts', elapsedMs: 20 }],
     }))
-  it('counts an unhandled error', () => expect(vitest(1, file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
-  it('counts a crash', () => expect(countVitest(null, 0, '', true)).toMatchObject({ passed: 0, failed: 1 }))
+  it('counts an unhandled error as failed', () => expect(vitest(1, file('passed', 'passed'))).toEqual({ passed: 1, failed: 1 }))
+  it('counts a crashed run as failed', () => expect(countVitest(null, 0, '', true)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts an empty run as failed, unless that is allowed', () => {
     expect(vitest(0)).toEqual({ passed: 0, failed: 1 })
     expect(countVitest({ testResults: [] }, 0, '', true)).toMatchObject({ passed: 0, failed: 0 })
@@ -37,12 +37,12 @@ describe('vitest report', () => {
 describe('node:test output', () => {
   const tap = (pass: number, fail: number, cancelled: number): string => `# pass ${pass}\n# fail ${fail}\n# cancelled ${cancelled}\n`
 
-  it('counts tests', () => expect(countTap(tap(3, 0, 0), 0)).toMatchObject({ passed: 3, failed: 0 }))
+  it('counts passed tests', () => expect(countTap(tap(3, 0, 0), 0)).toMatchObject({ passed: 3, failed: 0 }))
   it('reports skipped tests separately', () =>
     expect(countTap(`ok 4 - mounts # SKIP needs root\n${tap(3, 0, 0)}`, 0)).toMatchObject({ passed: 3, skipped: ['mounts: needs root'] }))
   it('counts cancelled tests as failed', () => expect(countTap(tap(3, 1, 2), 1)).toMatchObject({ passed: 3, failed: 3 }))
   it('counts a file without tests as failed', () => expect(countTap(tap(0, 0, 0), 0)).toMatchObject({ failed: 1 }))
-  it('counts a crash', () => expect(countTap('', 134)).toMatchObject({ passed: 0, failed: 1 }))
+  it('counts a crashed run as failed', () => expect(countTap('', 134)).toMatchObject({ passed: 0, failed: 1 }))
   it('counts a non-zero exit after passing tests as a failure', () =>
     expect(countTap(tap(3, 0, 0), 1)).toMatchObject({ passed: 3, failed: 1 }))
   it('removes only the passing tests from the failure output', () => {
@@ -57,7 +57,7 @@ describe('node:test output', () => {
 describe('suites', () => {
   const script = (text: string): readonly string[] => [process.execPath, '-e', text]
 
-  it('a program passes by its exit code', async () => {
+  it('a program passes only if it exits with 0', async () => {
     expect(await program(script(''))()).toMatchObject({ passed: 1, failed: 0 })
     expect(await program(script('console.log("why"); process.exit(3)'))()).toMatchObject({ failed: 1, output: 'why\n' })
   })

@@ -29,7 +29,7 @@ export const workingNotes = (source: Source): Finding[] =>
 
 const MOCKED_MODULE = /\bvi\.(?:mock|doMock)\(/
 
-/** Test files share a module cache, so `vi.mock` silently has no effect on a module that is already loaded. */
+/** Reports `vi.mock`. Test files share a module cache, so it silently has no effect on a module that is already loaded. */
 export const mockedModules = (source: Source): Finding[] =>
   matchingLines(
     source,
@@ -39,7 +39,7 @@ export const mockedModules = (source: Source): Finding[] =>
 
 const HOOK_OF_MODULE = /^(?:before|after)(?:Each|All)\(/
 
-/** A shared module is evaluated once per worker, so its top-level hooks apply only to the first test file that imports it. */
+/** Reports top-level hooks in shared modules. They apply only to the first test file that imports the module in each worker. */
 export const sharedHooks = (source: Source): Finding[] =>
   hasTests(source.path)
     ? []
@@ -47,7 +47,7 @@ export const sharedHooks = (source: Source): Finding[] =>
 
 const LINK = /(?<!`)!?\[(?:[^\]\\]|\\.)*\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\s{0,3}\[[^\]]+\]:\s*<?([^\s>]+)>?/g
 
-/** Relative links of Markdown files point to something that exists, and their anchors to a heading. */
+/** Reports relative links in Markdown files whose target file or heading does not exist. */
 export function brokenLinks(source: Source, exists: (path: string) => boolean, read: (path: string) => string): Finding[] {
   if (!source.path.endsWith('.md')) return []
   const findings: Finding[] = []

@@ -17,7 +17,7 @@ const folders = [...new Set(repository.flatMap((source) => packageOf(source.path
 )
 const manifests = new Map(folders.map((folder) => [folder, json(`packages/${folder}/package.json`) as Manifest]))
 
-/** Compared as text, so that a failure lists each place. */
+/** Expects no findings. It compares them as text, so that a failure lists each location. */
 const expectNone = (findings: readonly Finding[]): void => expect(report(findings)).toBe('')
 const expectTidy = (sources: readonly Source[], rule: (source: Source) => Finding[]): void => expectNone(sources.flatMap(rule))
 

@@ -18,7 +18,7 @@ it('the changelog has this version first, and then each release that tests/relea
   expect(headings).toEqual([VERSION, ...RELEASES.toReversed()])
 })
 
-it('docs/upgrading.md gives each cluster version to the first release that has it', () => {
+it('docs/upgrading.md lists each cluster version with the release that introduced it', () => {
   const rows = [...read('docs/upgrading.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)].map(([, version, release]) => [
     version,
     release,
