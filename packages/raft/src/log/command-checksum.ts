@@ -1,7 +1,7 @@
-/** A long command is hashed once. The checksums of its log record and batch, and the state hash, are derived from that CRC-32. */
+/** Lets a long command be hashed only once. The checksums of its log record and batch, and the state hash, are derived from its CRC-32. */
 import type { Crc32 } from '../ports/checksum.js'
 
-/** Below this, another pass costs less than the arithmetic that avoids it. */
+/** The size from which a command's checksum is reused. For shorter commands, hashing again is cheaper than combining checksums. */
 export const LONG_COMMAND_BYTES: number = 16 * 1024
 
 const POLYNOMIAL = 0xedb8_8320
@@ -14,11 +14,11 @@ export function checksumForLog(crc32: Crc32, command: Uint8Array): number {
   return checksum
 }
 
-/** The CRC-32 of a command that is being applied. */
+/** Returns a command's CRC-32, from the cache if the log has already computed it. */
 export const commandChecksum = (crc32: Crc32, command: Uint8Array): number =>
   (command.length >= LONG_COMMAND_BYTES ? logged.get(command) : undefined) ?? crc32(command)
 
-/** The product of two polynomials modulo the CRC's. The highest bit is the constant term. */
+/** Multiplies two polynomials modulo the CRC polynomial. The highest bit is the constant term. */
 function multiply(a: number, b: number): number {
   let product = 0
   for (let rest = a | 0, shifted = b | 0; rest !== 0; rest <<= 1) {
@@ -28,7 +28,7 @@ function multiply(a: number, b: number): number {
   return product
 }
 
-/** The CRC-32 of two byte strings in a row, from the CRC-32 of each: appending a byte multiplies the first by x^8. */
+/** Returns the CRC-32 of two concatenated byte strings, given the CRC-32 of each. Each appended byte multiplies `first` by x^8. */
 export function joinChecksums(first: number, second: number, secondBytes: number): number {
   let shifted = first
   for (let rest = secondBytes, factor = 0x0080_0000; rest > 0; rest >>>= 1, factor = multiply(factor, factor))

@@ -93,11 +93,11 @@ describe('configuration codec', () => {
     ['a removed id that is a member', { ...base, removed: ids(2) }, 'removed'],
     ['removed ids out of order', { ...base, removed: ids(9, 5) }, 'removed'],
     ['a removed id twice', { ...base, removed: ids(5, 5) }, 'removed'],
-  ])('refuses %s', (_name, configuration, field) => {
+  ])('refuses a configuration with %s', (_name, configuration, field) => {
     expect(() => decodeConfiguration(encodeConfiguration(configuration))).toThrowError(malformed(field))
   })
 
-  it('refuses another format, trailing bytes and every truncation', () => {
+  it('refuses an unknown format, trailing bytes and every truncation', () => {
     const bytes = encodeConfiguration(base)
     expect(() => decodeConfiguration(Uint8Array.of(1, ...bytes.subarray(1)))).toThrowError(malformed('format'))
     expect(() => decodeConfiguration(Uint8Array.of(...bytes, 0))).toThrowError(malformed('end'))

@@ -99,7 +99,7 @@ async function recoverTwice(disk: MemoryFileSystem, model: LogModel, point: Cras
   return position
 }
 
-/** For each crash mode, the number of crash points that recovered more than was acknowledged. */
+/** For each crash mode, the number of crash points at which recovery found more than had been acknowledged. */
 const surplus = new Map<string, number>()
 
 describe('a crash at every storage operation', () => {

@@ -1,6 +1,6 @@
 /**
- * CRC-32 (IEEE 802.3, reflected polynomial 0xEDB88320) in plain JavaScript, for hosts without a native one. Eight bytes a step
- * ("slicing by 8", Kounavis and Berry 2005). Gives the same numbers as zlib's crc32.
+ * CRC-32 (IEEE 802.3, reflected polynomial 0xEDB88320) in plain JavaScript, for hosts without a native implementation. It processes eight
+ * bytes per step ("slicing by 8", Kounavis and Berry 2005), and matches zlib's crc32.
  */
 import type { Crc32 } from '../ports/checksum.js'
 
@@ -28,7 +28,7 @@ function at(table: Uint32Array, index: number): number {
   return table[index] ?? 0
 }
 
-/** CRC-32 of `data`, continuing from `previous`: `crc32(b, crc32(a))` is that of a followed by b. Unsigned. */
+/** Returns the unsigned CRC-32 of `data`, continuing from `previous`: `crc32(b, crc32(a))` is the CRC-32 of a followed by b. */
 export const crc32: Crc32 = (data, previous = 0) => {
   let crc = ~previous
   let position = 0

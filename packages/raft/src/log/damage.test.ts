@@ -36,7 +36,7 @@ async function smallLog(): Promise<MemoryFileSystem> {
   return disk
 }
 
-/** Returns null if the corruption is detected. The error must have a hint, and CORRUPT must name the file and offset. */
+/** Recovers the log, or returns null if corruption is detected. The error must have a hint, and CORRUPT must name the file and offset. */
 async function openDamaged(disk: MemoryFileSystem): Promise<ModelState | null> {
   try {
     return await recoveredState(await openStorage(disk, OPTIONS))
@@ -54,7 +54,7 @@ async function filesOf(disk: MemoryFileSystem): Promise<string[]> {
 }
 
 describe('corruption at rest', () => {
-  it('is detected or changes nothing, for every byte of every file', async () => {
+  it('a bit flip in any byte of any file is either detected or harmless', async () => {
     const disk = await smallLog()
     const sound = await recoveredState(await openStorage(disk.fork(), OPTIONS))
     const soundText = textOf(sound)
@@ -70,11 +70,11 @@ describe('corruption at rest', () => {
         else if (textOf(found) !== soundText) expect(found, `${path} byte ${offset}, ${REPLAY}`).toEqual(sound)
       }
     }
-    // Covers records, headers, the snapshot and the identity, but not the unused ends of the segments.
+    // Flips are detected in records, headers, the snapshot and the identity file, but not in the unused ends of segments.
     expect(detected).toBeGreaterThan(5000)
   })
 
-  it('is detected for a file truncated at any length', async () => {
+  it('truncating a file to any length is detected', async () => {
     const disk = await smallLog()
     for (const path of await filesOf(disk)) {
       const { length } = disk.contents(path)
@@ -86,7 +86,7 @@ describe('corruption at rest', () => {
     }
   })
 
-  it('of random bytes is detected or harmless, and loses the last batch only if its sync marker is also hit', async () => {
+  it('random overwrites are detected or harmless, except that hitting the sync marker may lose the last batch', async () => {
     const disk = await smallLog()
     const sound = await recoveredState(await openStorage(disk.fork(), OPTIONS))
     const withoutLast = { ...sound, hardState: hardStateOf(2), entries: sound.entries.filter(({ index }) => index <= 20) }
@@ -141,7 +141,7 @@ describe('corruption at rest', () => {
     await handle.close()
   })
 
-  it('with an unacknowledged last batch is detected, or leaves a prefix of the writes', async () => {
+  it('with an unacknowledged last batch, a bit flip is detected or leaves a prefix of the writes', async () => {
     const disk = await smallLog()
     const model = new LogModel()
     const base = effectOf({ hardState: hardStateOf(3, 1) })
@@ -172,7 +172,7 @@ describe('corruption at rest', () => {
   })
 
   it.each(['lost', 'prefix', 'subset', 'torn'] as const)(
-    'in a batch that was being written (%s) loses nothing acknowledged',
+    'a crash during a batch write (mode %s) loses nothing acknowledged',
     async (mode) => {
       const random = new SeededRandom(SEED)
       for (let round = 0; round < 60; round++) {
@@ -241,7 +241,7 @@ describe('missing files', () => {
     expect(await disk.list(DIRECTORY)).not.toContain('wal-0000000000000001.log')
   })
 
-  it('recovers from an interrupted compaction that leaves a first segment with truncated entries after the snapshot', async () => {
+  it('recovers from an interrupted compaction whose oldest remaining segment starts with overwritten entries', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 20, 1, 200) }))
@@ -274,7 +274,7 @@ describe('missing files', () => {
     }
   })
 
-  it('a file under the name of another segment is refused', async () => {
+  it('refuses a segment file that was renamed to another segment number', async () => {
     const disk = await smallLog()
     const path = `${DIRECTORY}/wal-0000000000000002.log`
     const renamed = `${DIRECTORY}/wal-0000000000000007.log`

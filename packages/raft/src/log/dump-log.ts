@@ -17,7 +17,7 @@ export type DumpedRecord =
       readonly sequence: number
       readonly record: LogRecord
     }
-  /** Where the batches of a file end and why: `synced` and `closed` are regular, `invalid` is unused, torn or damaged space. */
+  /** Where and why a file's batches end. `synced` and `closed` are markers; `invalid` is unused, torn or corrupt space. */
   | { readonly type: 'end'; readonly path: string; readonly offset: number; readonly reason: string }
   | { readonly type: 'problem'; readonly path: string; readonly reason: string }
 

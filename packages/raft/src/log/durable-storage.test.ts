@@ -120,7 +120,7 @@ describe('DurableStorage', () => {
     disk.beforeSync = null
     await Promise.all([first, ...rest])
     expect(done).toEqual([1, 2, 3, 4, 5])
-    // One batch of one effect, one of four, and then the sync marker.
+    // The log writes a batch with one effect, a batch with four, and then the sync marker.
     expect(log).toEqual(['write', 'datasync', 'write', 'datasync', 'write'])
   })
 
@@ -236,14 +236,14 @@ describe('DurableStorage', () => {
     ['an entry of a term that is not durable', effectOf({ entries: [entryOf(4, 6)] })],
     ['terms that decrease', effectOf({ entries: [entryOf(4, 2)] })],
     ['compaction without a snapshot', effectOf({ compactBelow: asIndex(3) })],
-  ])('refuses %s and everything after it', async (_name, effect) => {
+  ])('refuses an effect with %s, and every later effect', async (_name, effect) => {
     const storage = await openStorage()
     await storage.persist(effectOf({ hardState: hardStateOf(5, 1), entries: entriesOf(1, 3, 5) }))
     await expect(storage.persist(effect)).rejects.toMatchObject({ code: 'INVARIANT' })
     await expect(storage.persist(effectOf({}))).rejects.toMatchObject({ code: 'INVARIANT' })
   })
 
-  it('raises the term to that of a snapshot that became durable before the term', async () => {
+  it('raises the term on recovery if a snapshot of a later term became durable first', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1, 1), entries: entriesOf(1, 3, 1) }))

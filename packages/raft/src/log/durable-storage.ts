@@ -1,4 +1,3 @@
-/** A member's persistent state on the FileSystem port: identity, log and snapshots in one directory. */
 import type { PersistEffect } from '../core/effects.js'
 import { LostLogError } from '../core/lost-log.js'
 import { BalsaError } from '../errors.js'
@@ -42,7 +41,7 @@ export interface DurableStorageOptions {
   readonly walDirectory?: string | undefined
   /** The cluster and member that the directory belongs to. */
   readonly identity: Identity
-  /** Used only for a new directory. It must be the same on all initial members, and empty on a joining member. */
+  /** The configuration for a new directory. It must be the same on all initial members, and empty on a joining member. */
   readonly initialConfiguration: Configuration
   /** The checksum function. */
   readonly crc32: Crc32
@@ -55,7 +54,7 @@ export interface DurableStorageOptions {
   readonly segmentBytes?: number
   /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
-  /** For local snapshots and spare segments. Default: they are written through `fileSystem`. */
+  /** Files that fail on a full disk instead of waiting, used for local snapshots and spare segments. Default: `fileSystem`. */
   readonly [NON_WAITING]?: NonWaitingFiles | undefined
 }
 
@@ -65,7 +64,7 @@ const DEFAULT_CACHE_BYTES = 8 * 1024 * 1024
 
 /** A replica's write-ahead log and snapshots, in files. Pass it as the `storage` of `Replica.open`. */
 export class DurableStorage implements Storage {
-  /** The term, vote, log range and snapshot that were found at the opening. */
+  /** The term, vote, log range and snapshot that `open` recovered. */
   readonly recovered: Storage['recovered']
   /** The snapshot files. */
   readonly snapshots: FileSnapshotStore
@@ -121,7 +120,7 @@ export class DurableStorage implements Storage {
     await spares.removeLeftovers(logNames)
     if (log !== null) base = log.headConfiguration
     const opened = log === null ? await createLog(writerOptions) : await resumeLog(writerOptions, log, snapshots.latest, logNames)
-    // Safe only now that the current store has been verified.
+    // Remove other stores only now that the current one has been verified.
     if (!isNew) await clearOtherHomes(fileSystem, given.directory, home)
     if (isNew) await writeIdentity(fileSystem, directory, { ...identity, incarnation, home: 0 }, crc32)
     const { writer, state } = opened
@@ -173,18 +172,18 @@ export class DurableStorage implements Storage {
     }
   }
 
-  /** Renames the segments to `.wal` and the snapshots to `.snapshot`. The identity file must already say so. */
+  /** Renames the segments to `.wal` and the snapshots to `.snapshot`. The identity file must already have `hasSafeNames` set. */
   async useSafeNames(): Promise<void> {
     await this.#wal.useSafeNames()
     await this.snapshots.dropLegacyExtension()
   }
 
-  /** See `Wal.replace`. Always rejects: with `ended` if the log was replaced. */
+  /** Replaces the log by a snapshot; see `Wal.replace`. Always rejects, with `ended` if it succeeded. */
   replaceLog(take: (lastIndex: LogIndex) => Promise<SnapshotMeta>, ended: BalsaError): Promise<void> {
     return this.#wal.replace(take, ended)
   }
 
-  /** A live view: copy it to keep a value. */
+  /** How far the log is durable. The object is updated in place, so copy it to keep a value. */
   get durablePosition(): DurablePosition {
     return this.#writer.durable
   }
@@ -210,7 +209,7 @@ interface OpenedParts {
   readonly writer: SegmentWriter
 }
 
-/** Where the log is, or will be. */
+/** Reads the identity file, and returns the folder that holds the store or will hold a new one. */
 async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 }: DurableStorageOptions): Promise<{
   readonly directory: string
   readonly home: number
@@ -220,7 +219,7 @@ async function locate({ fileSystem, directory, identity, crc32, incarnation = 0 
   readonly restrictions?: { readonly voteFloor?: Term; readonly restoredTerm?: Term }
 }> {
   await fileSystem.makeDirectory(directory)
-  // A killed process may have left directory entries that are not durable yet, and recovery relies on the listing.
+  // Sync the directory, because recovery relies on its listing and a killed process may have left entries that are not durable.
   await fileSystem.syncDirectory(directory)
   if (!(await fileSystem.list(directory)).includes(IDENTITY_NAME)) return { directory, home: 0, incarnation, isNew: true }
   const stored = await readIdentity(fileSystem, directory, crc32)
@@ -264,7 +263,7 @@ function checkedSegmentBytes(options: DurableStorageOptions): number {
   return bytes
 }
 
-/** Without a segment the directory must be one in which nothing was ever acknowledged. */
+/** Throws if a directory without log segments has an identity file or a snapshot, because it may then have lost acknowledged writes. */
 function requireNew(names: readonly string[], directory: string): void {
   const witness = names.find((name) => name === IDENTITY_NAME || isInstalledName(name))
   if (witness === undefined) return
@@ -276,7 +275,6 @@ function headAt(meta: SnapshotMeta, hardState: LogHead['hardState']): LogHead {
   return { origin: HeadOrigin.installed, lastIndex: index, lastTerm: term, timeMs, hardState, configuration }
 }
 
-/** Creates an empty log. */
 export async function createLog(
   options: WriterOptions,
   hardState: LogHead['hardState'] = { term: ZERO_TERM, votedFor: null },
@@ -302,11 +300,11 @@ async function resumeLog(
 ): Promise<{ readonly writer: SegmentWriter; readonly state: LogState }> {
   const writer = await SegmentWriter.resume(options, log.place)
   let { state } = log
-  // Safe only now that the later segments have been verified.
+  // Remove leftover segments only now that the later ones have been verified.
   for (const number of log.leftovers) await options.fileSystem.remove(`${options.directory}/${segmentNameIn(names, number)}`)
   const { hardState } = state
-  // A snapshot can become durable before its term does. This member has sent no vote in that term, because a vote is sent only once it is
-  // durable.
+  // Adopt the snapshot's term if it is higher: a snapshot can become durable before its term does. This member has sent no vote in that
+  // term, because a vote is sent only once it is durable.
   const term = snapshot !== null && snapshot.term > hardState.term ? snapshot.term : hardState.term
   const known = term === hardState.term ? hardState : { term, votedFor: null }
   if (log.discard && snapshot !== null) {

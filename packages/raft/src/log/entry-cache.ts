@@ -59,7 +59,7 @@ export class EntryCache {
     while (this.length > 0 && this.firstIndex < index) this.#dropFirst()
   }
 
-  /** Drops from the front while there are more than `maxBytes`, but nothing from index `keepFrom` on. Returns the bytes dropped. */
+  /** Evicts the oldest entries until at most `maxBytes` remain, but none at or above `keepFrom`. Returns the bytes evicted. */
   evict(maxBytes: number, keepFrom: number): number {
     const before = this.#bytes
     while (this.#bytes > maxBytes && this.length > 0 && this.firstIndex < keepFrom) this.#dropFirst()

@@ -40,7 +40,7 @@ async function live(disk: MemoryFileSystem): Promise<{ readonly acknowledged: nu
 
 describe('a storage operation that fails', () => {
   it.each(OPERATIONS.flatMap((operation) => (['EIO', 'ENOSPC'] as const).map((code) => [operation, code] as const)))(
-    '%s with %s: a typed error, and nothing acknowledged is lost',
+    '%s failing with %s gives a typed error and loses nothing acknowledged',
     async (operation, code) => {
       let failures = 0
       for (let nth = 1; nth < 400; nth++) {
@@ -117,7 +117,7 @@ describe('a storage operation that fails', () => {
     }
   })
 
-  it('fails only the affected read, and names the file and offset of corruption', async () => {
+  it('a read error fails only that read, and a corruption error names the file and offset', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk, OPTIONS)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 60, 1, 200) }))

@@ -21,7 +21,7 @@ describe('data of a newer format', () => {
     },
     { name: 'identity', checksummed: Infinity, grows: 5 },
     { name: 'peers', checksummed: Infinity, grows: 5 },
-  ])('$name is NEWER_VERSION, and CORRUPT without a matching checksum', async ({ name, checksummed, grows }) => {
+  ])('refuses a newer $name as NEWER_VERSION, or as CORRUPT if its checksum is wrong', async ({ name, checksummed, grows }) => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: [entryOf(1, 1)] }))
@@ -39,7 +39,7 @@ describe('data of a newer format', () => {
     await expect(open()).rejects.toMatchObject(NEWER)
   })
 
-  it.each([EntryType.configuration, 9 as EntryType])('an entry of type %i is NEWER_VERSION', async (type) => {
+  it.each([EntryType.configuration, 9 as EntryType])('refuses a newer entry (type %i) as NEWER_VERSION', async (type) => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: [{ ...entryOf(1, 1), type, payload: Uint8Array.of(3) }] }))

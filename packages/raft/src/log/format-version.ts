@@ -1,4 +1,4 @@
-/** Tells data of a newer release from corruption. Callers verify the checksum first, so a flipped bit never passes for a version. */
+/** Distinguishes a newer release's data from corruption. Callers verify the checksum first, so a bit flip is not taken for a version. */
 import { BalsaError } from '../errors.js'
 
 /** First byte of an encoded configuration. */
@@ -9,7 +9,7 @@ export const newerVersion = (subject: string, detail: string): BalsaError =>
     hint: 'Run the version that wrote it, or a later one. The data is not damaged.',
   })
 
-/** Every file of the log has its format version at byte 8. Throws NEWER_VERSION above `known` and CORRUPT below it (both fatal). */
+/** Checks the format version at byte 8 of a file. Throws NEWER_VERSION if it is above `known`, and CORRUPT if it is below (both fatal). */
 export function requireFormat(view: DataView, known: number, path: string, what: 'log' | 'snapshot' | 'file'): void {
   const version = view.getUint32(8, true)
   if (version === known) return

@@ -21,7 +21,7 @@ const found = (disk: MemoryFileSystem) =>
   })
 
 describe('bootstrapping a member from an existing state', () => {
-  it('starts after that state, with the initial configuration and an empty log', async () => {
+  it("the member starts at the state's index, with the initial configuration and an empty log", async () => {
     const disk = new MemoryFileSystem()
     await found(disk)
     const storage = await openStorage(disk, { identity: IDENTITY, incarnation: 9, segmentBytes: 4096 })
@@ -31,7 +31,7 @@ describe('bootstrapping a member from an existing state', () => {
     await storage.close()
   })
 
-  it('succeeds after a failed attempt, but refuses a directory that is in use', async () => {
+  it('bootstrapping succeeds after a failed attempt, but refuses a directory that is in use', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory(`${DIRECTORY}/store-1`)
     const left = await disk.open(`${DIRECTORY}/store-1/snapshot-local.tmp`, 'create')

@@ -24,12 +24,12 @@ export interface FoundingState {
 
 export interface FoundOptions extends StoreOptions {
   readonly identity: Identity
-  /** Drawn at random. */
+  /** A random incarnation for the new directory. */
   readonly incarnation: number
   /** The initial configuration, which must be the same on all members. */
   readonly configuration: Configuration
   readonly state: FoundingState
-  /** The cluster version of the state. From 3 on, files get names that clean-up tools leave alone. Default 1. */
+  /** The cluster version of the state. From version 3 on, files get extensions that clean-up tools do not delete. Default 1. */
   readonly clusterVersion?: number
   /** Length of a segment file; see DurableStorageOptions. Default 16 MiB. */
   readonly segmentBytes?: number
@@ -40,8 +40,8 @@ const HOME = 1
 const FIRST_TERM = asTerm(1)
 
 /**
- * Throws DATA_DIRECTORY (fatal) when the directory belongs to a member already; DISK_FULL, IO_ERROR, SYNC_FAILED (fatal). After an error,
- * run it again.
+ * Initializes the directory from `state`. Throws DATA_DIRECTORY if it already belongs to a member, or DISK_FULL, IO_ERROR or SYNC_FAILED
+ * (all fatal). It can be retried after an error.
  */
 export async function foundFromState(options: FoundOptions): Promise<void> {
   const { fileSystem, directory, crc32, incarnation, configuration, clusterVersion = 1, segmentBytes = DEFAULT_SEGMENT_BYTES } = options

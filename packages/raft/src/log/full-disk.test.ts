@@ -1,4 +1,4 @@
-/** A log with `NON_WAITING` files on a disk that has room for three segments. */
+/** A file that takes up one segment of space, leaving room for three log segments. */
 import { expect, it } from 'vitest'
 import { ManualClock } from '../memory/manual-clock.js'
 import { MemoryFileSystem } from '../memory/memory-file-system.js'
@@ -43,7 +43,7 @@ it('deletes a snapshot that does not fit', async () => {
   expect(await disk.list(DIRECTORY)).not.toContain(LOCAL_NAME)
 })
 
-it('compacts ahead of a write that waits for a segment, and survives a power loss at every step', async () => {
+it('a write that waits for a new segment triggers compaction early, and survives a power loss at every step', async () => {
   const { disk, clock, space, storage } = await filled()
   const writing = storage.persist(effectOf({ entries: ENTRIES.slice(6) }))
   await clock.advanceAsync(1000)
@@ -57,7 +57,7 @@ it('compacts ahead of a write that waits for a segment, and survives a power los
   await Promise.all([writing, compacting])
   expect(await storage.readEntries(asIndex(6), asIndex(8), Infinity)).toEqual(ENTRIES.slice(5))
   for (const [seed, moment] of moments.entries()) {
-    // Recovery rewrites an unmarked batch into a new segment.
+    // Free some space, because recovery rewrites a batch without a sync marker into a new segment.
     await moment.remove(BALLAST)
     await moment.syncDirectory('/other')
     moment.crash('torn', new SeededRandom(seed))

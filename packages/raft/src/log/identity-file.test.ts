@@ -7,7 +7,7 @@ import { findIdentity, homeOf, readIdentity, writeIdentity } from './identity-fi
 const IDENTITY = { clusterId: 2 ** 52 + 3, memberId: asMemberId(9), incarnation: 2 ** 51 + 1, home: 3 }
 
 describe('the identity file', () => {
-  it('is durable once written, even over a leftover temporary file', async () => {
+  it('survives a crash once written, even if a temporary file was left over', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')
     await (await disk.open('/d/identity.tmp', 'create')).close()
@@ -17,7 +17,7 @@ describe('the identity file', () => {
     expect(await disk.list('/d')).toEqual(['identity'])
   })
 
-  it('is null for an unused directory, and otherwise gives the owner and the location of the log', async () => {
+  it("findIdentity returns null for an unused directory, and otherwise the owner and the log's location", async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')
     expect(await findIdentity(disk, '/d', crc32)).toBeNull()
@@ -26,7 +26,7 @@ describe('the identity file', () => {
     expect([homeOf('/d', 0), homeOf('/d', 3)]).toEqual(['/d', '/d/store-3'])
   })
 
-  it('is CORRUPT after a changed byte, a truncation or an extension', async () => {
+  it('reading fails with CORRUPT if the file is changed, truncated or extended', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')
     await writeIdentity(disk, '/d', IDENTITY, crc32)

@@ -1,16 +1,16 @@
 /**
- * The file `identity`: the owner of the directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version | u32 home |
+ * The file `identity` records the owner of the directory. 40 bytes: u32 crc over bytes 4..39 | u32 magic "BALI" | u32 version | u32 home |
  * u64 clusterId | u64 memberId | u64 incarnation.
  *
- * The incarnation is drawn at random when the directory is made, so that peers notice a replaced directory (0: none was
- * given). Log and snapshots are beside the file when `home` is 0, else in the folder `store-<home>`: a recovery from a lost quorum
- * builds a whole new store in a folder of its own and then replaces this file, which switches between them atomically.
+ * The incarnation is a random number chosen when the directory is created, so that peers notice a replaced directory (0: none was given).
+ * The log and snapshots are next to this file if `home` is 0, and otherwise in the folder `store-<home>`. Recovery from a lost quorum
+ * builds a new store in a new folder, and then switches to it atomically by replacing this file.
  *
- * The version is 2, or 3 once segments may end in `.wal`. Releases up to 0.3.0 refuse version 3; they would take the log for lost.
+ * The version is 2, or 3 once segments may end in `.wal`. Releases up to 0.3.0 refuse version 3; they would consider such a log lost.
  *
- * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up, 4 restored). Stages 2 and 3 add
- * u64 term | u64 leader | configuration, and stage 4 adds u64 term. Release 0.1.0 accepts exactly 40 bytes and 0.2.0 only stages 1 to 3,
- * so each refuses a directory whose elections it would not restrict.
+ * During a repair a trailer follows, under the same checksum: u8 stage (1 lost, 2 reset, 3 catch-up, 4 restored). Stages 2 and 3 add u64
+ * term | u64 leader | configuration, and stage 4 adds u64 term. Release 0.1.0 accepts exactly 40 bytes and 0.2.0 only stages 1 to 3, so
+ * each refuses a directory whose voting restrictions it cannot enforce.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -36,7 +36,7 @@ const DAMAGED_HINT =
 const STAGES = ['lost', 'reset', 'catchUp', 'restored'] as const
 const TRAILER_FIXED_BYTES = 17
 
-/** What a new, empty log starts with. `leader` leads `term`; see repair/fence.ts. */
+/** The starting point of the empty log after a reset. `leader` is the leader of `term`; see repair/fence.ts. */
 export interface ResetPoint {
   readonly term: Term
   readonly leader: MemberId
@@ -55,15 +55,15 @@ export type RepairRecord =
 export interface StoredIdentity extends Identity {
   /** Distinguishes the data directories that one member has had. 0 if none was given. */
   readonly incarnation: number
-  /** Number of the folder that log and snapshots are in; 0 = beside the identity file. */
+  /** The number of the folder that holds the log and snapshots. 0 means the data directory itself. */
   readonly home: number
-  /** Whether new files get the names that clean-up tools leave alone. It is never unset. */
+  /** Whether new files get the extensions `.wal` and `.snapshot`, which clean-up tools do not delete. It is never unset. */
   readonly hasSafeNames?: boolean
-  /** Present until a repair is complete. */
+  /** The stage of an unfinished repair, if any. */
   readonly repair?: RepairRecord | undefined
 }
 
-/** Where log and snapshots are. */
+/** Returns the path of the folder that holds the log and snapshots. */
 export const homeOf = (directory: string, home: number): string => (home === 0 ? directory : `${directory}/store-${home}`)
 
 /** Creates an empty folder for a new store, removing any leftovers of an earlier attempt. */

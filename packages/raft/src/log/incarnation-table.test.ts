@@ -34,7 +34,7 @@ describe('IncarnationTable', () => {
     expect([table.hasOthersThan([]), table.hasOthersThan([two, one])]).toEqual([true, false])
   })
 
-  it('resolves every call for a new peer only when the record is durable', async () => {
+  it('meet resolves for a new peer only once its record is durable, even for concurrent calls', async () => {
     const fileSystem = await disk()
     const table = await open(fileSystem)
     let answers = 0
@@ -101,7 +101,7 @@ describe('IncarnationTable', () => {
     }
   })
 
-  it('is CORRUPT with any byte changed', async () => {
+  it('fails to open with CORRUPT if any byte of the file is changed', async () => {
     const fileSystem = await disk()
     await (await open(fileSystem)).meet(one, 11)
     const size = fileSystem.contents('/d/peers').length

@@ -20,7 +20,7 @@ const MAGIC = 0x504c4142
 const FORMAT_VERSION = 1
 const HEAD_BYTES = 24
 const ROW_BYTES = 16
-/** Far above the size of any real table. A larger file is corrupt. */
+/** The most rows that are read. This is far above any real table, so a larger file is corrupt. */
 const MAX_ROWS = 65_536
 /** The most peers outside the configuration that are remembered. Without authentication, a client can connect with any number of ids. */
 const MAX_NON_MEMBERS = 1024
@@ -34,7 +34,7 @@ export interface IncarnationTableOptions {
 
 export class IncarnationTable {
   readonly #options: IncarnationTableOptions
-  /** In order of first contact. */
+  /** The incarnation of each peer, in order of first contact. */
   readonly #known: Map<MemberId, number>
   #members: ReadonlySet<MemberId> = new Set()
   /** The last write, which includes everything that was known when it began. */
@@ -108,7 +108,7 @@ export class IncarnationTable {
   #save(): Promise<void> {
     const write = (): Promise<void> => this.#write()
     const saved = this.#saving.then(write, write)
-    // The caller handles a failure. It must not block the next write.
+    // Swallow a failure here so that it does not block the next write. The caller handles it.
     this.#saving = saved.catch(() => undefined)
     return saved
   }

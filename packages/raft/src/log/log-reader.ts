@@ -19,8 +19,8 @@ export interface LogReaderOptions {
 }
 
 /**
- * Entries from..to (inclusive) in files, contiguous from `from`, about `maxBytes` of payload; empty when `from` is compacted.
- * Throws CORRUPT (fatal) with file and offset.
+ * Reads consecutive entries from..to (inclusive) from the segment files, up to about `maxBytes` of payload. Returns none if `from` is
+ * compacted. Throws CORRUPT (fatal) with file and offset.
  */
 export async function readEntriesFromDisk(options: LogReaderOptions, from: LogIndex, to: LogIndex, maxBytes: number): Promise<Entry[]> {
   const found: Entry[] = []
@@ -32,7 +32,7 @@ export async function readEntriesFromDisk(options: LogReaderOptions, from: LogIn
     if (place === null || info === undefined) break
     const { hasSafeName } = info
     const path = `${options.directory}/${segmentName(info.number, hasSafeName)}`
-    // While it has readers, the file may be unlinked but not recycled.
+    // Count this reader, so that the file is not recycled during the read. It may still be unlinked.
     info.readers += 1
     try {
       const handle = await options.fileSystem.open(path, 'read')
@@ -49,7 +49,7 @@ export async function readEntriesFromDisk(options: LogReaderOptions, from: LogIn
         await handle.close()
       }
     } catch (error) {
-      // Compacted between the look-up and the opening of the file.
+      // The segment may have been compacted between the lookup and the open.
       if (!options.segments.includes(info)) return []
       await info.renaming
       if (info.hasSafeName !== hasSafeName) continue
@@ -97,7 +97,7 @@ class RecordCursor {
     }
   }
 
-  /** `mayBeLast`: the wanted entry was found, so there need not be another batch. */
+  /** Moves to the next batch's first record. If `mayBeLast`, the wanted entry has been found, so a missing batch is not an error. */
   async #skipToNextBatch(mayBeLast: boolean): Promise<void> {
     this.#position = alignToSector(this.#position)
     const at = await this.#load(BATCH_HEADER_BYTES)

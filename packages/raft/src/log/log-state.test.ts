@@ -53,7 +53,7 @@ class NaiveLog {
 }
 
 describe('LogState and PositionIndex', () => {
-  it('agree with a plain array after appends, truncations, compactions and evictions', () => {
+  it('LogState and PositionIndex match a plain array after appends, truncations, compactions and evictions', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const state = new LogState(EMPTY)

@@ -108,7 +108,7 @@ export class LogState {
     this.cache.dropBelow(firstIndex)
   }
 
-  /** Keeps the share of the bytes on disk that belongs to entries from..to (exclusive). */
+  /** Scales the estimate of uncached bytes down to the share of the entries from..to (exclusive). */
   #trimDiskBytes(from: number, to: number): void {
     const onDiskEnd = this.cache.length === 0 ? this.#lastIndex + 1 : this.cache.firstIndex
     const count = onDiskEnd - this.#firstIndex

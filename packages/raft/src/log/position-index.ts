@@ -1,7 +1,7 @@
 /**
- * Where entries are on disk: one checkpoint every 64 KiB of log, at every segment's first entry and wherever an entry replaced older
- * ones. From a checkpoint up to the index of the next one the entries are consecutive in one file, and none was replaced.
- * A log of 1 GiB needs about 16,000 checkpoints.
+ * Maps log indexes to file positions. It keeps a checkpoint every 64 KiB, at each segment's first entry, and wherever an entry overwrote
+ * older ones. Between two checkpoints, the entries are consecutive in one file, and none was overwritten. A log of 1 GiB needs about 16,000
+ * checkpoints.
  */
 
 /** The log bytes between two checkpoints, which is the most that a read has to skip. */

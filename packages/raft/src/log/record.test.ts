@@ -69,7 +69,7 @@ function decode(batch: Uint8Array): { records: LogRecord[]; sequences: number[];
 }
 
 describe('batches and records', () => {
-  it('round-trip, and fill whole sectors', () => {
+  it('batches round-trip and fill whole sectors', () => {
     fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 12 }), fc.integer({ min: 1, max: 2 ** 47 }), (records, firstSequence) => {
         const batch = encode(records, firstSequence)
@@ -90,7 +90,7 @@ describe('batches and records', () => {
     )
   })
 
-  it('are invalid after any bit flip outside the padding', () => {
+  it('a batch is invalid after any bit flip outside its padding', () => {
     const batch = encode(
       [
         { type: 'hardState', hardState: hardStateOf(3) },
@@ -107,7 +107,7 @@ describe('batches and records', () => {
     }
   })
 
-  it('verify each record separately, and name its offset in the error', () => {
+  it('each record is verified separately, and the error names its offset', () => {
     const batch = encode([{ type: 'entry', entry: entryOf(5, 3, 100) }], 4).slice()
     for (let at = BATCH_HEADER_BYTES; at < BATCH_HEADER_BYTES + 141; at++) {
       batch[at] = (batch[at] ?? 0) ^ 4
@@ -118,7 +118,7 @@ describe('batches and records', () => {
     }
   })
 
-  it('refuse an unknown record type with NEWER_VERSION', () => {
+  it('an unknown record type is refused with NEWER_VERSION', () => {
     const batch = encode([{ type: 'hardState', hardState: hardStateOf(3) }], 4).slice()
     batch[BATCH_HEADER_BYTES + 8] = 9
     expect(() => decodeRecord(batch, BATCH_HEADER_BYTES, null, where)).toThrow(
@@ -126,7 +126,7 @@ describe('batches and records', () => {
     )
   })
 
-  it('decode arbitrary bytes to a record or fail with CORRUPT', () => {
+  it('arbitrary bytes either decode to a record or fail with CORRUPT', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 200 }), (bytes) => {
         try {
@@ -138,7 +138,7 @@ describe('batches and records', () => {
     )
   })
 
-  it('encode a marker with its position and no records', () => {
+  it('a marker encodes its position and has no records', () => {
     const mark = encodeMark(crc32, BatchKind.closed, { segment: 3, salt: 5, number: 12, offset: 4096, nextSequence: 77 })
     expect(mark.length).toBe(SECTOR_BYTES)
     expect(decodeBatchHeader(mark, 0, crc32)).toEqual({

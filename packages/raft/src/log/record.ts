@@ -76,7 +76,7 @@ export interface BatchPlace {
 }
 
 export interface BatchHeader extends BatchPlace {
-  /** Kept as a number: a newer format may know more kinds than {@link BatchKind}. */
+  /** The {@link BatchKind}. It is a plain number because a newer format may have more kinds. */
   readonly kind: number
   readonly bodyBytes: number
   readonly records: number
@@ -98,7 +98,7 @@ export type LogRecord =
   | { readonly type: 'hardState'; readonly hardState: HardState }
   | { readonly type: 'entry'; readonly entry: Entry }
 
-/** A record as found in a file. `payload` views the given bytes. */
+/** A decoded record. An entry's `payload` is a view of the input bytes, not a copy. */
 export interface DecodedRecord {
   readonly sequence: number
   readonly lastInBatch: boolean
@@ -121,16 +121,16 @@ export function setU64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, Math.floor(value / TWO_32), true)
 }
 
-/** Returns NaN for a number above 2^53 - 1, so that every comparison with it fails. */
+/** Reads a u64. Returns NaN for a value above 2^53 - 1, so that every comparison with it fails. */
 export function getU64(view: DataView, at: number): number {
   const high = view.getUint32(at + 4, true)
-  // V8 would represent the product as a double, and so every index and term computed from it after a restart.
+  // Skip the multiplication: V8 would represent its result as a double, along with every index and term derived from it.
   if (high === 0) return view.getUint32(at, true)
   const value = high * TWO_32 + view.getUint32(at, true)
   return Number.isSafeInteger(value) ? value : Number.NaN
 }
 
-/** Collects records and makes them one batch. The memory is reused: bytes of `finish` are valid until the next `begin`. */
+/** Encodes records into one batch. The buffer is reused, so the result of `finish` is valid only until the next `begin`. */
 export class BatchEncoder {
   readonly #crc32: Crc32
   #bytes: Uint8Array
@@ -153,7 +153,7 @@ export class BatchEncoder {
     return this.#records
   }
 
-  /** Bytes from the start of the batch to the end of the newest record: where, relative to the batch, the next record goes. */
+  /** The size of the batch so far, which is also the offset of the next record within it. */
   get usedBytes(): number {
     return this.#end
   }
@@ -281,7 +281,7 @@ function writeBatchHeader(bytes: Uint8Array, crc32: Crc32, header: BatchHeader):
   view.setUint32(0, crc32(bytes.subarray(4, BATCH_HEADER_BYTES)), true)
 }
 
-/** Shared by all markers, because a write copies it at once. The bytes after the header stay zero. */
+/** The buffer for all markers. Sharing it is safe because a write copies it immediately. The bytes after the header stay zero. */
 const markSector = new Uint8Array(SECTOR_BYTES)
 
 /** A marker: one sector that records that all earlier batches were durable. The bytes are valid until the next call. */
@@ -311,15 +311,15 @@ export function decodeBatchHeader(bytes: Uint8Array, at: number, crc32: Crc32): 
   }
 }
 
-/** Length of the record whose first 16 bytes are at `at`, from a header that is not verified yet; null when they are not all there. */
+/** Returns the unverified length of the record at `at`, or null if its 16-byte header is incomplete. */
 export function peekRecordBytes(bytes: Uint8Array, at: number): number | null {
   if (at + RECORD_HEADER_BYTES > bytes.length) return null
   return RECORD_HEADER_BYTES + viewOf(bytes).getUint32(at + 4, true)
 }
 
 /**
- * The record at `at`. Throws CORRUPT (fatal) with `where(at)` in the text: wrong checksum, or content that no version writes.
- * Throws NEWER_VERSION (fatal) for an unknown type or flag. Without `crc32` the checksum is taken as checked.
+ * Decodes the record at `at`. Throws CORRUPT, naming `where(at)`, for a wrong checksum or invalid content, and NEWER_VERSION for an unknown
+ * type or flag (both fatal). If `crc32` is null, the checksum is not verified.
  */
 export function decodeRecord(bytes: Uint8Array, at: number, crc32: Crc32 | null, where: (at: number) => string): DecodedRecord {
   const size = peekRecordBytes(bytes, at)

@@ -1,6 +1,6 @@
 /**
- * Reads the log back: every segment once, front to back, one batch in memory at a time. wal.ts describes the cases.
- * Nothing is changed on disk here.
+ * Recovers the log without changing anything on disk. It reads each segment once, in order, with one batch in memory at a time. wal.ts
+ * describes what it may find after a crash.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -32,17 +32,17 @@ export interface RecoveredLog {
   readonly configurations: readonly { readonly index: LogIndex; readonly configuration: Configuration }[]
   /** The first entry whose command was stripped for a witness. */
   readonly strippedFrom: LogIndex | null
-  /** The configuration below everything in the log, without regard to a snapshot. */
+  /** The configuration in effect before the log's first entry, ignoring any snapshot. */
   readonly headConfiguration: Configuration
   /** Segments left by an interrupted compaction: they precede a gap, and the snapshot covers them. */
   readonly leftovers: readonly number[]
   /** The log does not match the snapshot. It must be replaced by an empty log at the snapshot before any append. */
   readonly discard: boolean
-  /** Bytes of a write that did not complete; not part of the log. */
+  /** The position of a torn write, whose bytes are not part of the log. */
   readonly tornAt: { readonly path: string; readonly offset: number } | null
 }
 
-/** The log after `snapshot`; null when there is no segment. Throws CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH (all fatal). */
+/** Recovers the log after `snapshot`. Null if there is no segment. Throws CORRUPT, MISSING_SEGMENT or IDENTITY_MISMATCH (all fatal). */
 export async function recoverLog(options: RecoveryOptions, names: readonly string[]): Promise<RecoveredLog | null> {
   const numbers = segmentNumbers(names)
   const newest = numbers.at(-1)
@@ -55,7 +55,6 @@ export async function recoverLog(options: RecoveryOptions, names: readonly strin
   return recovery.finish(numbers.slice(0, start))
 }
 
-/** A segment whose header was read. */
 interface OpenedSegment {
   readonly path: string
   readonly header: SegmentHeader
@@ -79,8 +78,8 @@ class Recovery {
   #segment: SegmentHeader | null = null
   #hasSafeName = false
   /**
-   * Set if the log starts after the snapshot's index. A later segment that starts at or below that index clears it: the log was then
-   * replaced or truncated, and the earlier segments only await removal.
+   * The error to throw if the log starts after the snapshot's index. A later segment that starts at or below that index clears it, because
+   * the log was then replaced or truncated, and the earlier segments are only leftovers.
    */
   #missing: BalsaError | null = null
   /** The last batch, and the log's state before it. */
@@ -181,7 +180,7 @@ class Recovery {
     const end = batch.bodyStart + header.bodyBytes
     let sequence = header.firstSequence
     while (at < end) {
-      // The batch's own checksum over all its records has just been checked.
+      // Skip the record's checksum, because the batch checksum that covers it has just been verified.
       const decoded = decodeRecord(bytes, at, null, where)
       const { record } = decoded
       records.push(record)
@@ -287,7 +286,7 @@ class Recovery {
     const headConfiguration = this.#headConfiguration
     if (headConfiguration === null) throw new BalsaError('CORRUPT', `no configuration in ${this.#end.path}`)
     const snapshot = this.#options.snapshot
-    // The writer's next head must match the log as written, before the compaction below.
+    // Take the tail before `#dropUnanchored` compacts the state, because the writer's next head must match the log as written.
     const tail = tailOf(state)
     const discard = snapshot !== null && !this.#holds(state, snapshot)
     if (!discard) this.#dropUnanchored(state, snapshot)
@@ -316,7 +315,7 @@ class Recovery {
     return state.termAt(snapshot.index) === asTerm(snapshot.term)
   }
 
-  /** The consistency check needs the term before the first entry. If that is unknown, drops the first entry, which the snapshot covers. */
+  /** Drops the first entry if the preceding term, which the consistency check needs, is unknown. The snapshot must cover that entry. */
   #dropUnanchored(state: LogState, snapshot: SnapshotMeta | null): void {
     if (state.previousTerm !== null || this.#options.startsAnywhere === true) return
     if (snapshot === null || state.firstIndex > snapshot.index) {

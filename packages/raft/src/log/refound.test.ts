@@ -65,7 +65,7 @@ async function contents(storage: DurableStorage) {
 }
 
 describe('forcing a new cluster from an existing store', () => {
-  it.each([true, false])('keeps every entry at its index, and the snapshot (%s), without the old configurations', async (withSnapshot) => {
+  it.each([true, false])('keeps all entries and the snapshot, but no old configuration (snapshot: %s)', async (withSnapshot) => {
     const disk = await survivor(withSnapshot)
     const before = await contents(await openStorage(disk.fork(), OPTIONS))
     await refound(disk)

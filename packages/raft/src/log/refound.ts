@@ -25,7 +25,7 @@ export interface RefoundOptions extends StoreOptions {
   readonly incarnation: number
   /** The initial configuration, with this member as the only voter. */
   readonly configuration: Configuration
-  /** Appended after the old log, with the term and time of its last entry. They are applied before any new command. */
+  /** Commands to append after the old log, with the term and time of its last entry. They are applied before any new command. */
   readonly commands?: readonly Uint8Array[]
   /** Length of a segment file; see DurableStorageOptions. Default 16 MiB. */
   readonly segmentBytes?: number
@@ -36,8 +36,8 @@ const READ_BYTES = 1024 * 1024
 const NOTHING = new Uint8Array(0)
 
 /**
- * Throws NOT_RECOVERABLE (refused) for a store without data; CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH, DISK_FULL, IO_ERROR, SYNC_FAILED
- * (fatal). After any error before the last step the old store is intact; run it again.
+ * Throws NOT_RECOVERABLE (refused) for a store without data, or CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH, DISK_FULL, IO_ERROR or
+ * SYNC_FAILED (fatal). An error before the final rename leaves the old store intact, so the call can be retried.
  */
 export async function refoundStore(options: RefoundOptions): Promise<void> {
   const { fileSystem, directory, crc32, incarnation } = options
@@ -82,7 +82,7 @@ function headOf(old: ReadStore, configuration: Configuration): LogHead {
   if (meta === undefined) {
     return { origin: HeadOrigin.initial, lastIndex: ZERO_INDEX, lastTerm: ZERO_TERM, timeMs: 0, hardState, configuration }
   }
-  // A snapshot can become durable before its term does.
+  // Use the snapshot's term if it is higher: a snapshot can become durable before its term does.
   const known = meta.term > hardState.term ? { term: meta.term, votedFor: null } : hardState
   return { origin: HeadOrigin.installed, lastIndex: meta.index, lastTerm: meta.term, timeMs: meta.timeMs, hardState: known, configuration }
 }

@@ -17,7 +17,6 @@ export async function replaceFile(fileSystem: FileSystem, directory: string, nam
   await fileSystem.syncDirectory(directory)
 }
 
-/** Reads a whole file into memory. */
 export async function readFile(fileSystem: FileSystem, path: string): Promise<Uint8Array> {
   const handle = await fileSystem.open(path, 'read')
   try {

@@ -6,12 +6,11 @@ import { newerVersion } from './format-version.js'
 import { alignToSector, BATCH_HEADER_BYTES, BatchKind, type BatchHeader, decodeBatchHeader, SECTOR_BYTES } from './record.js'
 import { FIRST_BATCH_OFFSET, type SegmentHeader } from './segment.js'
 
-/** Bytes read at once. */
 const WINDOW_BYTES = 1024 * 1024
 
 export interface ScannedBatch {
   readonly header: BatchHeader
-  /** Holds the batch; its records begin at `bodyStart`. */
+  /** A buffer that contains the batch. Its records begin at `bodyStart`. */
   readonly bytes: Uint8Array
   readonly bodyStart: number
   /** Position in the file of `bytes[0]`. */
@@ -36,7 +35,7 @@ export class SegmentScanner {
   nextBatch: number
   nextSequence: number
   stoppedAt: ScanEnd | null = null
-  /** Where to look for later batches once the scan has stopped: after the incomplete batch, so that its payloads cannot look like one. */
+  /** The offset from which to search for later batches. It skips the incomplete batch, whose payloads could be mistaken for a batch. */
   resumeSearchAt = FIRST_BATCH_OFFSET
 
   /** `endBatch` is the next segment's first batch. Batches from that number on were rewritten there, and are ignored here. */

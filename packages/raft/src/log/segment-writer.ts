@@ -31,13 +31,13 @@ export interface SegmentInfo {
   readonly number: number
   readonly salt: number
   readonly capacity: number
-  /** The last index of the log when this segment was started: everything at or below is in older segments (or a snapshot). */
+  /** The log's last index when this segment was started. Entries up to that index are in older segments or a snapshot. */
   readonly headLastIndex: number
   /** Reads in flight. The file must not be recycled while there are any. */
   readers: number
   /** Whether the file ends in `.wal`. */
   hasSafeName?: boolean
-  /** Settles when `hasSafeName` is up to date. Never rejects. */
+  /** The pending rename of the file. It resolves when `hasSafeName` is up to date, and never rejects. */
   renaming?: Promise<unknown>
 }
 
@@ -50,7 +50,7 @@ export interface WriterPlace {
   readonly nextSequence: number
   /** The log's state at that offset. */
   readonly tail: Tail
-  /** The last batch, unless a marker proves that it was synced. */
+  /** The last batch, which must be rewritten. Null if a marker proves that it was synced. */
   readonly redo: Redo | null
 }
 
@@ -74,7 +74,7 @@ export interface WriterOptions {
   readonly crc32: Crc32
   readonly segmentBytes: number
   readonly spares: SparePool
-  /** The configuration below everything in the log. */
+  /** Returns the configuration in effect before the log's first entry. */
   readonly baseConfiguration: () => Configuration
 }
 
@@ -96,7 +96,7 @@ export interface DurablePosition {
 }
 
 export class SegmentWriter {
-  /** Updated in place. */
+  /** The log's DurablePosition. It is updated in place. */
   readonly durable = { term: 0, sequence: 0, lastTerm: 0 }
   readonly #options: WriterOptions
   readonly #encoder: BatchEncoder
@@ -189,7 +189,7 @@ export class SegmentWriter {
     return `${this.#options.directory}/${segmentName(number, hasSafeName)}`
   }
 
-  /** Renames the segments to `.wal`. The identity file must allow that. No write may be in flight. */
+  /** Renames the segments to `.wal`. The identity file must already have `hasSafeNames` set, and no write may be in flight. */
   async useSafeNames(): Promise<void> {
     const { fileSystem, directory } = this.#options
     this.#hasSafeNames = true
@@ -307,8 +307,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Durably creates the next segment, with room for `bytes` after its head, or with the rewritten batch `redo`. After a `gap` in the
-   * numbers, recovery ignores the earlier segments.
+   * Durably creates the next segment, with room for `bytes` after its head, or with the rewritten batch `redo`. `gap` skips segment
+   * numbers, which makes recovery ignore all earlier segments.
    */
   async startSegment(
     head: LogHead,
@@ -347,11 +347,11 @@ export class SegmentWriter {
     for (const { record, offset } of again?.places ?? []) this.#count(record, segment, offset)
     this.#encoder.begin(this.#nextSequence)
     this.#recordDurable()
-    // Reopened, so that errors report the new file name.
+    // Reopen the file, so that errors report its new name.
     this.#active = { info, handle: await fileSystem.open(this.#path(info), 'readwrite'), offset: end + (again?.bytes.length ?? 0) }
   }
 
-  /** Must follow the durable creation of the next segment: the `closed` marker tells recovery that a successor exists. */
+  /** Writes a `closed` marker, which tells recovery that a successor exists. Call it only after the next segment is durable. */
   async #closeActive(): Promise<void> {
     const active = this.#active
     if (active === null) return

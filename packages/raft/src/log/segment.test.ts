@@ -27,7 +27,7 @@ const HEADER: SegmentHeader = {
 }
 
 describe('segment names and headers', () => {
-  it('round-trip, and other file names are not taken for segments', () => {
+  it('segment headers round-trip, and other file names are not mistaken for segments', () => {
     const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
     const header = fc.record({
       identity: fc.record({ clusterId: number, memberId: number.map(asMemberId) }),
@@ -48,7 +48,7 @@ describe('segment names and headers', () => {
     expect([spareName(4), 'spare-x.tmp', segmentName(1)].map(isSpareName)).toEqual([true, false, false])
   })
 
-  it('are refused after a bit flip, a truncation or a version change, with the file or format in the error', () => {
+  it('a segment header is refused after a bit flip, a truncation or a version change', () => {
     const bytes = encodeSegmentHeader(HEADER, crc32)
     for (let bit = 0; bit < 64 * 8; bit++) {
       const damaged = bytes.slice()

@@ -1,23 +1,23 @@
 /**
- * Segment files: `wal-<number>.wal`. They end in `.log`, which clean-up jobs delete, while an earlier release may need to read them
- * (identity-file.ts). The first sector says what the file is; batches follow from the second sector on.
+ * Segment files are named `wal-<number>.wal`. While an earlier release may need to read them, they end in `.log` instead, which clean-up
+ * jobs tend to delete (identity-file.ts). The first sector is the header, and batches follow from the second sector on.
  *
  *    0  u32 crc            over bytes 4..63
  *    4  u32 magic          "BALW"
  *    8  u32 version        of the format (1)
- *   12  u32 salt           that each of its batches repeats
+ *   12  u32 salt           repeated in each batch header
  *   16  u64 clusterId
  *   24  u64 memberId
  *   32  u64 segment        must be the number in the name
- *   40  u64 firstBatch     number of the first batch: the segment before must end exactly there
+ *   40  u64 firstBatch     number of the first batch: the previous segment must end exactly there
  *   48  u64 firstSequence
  *   56  u64 capacity       the file's length: it never shrinks, so a shorter file was truncated by another program
  *
- * A file gets its name only after this sector and the head after it are durable. So a named segment always has a valid beginning,
- * and a bad one is corruption, never a torn write.
+ * A file gets its name only after the header and the head record are durable. So an invalid header or head in a named segment is
+ * corruption, never a torn write.
  *
- * After the end of the log, a recycled file holds old client data, and recovery looks for batches there. All else in the header of
- * a batch is predictable: without the salt, which no client knows, a value could pass for one, and stop every member at its next start.
+ * Past the end of the log, a recycled file holds old client data, which recovery searches for batches. The salt is the only field of a
+ * batch header that a client cannot predict. Without it, a value could imitate a batch and stop every member at its next startup.
  */
 import { BalsaError } from '../errors.js'
 import type { Crc32 } from '../ports/checksum.js'
@@ -46,7 +46,7 @@ const SPARE_NAME = /^spare-\d+\.tmp$/
 
 export const segmentName = (segment: number, hasSafeName = false): string =>
   `wal-${String(segment).padStart(16, '0')}.${hasSafeName ? 'wal' : 'log'}`
-/** The name of a segment among `names`. A crash during the renaming leaves both extensions in one directory. */
+/** Returns the segment's file name among `names`. Both extensions can occur in one directory after a crash during the renaming. */
 export const segmentNameIn = (names: readonly string[], segment: number): string =>
   segmentName(segment, names.includes(segmentName(segment, true)))
 export const spareName = (number: number): string => `spare-${number}.tmp`

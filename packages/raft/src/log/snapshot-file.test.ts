@@ -33,7 +33,7 @@ async function readBack(disk: MemoryFileSystem): Promise<string> {
 }
 
 describe('a snapshot file', () => {
-  it('yields its metadata and whole-file checksum from its header and footer', async () => {
+  it('the metadata and whole-file checksum can be read from the header and footer', async () => {
     const { disk, meta } = await written(Uint8Array.of(1, 2), Uint8Array.of(3))
     const handle = await disk.open(PATH, 'read')
     expect(await readSnapshotMeta(handle, crc32, CLUSTER)).toEqual(meta)
@@ -47,7 +47,7 @@ describe('a snapshot file', () => {
     await expect(fileChecksum(handle, meta.sizeBytes + 1, crc32)).rejects.toMatchObject({ code: 'CORRUPT' })
   })
 
-  it('is refused after any changed byte or truncation', async () => {
+  it('a snapshot file is refused after any changed byte or truncation', async () => {
     const { disk, meta } = await written(new Uint8Array(40).fill(1), new Uint8Array(30).fill(2))
     for (let offset = 0; offset < meta.sizeBytes; offset++) {
       const flipped = disk.fork()
@@ -59,7 +59,7 @@ describe('a snapshot file', () => {
     }
   })
 
-  it('is CORRUPT if two chunks are swapped', async () => {
+  it('a snapshot file is CORRUPT if two chunks are swapped', async () => {
     const { disk, meta } = await written(new Uint8Array(20).fill(1), new Uint8Array(20).fill(2), new Uint8Array(20).fill(3))
     const bytes = disk.contents(PATH)
     const chunk = 32

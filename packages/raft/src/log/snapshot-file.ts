@@ -44,7 +44,7 @@ const HEADER_FIXED_BYTES = 48
 const CHUNK_HEADER_BYTES = 12
 const FOOTER_BYTES = 32
 const FOOTER_LENGTH_MARK = 0xffff_ffff
-/** A chunk that is larger is split: a reader holds one chunk in memory. */
+/** The maximum chunk size. Larger data is split, because a reader holds a whole chunk in memory. */
 const MAX_CHUNK_BYTES = 1024 * 1024
 /** The file is synced after this many bytes, so that the log's fsyncs never wait behind a large one. */
 export const SYNC_EVERY_BYTES = 4 * 1024 * 1024

@@ -22,7 +22,7 @@ const snapshotFiles = async (disk: MemoryFileSystem): Promise<string[]> =>
   (await disk.list(DIRECTORY)).filter((name) => name.startsWith('snapshot'))
 
 describe('local snapshots', () => {
-  it('are durable when write resolves, and come back chunk by chunk', async () => {
+  it('a snapshot is durable when write resolves, and is read back in the same chunks', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const meta = await storage.snapshots.write(
@@ -41,7 +41,7 @@ describe('local snapshots', () => {
     expect([file.length, crc32(file)]).toEqual([meta.sizeBytes, meta.checksum])
   })
 
-  it('lose the extension that Jest deletes, stay readable meanwhile, and keep the new one after a restart', async () => {
+  it('renames .snap to .snapshot durably, and keeps the snapshot readable meanwhile', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const meta = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -57,7 +57,7 @@ describe('local snapshots', () => {
     expect(await snapshotFiles(disk)).toEqual(['snapshot-0000000000000009-0000000000000002.snapshot'])
   })
 
-  it('replace one at the same index only on request', async () => {
+  it('replaces a snapshot at the same index only on request', async () => {
     const disk = new MemoryFileSystem()
     const { snapshots } = await openStorage(disk)
     const first = await snapshots.write(describeSnapshot(7, 2), chunksOf(Uint8Array.of(1)))
@@ -68,7 +68,7 @@ describe('local snapshots', () => {
     expect(await stateOf(await openStorage(disk), meta)).toEqual(BYTES)
   })
 
-  it('split chunks larger than a megabyte, and may be empty', async () => {
+  it('splits chunks larger than 1 MiB, and accepts an empty snapshot', async () => {
     const storage = await openStorage()
     const large = new Uint8Array(2_500_000).fill(3)
     const meta = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(large))
@@ -82,14 +82,14 @@ describe('local snapshots', () => {
     expect(await stateOf(storage, empty)).toEqual(new Uint8Array(0))
   })
 
-  it('return the newest snapshot when an older one is written', async () => {
+  it('returns the newest snapshot when an older one is written', async () => {
     const storage = await openStorage()
     const newest = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
     expect(await storage.snapshots.write(describeSnapshot(5, 1), chunksOf())).toEqual(newest)
     expect(storage.snapshots.latest).toEqual(newest)
   })
 
-  it('keep the previous snapshot if the source fails', async () => {
+  it('keeps the previous snapshot if the chunk source fails', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const before = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -103,7 +103,7 @@ describe('local snapshots', () => {
     expect(await snapshotFiles(disk)).toEqual(['snapshot-0000000000000009-0000000000000002.snap'])
   })
 
-  it('keep an older file during a read or a transfer, and delete it afterwards', async () => {
+  it('keeps an older snapshot file during a read or a transfer, and deletes it afterwards', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const first = await storage.snapshots.write(describeSnapshot(1, 1), chunksOf(BYTES, BYTES))
@@ -125,7 +125,7 @@ describe('local snapshots', () => {
     expect(await snapshotFiles(disk)).toHaveLength(1)
   })
 
-  it('report corruption on a read and before a transfer, with file and offset', async () => {
+  it('reports a corrupt snapshot on a read and before a transfer, with file and offset', async () => {
     const disk = new MemoryFileSystem()
     const first = await openStorage(disk)
     const meta = await first.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -137,7 +137,7 @@ describe('local snapshots', () => {
     await expect(storage.snapshots.readFile(meta, 0, 10)).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining(path) })
   })
 
-  it('detect later corruption when a receiver restarts the transfer', async () => {
+  it('verifies the snapshot again when a receiver restarts the transfer', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const meta = await storage.snapshots.write(describeSnapshot(7, 2), chunksOf(BYTES))
@@ -147,7 +147,7 @@ describe('local snapshots', () => {
     await expect(storage.snapshots.readFile(meta, 0, 1000)).rejects.toMatchObject({ code: 'CORRUPT' })
   })
 
-  it('refuse to open with a corrupt newest snapshot, instead of falling back to older data', async () => {
+  it('refuses to open with a corrupt newest snapshot, instead of falling back to older data', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     await storage.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 9, 1) }))
@@ -159,7 +159,7 @@ describe('local snapshots', () => {
     expect(await disk.list(DIRECTORY)).toEqual(files)
   })
 
-  it("refuses another cluster's file", async () => {
+  it("refuses another cluster's snapshot file", async () => {
     const disk = new MemoryFileSystem()
     await (await openStorage(disk)).close()
     const other = new MemoryFileSystem()
@@ -186,7 +186,7 @@ describe('received snapshots', () => {
   const chunksOfFile = (file: Uint8Array, size: number): [number, Uint8Array][] =>
     Array.from({ length: Math.ceil(file.length / size) }, (_, at) => [at * size, file.subarray(at * size, (at + 1) * size)])
 
-  it('resume after duplicates, gaps and a restart, and are installed only by persist', async () => {
+  it('a transfer resumes after duplicates, gaps and a restart, and does not install the snapshot', async () => {
     const disk = new MemoryFileSystem()
     let storage = await openStorage(disk)
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
@@ -208,7 +208,7 @@ describe('received snapshots', () => {
     disk.crash('lost')
   })
 
-  it('completed before a restart are still complete after it', async () => {
+  it('a completely received snapshot is still complete after a restart', async () => {
     const disk = new MemoryFileSystem()
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
     const storage = await openStorage(disk)
@@ -220,7 +220,7 @@ describe('received snapshots', () => {
     expect(await stateOf(again, meta)).toEqual(BYTES)
   })
 
-  it('install a reference in place of a transferred state, and only through persist', async () => {
+  it('adopt stores a reference to a transferred state, which only persist installs', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const meta: SnapshotMeta = { ...describeSnapshot(9, 3), sizeBytes: 5_000_000, checksum: 12_345, form: 'state' }
@@ -239,7 +239,7 @@ describe('received snapshots', () => {
     await expect(again.persist(effectOf({ installSnapshot: { ...meta, index: asIndex(12) } }))).rejects.toMatchObject({ code: 'INVARIANT' })
   })
 
-  it('restart at offset 0 after a wrong checksum, length or metadata', async () => {
+  it('a transfer restarts at offset 0 after a wrong checksum, length or metadata', async () => {
     const storage = await openStorage()
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
     const damaged = file.slice()
@@ -252,7 +252,7 @@ describe('received snapshots', () => {
     expect(await storage.snapshots.receive(meta, 0, file, true)).toBe('complete')
   })
 
-  it('complete correctly after a power loss leaves garbage in the partial file', async () => {
+  it('a transfer completes after a power loss leaves garbage in the partial file', async () => {
     const disk = new MemoryFileSystem()
     const { meta, file } = await foreignSnapshot(50, 3, BYTES)
     const storage = await openStorage(disk)
@@ -265,7 +265,7 @@ describe('received snapshots', () => {
     expect(offset).toBe('complete')
   })
 
-  it('can still be installed after chunks of another snapshot arrive', async () => {
+  it('a received snapshot can still be installed after chunks of another one arrive', async () => {
     const storage = await openStorage()
     const chosen = await foreignSnapshot(50, 3, BYTES)
     const newer = await foreignSnapshot(70, 3, BYTES)
@@ -278,7 +278,7 @@ describe('received snapshots', () => {
     expect(await stateOf(storage, newer.meta)).toEqual(BYTES)
   })
 
-  it('discard a partial file when another snapshot starts to arrive', async () => {
+  it('discards a partial file when another snapshot starts to arrive', async () => {
     const disk = new MemoryFileSystem()
     const storage = await openStorage(disk)
     const old = await foreignSnapshot(50, 3, BYTES)
@@ -289,7 +289,7 @@ describe('received snapshots', () => {
     expect(await storage.snapshots.receive(old.meta, 100, old.file.subarray(100), true)).toBe(0)
   })
 
-  it('are deleted once a newer snapshot exists, whether complete, partial or from an earlier run', async () => {
+  it('deletes complete, partial and leftover received files once a newer snapshot exists', async () => {
     const disk = new MemoryFileSystem()
     const old = await foreignSnapshot(50, 3, BYTES)
     const other = await foreignSnapshot(60, 3, BYTES)

@@ -34,7 +34,7 @@ interface InstalledSnapshot {
   path: string
   readers: number
   isLost?: boolean
-  /** Read since the last installation, so a transfer is probably running. Keeping the file is cheaper than restarting that. */
+  /** Whether `readFile` used the file since the last install. A transfer is then probably running, so the file is not deleted yet. */
   inTransfer: boolean
   /** This process has started a transfer of the file. */
   begun: boolean
@@ -53,7 +53,7 @@ interface Receiving {
 
 export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem
-  /** For local snapshots, which then fail on a full disk instead of waiting. Default: `fileSystem`. */
+  /** The file system for local snapshots, which fails on a full disk instead of waiting. Default: `fileSystem`. */
   readonly nonWaiting?: FileSystem | undefined
   readonly directory: string
   readonly identity: Identity & Pick<StoredIdentity, 'hasSafeNames'>
@@ -89,24 +89,24 @@ export const isSnapshotName = (name: string): boolean => name === LOCAL_NAME || 
 
 export class FileSnapshotStore implements SnapshotStore {
   readonly #options: SnapshotStoreOptions
-  /** Ascending; the last is the newest. */
+  /** The installed snapshots, oldest first. */
   #installed: InstalledSnapshot[] = []
   #receiving: Receiving | null = null
-  /** Complete but not installed, by file name. The core may decide to install one while chunks of another arrive. */
+  /** The received snapshots that are not installed yet, by file name. The core may install one while chunks of another arrive. */
   readonly #received = new Map<string, SnapshotMeta>()
   /** For each directly transferred state, by file name: the metadata of the file that refers to it. */
   readonly #adopted = new Map<string, SnapshotMeta>()
   /** Serializes all changes to the files. */
   #lastOperation: Promise<unknown> = Promise.resolve()
   #extension: 'snap' | 'snapshot' = 'snap'
-  /** Readers wait for this before they use a path. */
+  /** The pending rename of a snapshot file. Readers wait for it before they use a path. */
   #renaming: Promise<void> | null = null
 
   private constructor(options: SnapshotStoreOptions) {
     this.#options = options
   }
 
-  /** Finds the newest snapshot among the `names` in the directory and removes what was left half done. Throws CORRUPT (fatal). */
+  /** Finds the newest snapshot among the directory's `names`, and removes stale and temporary files. Throws CORRUPT (fatal). */
   static async open(options: SnapshotStoreOptions, names: readonly string[]): Promise<FileSnapshotStore> {
     const store = new FileSnapshotStore(options)
     const found = await findNewestSnapshot(options, names)
@@ -145,12 +145,12 @@ export class FileSnapshotStore implements SnapshotStore {
 
   #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = this.#lastOperation.then(work, work)
-    // The caller handles a failure. It must not block the next operation.
+    // Swallow a failure here so that it does not block the next operation. The caller handles it.
     this.#lastOperation = result.catch(() => undefined)
     return result
   }
 
-  /** See SnapshotStore. When a newer one was installed in the meantime, that one is returned and this one dropped. */
+  /** Writes a local snapshot; see SnapshotStore. If a newer snapshot was installed meanwhile, returns that one and writes nothing. */
   write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
     return this.#exclusively(() => this.#write(description, chunks, replace))
   }
@@ -164,7 +164,7 @@ export class FileSnapshotStore implements SnapshotStore {
     try {
       meta = await this.#writeFile(LOCAL_NAME, description, chunks, chunks === null ? fileSystem : nonWaiting)
     } catch (error) {
-      // The partial file has taken all the free space.
+      // Remove the partial file, which has taken all the free space.
       if (error instanceof BalsaError && error.code === 'DISK_FULL') await this.#removeLocal()
       throw error
     }
@@ -211,7 +211,7 @@ export class FileSnapshotStore implements SnapshotStore {
     return meta
   }
 
-  /** Stops using the extension of earlier releases. */
+  /** Renames the snapshots from `.snap`, which earlier releases use, to `.snapshot`, and names new ones that way. */
   dropLegacyExtension(): Promise<void> {
     return this.#exclusively(async () => {
       this.#extension = 'snapshot'
@@ -239,7 +239,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   #find(meta: SnapshotMeta): InstalledSnapshot {
-    // A directly transferred state is installed as a reference file, which has a different checksum.
+    // Ignore the checksum for a directly transferred state, which is installed as a reference file with a different checksum.
     const found = this.#installed.find(
       (snapshot) =>
         snapshot.meta.index === meta.index &&
@@ -290,7 +290,7 @@ export class FileSnapshotStore implements SnapshotStore {
     }
   }
 
-  /** Without this check, the leader would send a corrupt file forever, and the follower would reject it each time. */
+  /** Verifies the file's checksum. Otherwise the leader would resend a corrupt file forever, and the follower would reject it each time. */
   async #verify(snapshot: InstalledSnapshot, handle: FileHandle): Promise<void> {
     const checksum = await fileChecksum(handle, snapshot.meta.sizeBytes, this.#options.crc32)
     if (checksum !== snapshot.meta.checksum) {
@@ -404,7 +404,7 @@ export class FileSnapshotStore implements SnapshotStore {
     }
   }
 
-  /** Installs what `receive` completed: durable under its final name when it resolves. */
+  /** Installs a snapshot that `receive` has completed. Resolves when it is durable under its final name. */
   install(meta: SnapshotMeta): Promise<void> {
     return this.#exclusively(async () => {
       const latest = this.latest

@@ -54,7 +54,7 @@ describe('SparePool', () => {
     expect((await pool.take(BYTES)).capacity).toBe(BYTES)
   })
 
-  it('does not retry a spare on every write while the disk is full', async () => {
+  it('does not retry creating a spare on every write while the disk is full', async () => {
     const disk = new MemoryFileSystem()
     const pool = await poolOn(disk)
     disk.failNext({ operation: 'write', code: 'ENOSPC', times: 1 })

@@ -1,22 +1,22 @@
 /**
- * Segment files made ready in advance: writing into space that exists and holds zeros (or an old segment) makes a sync about twice
- * as fast as one that must also record a growing file (ext4, measured). Names: `spare-<number>.tmp`.
+ * Preallocates segment files, named `spare-<number>.tmp`. Overwriting zeros or an old segment makes an fsync about twice as fast as growing
+ * the file (measured on ext4).
  */
 import { BalsaError, messageOf } from '../errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isSpareName, spareName } from './segment.js'
 
 /**
- * The bytes written per fsync and event-loop iteration. Small, so that neither the loop nor the log's fsyncs wait long: allocating a page
- * takes a virtual machine up to 10 us.
+ * The bytes of zeros written per fsync and event-loop iteration. It is small so that neither the loop nor the log's fsyncs wait long:
+ * allocating a page can take 10 us on a virtual machine.
  */
 const SYNCED_BYTES = 256 * 1024
 /**
- * The unit of each write, shared by all files. Linux caches one write as one folio, and a later small write or fsync visits all of that
- * folio's blocks. With units of 1 MiB, that costs a sixth more CPU time.
+ * The buffer for each write of zeros. It is small because Linux caches one write as one folio, and a later small write or fsync visits all
+ * of that folio's blocks. With writes of 1 MiB, that costs a sixth more CPU time.
  */
 const ZEROS = new Uint8Array(16 * 1024)
-/** More retired segments than these are deleted instead of kept. Several, since a compaction frees several at once. */
+/** The most retired segments that are kept for reuse; the rest are deleted. One compaction can retire several. */
 const MAX_SPARES = 4
 
 /** Files that fail on a full disk instead of waiting, so that a partial file does not keep the last free space. */
@@ -33,7 +33,7 @@ interface Spare {
 }
 
 export class SparePool {
-  /** With `NonWaitingFiles`, `take` calls this before it tries again on a full disk. */
+  /** Frees disk space. With `NonWaitingFiles`, `take` calls it before each retry on a full disk. */
   reclaim: (() => Promise<void>) | null = null
   readonly #fileSystem: FileSystem
   readonly #nonWaiting: NonWaitingFiles | undefined
@@ -42,7 +42,7 @@ export class SparePool {
   #ready: string[] = []
   #nextNumber = 1
   #preparing: Promise<void> | null = null
-  /** Preparing a spare failed, probably on a full disk. Each retry would briefly take the remaining space from other files. */
+  /** Whether preparing a spare has failed, probably on a full disk. It stops retries, which would briefly take other files' space. */
   #hasFailed = false
 
   constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, nonWaiting?: NonWaitingFiles) {
@@ -77,8 +77,8 @@ export class SparePool {
   }
 
   /**
-   * Gives a retired segment the name of a spare. It may be taken only after `recycled`: until its new name is durable, a crash could bring
-   * back the old one with new bytes in it.
+   * Renames a retired segment to a spare. The spare is not reused until `recycled` is called: before the rename is durable, a crash could
+   * bring back the old name with new contents.
    */
   async retire(path: string): Promise<string> {
     const name = this.#newName()
@@ -86,12 +86,12 @@ export class SparePool {
     return name
   }
 
-  /** The directory was synced: the retired files may be overwritten. */
+  /** Makes retired files available for reuse. Call it after the directory has been synced. */
   recycled(names: readonly string[]): void {
     this.#ready.push(...names)
   }
 
-  /** Starts to make a spare ready in the background when there is none. After a failure only `take` tries again, and reports. */
+  /** Starts creating a spare in the background if none is ready. After a failure, only `take` retries and reports the error. */
   prepare(): void {
     if (this.#preparing !== null || this.#ready.length > 0 || this.#hasFailed) return
     this.#preparing = this.#create(this.#segmentBytes)
@@ -107,7 +107,7 @@ export class SparePool {
       })
   }
 
-  /** Resolves when nothing happens in the background. */
+  /** Resolves when no spare is being created. */
   async idle(): Promise<void> {
     await this.#preparing
   }
@@ -150,7 +150,7 @@ export class SparePool {
       return { handle, name }
     } catch (error) {
       await handle.close()
-      // The first failure is the one to report; what cannot be removed now is removed at the next start.
+      // Ignore a failed removal, so that the original error is reported. The next startup removes the file.
       await this.#fileSystem.remove(this.#path(name)).catch(() => undefined)
       throw error
     }
@@ -160,8 +160,8 @@ export class SparePool {
 const durable = (): void => undefined
 
 /**
- * Makes a file's bytes durable, then calls `then`; null when that is done already. Throws SYNC_FAILED (fatal): after a failed sync the
- * kernel may have dropped what was written.
+ * Syncs a file and then calls `then`. Returns null if the sync completed synchronously. Throws SYNC_FAILED (fatal), because after a failed
+ * sync the kernel may have dropped the written data.
  */
 export function syncOrFail(handle: FileHandle, then: () => void = durable): Promise<void> | null {
   const failed = (cause: unknown): never => {

@@ -40,7 +40,7 @@ export function openStorage(
   })
 }
 
-/** An entry whose content follows from index, term and size. */
+/** Returns an entry with a deterministic payload. */
 export function entryOf(index: number, term: number, size = 40, type: EntryType = EntryType.command): Entry {
   const payload = new Uint8Array(size)
   for (let at = 0; at < size; at++) payload[at] = (index * 31 + term * 7 + at) & 0xff

@@ -31,7 +31,7 @@ export interface StoreSurvey {
   /** The index of the last entry in the log or the snapshot. */
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
-  /** Up to here everything is known to be committed; 0 without a snapshot. */
+  /** The snapshot's index, up to which all entries are known to be committed. 0 without a snapshot. */
   readonly snapshotIndex: LogIndex
   readonly snapshotTerm: Term
   /** The log's files hold every entry after this index. It is at most `snapshotIndex`, which is also the default. */
@@ -42,7 +42,7 @@ export interface StoreSurvey {
   readonly holdsData: boolean
 }
 
-/** A store as recovery reads it. */
+/** The contents of a data directory, as recovery reads them. */
 export interface ReadStore {
   readonly identity: StoredIdentity
   readonly logDirectory: string
@@ -50,7 +50,6 @@ export interface ReadStore {
   readonly log: RecoveredLog
 }
 
-/** A survey needs no cached entries. */
 const CACHE_BYTES = 0
 
 /** Throws CORRUPT, MISSING_SEGMENT, IDENTITY_MISMATCH, IO_ERROR (all fatal). */

@@ -17,7 +17,7 @@ async function filled(options = {}): Promise<MemoryFileSystem> {
 }
 
 describe('a separate WAL directory', () => {
-  it('migrates an existing log, and survives a power loss at any step', async () => {
+  it('moves an existing log to the WAL directory, and survives a power loss at any step', async () => {
     const disk = await filled()
     const moments: MemoryFileSystem[] = []
     disk.beforeOperation = () => void moments.push(disk.fork())
@@ -29,7 +29,7 @@ describe('a separate WAL directory', () => {
     }
   })
 
-  it('is an error when it is omitted, missing or foreign', async () => {
+  it('refuses to open if the WAL directory is not configured, is missing or belongs to another member', async () => {
     const disk = await filled(WAL)
     await (await openStorage(disk, { directory: '/other', incarnation: 2 })).close()
     for (const options of [{}, { walDirectory: '/unmounted' }, { ...WAL, directory: '/empty' }, { ...WAL, directory: '/other' }]) {
@@ -41,7 +41,7 @@ describe('a separate WAL directory', () => {
     await expect(openStorage(disk, WAL)).rejects.toMatchObject({ code: 'MISSING_SEGMENT' })
   })
 
-  it('is found by recover, and used again afterwards', async () => {
+  it('forcing a new cluster finds the log in the WAL directory, and keeps using that directory', async () => {
     const fileSystem = await filled(WAL)
     const identity = { ...IDENTITY, clusterId: 78 }
     await refoundStore({

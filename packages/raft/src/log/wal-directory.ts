@@ -1,11 +1,11 @@
 /**
- * Keeps the log segments in a directory of their own. Two files tie it to the data directory:
+ * Keeps the log segments in a separate directory. Two files tie it to the data directory:
  *
- *  - `wal-dir`, beside the snapshots, holds its path. Offline tools find the log through it.
- *  - `owner-<cluster>-<member>-<incarnation>`, an empty file beside the segments, shows that the right volume is mounted.
+ *  - `wal-dir`, next to the snapshots, holds the WAL directory's path. Offline tools find the log through it.
+ *  - `owner-<cluster>-<member>-<incarnation>`, an empty file next to the segments, shows that the right volume is mounted.
  *
- * A log is always created in the data directory and then moved, so new, restored and existing members share one code path. The move is
- * claim, copy, record the path, remove. Nothing is appended before the last step is durable, so a crash only repeats steps.
+ * A log is always created in the data directory and then moved, so new, restored and existing members share one code path. A move claims
+ * the directory, copies the segments, records the path and removes the originals. Nothing is appended until then, so it can be repeated.
  */
 import { BalsaError } from '../errors.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -57,7 +57,7 @@ export async function placeLog(fileSystem: FileSystem, home: string, identity: S
   const recorded = await recordedPath(fileSystem, home)
   if (walDirectory === undefined) {
     if (recorded === null) return home
-    // Following the path silently would let a copy of the data directory write to the log of the original.
+    // Refuse instead of following the recorded path, or a copy of the data directory could write to the original's log.
     throw new BalsaError('DATA_DIRECTORY', `${home} keeps its log in ${recorded}, but no WAL directory is configured`, {
       hint: `Start the member with --wal-dir ${recorded}.`,
     })
@@ -65,11 +65,11 @@ export async function placeLog(fileSystem: FileSystem, home: string, identity: S
   const target = homeOf(walDirectory, identity.home)
   if (recorded === null) await claim(fileSystem, target, ownerName(identity))
   else await requireOwner(fileSystem, walDirectory, recorded, identity)
-  // A running member watches the files that it has opened.
+  // Open the owner file once, because a running member watches only the files that it has opened.
   await (await fileSystem.open(`${target}/${ownerName(identity)}`, 'read')).close()
   await fileSystem.syncDirectory(target)
   const names = await fileSystem.list(home)
-  // The owner file is here too if both paths lead to the same directory.
+  // Move nothing if both paths lead to the same directory, in which case the owner file is listed here too.
   const moving = names.includes(ownerName(identity)) ? [] : names.filter((name) => isSegmentName(name) || isSpareName(name))
   for (const name of moving.filter(isSegmentName)) await copySegment(fileSystem, home, target, name)
   if (recorded !== walDirectory) await replaceFile(fileSystem, home, POINTER_NAME, new TextEncoder().encode(`${walDirectory}\n`))
@@ -83,12 +83,12 @@ async function claim(fileSystem: FileSystem, directory: string, owner: string): 
   await fileSystem.makeDirectory(directory)
   const path = `${directory}/${owner}`
   if (!(await fileSystem.exists(path))) await (await fileSystem.open(path, 'create')).close()
-  // If two members claim the directory at the same time, at least one sees the other here.
+  // Check again: if two members claim the directory at the same time, at least one sees the other here.
   await refuseForeignLog(fileSystem, directory, owner)
 }
 
 async function copySegment(fileSystem: FileSystem, from: string, to: string, name: string): Promise<void> {
-  // The last sync marker may not be durable. A power loss must not make the original differ from its copy.
+  // Sync the original first. Its last sync marker may not be durable, and a power loss must not make it differ from the copy.
   const original = await fileSystem.open(`${from}/${name}`, 'readwrite')
   try {
     await syncOrFail(original)

@@ -42,7 +42,7 @@ describe.each([DIRECTORY, '/wal'])('a log in %s', (walDirectory) => {
     return { disk, storage }
   }
 
-  it('keeps every entry while its segments are renamed, and finishes after a restart', async () => {
+  it('keeps every entry through a crash while segments are renamed, and finishes the renaming after a restart', async () => {
     const { disk, storage } = await filled()
     await writeIdentity(disk, DIRECTORY, { ...(await readIdentity(disk, DIRECTORY, crc32)), hasSafeNames: true }, crc32)
     let mixed = 0
@@ -58,7 +58,7 @@ describe.each([DIRECTORY, '/wal'])('a log in %s', (walDirectory) => {
     expect(mixed).toBeGreaterThan(0)
   })
 
-  it.each([0, -1])('replaces the truncated segment %i by a snapshot, and never opens without its entries or its vote', async (at) => {
+  it.each([0, -1])('replaces a log with a truncated segment (at %i) by a snapshot, without losing entries or the vote', async (at) => {
     const { disk, storage } = await filled()
     const cut = await disk.open(`${walDirectory}/${(await segmentsOf(disk)).at(at)}`, 'readwrite')
     await cut.truncate(0)

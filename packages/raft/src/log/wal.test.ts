@@ -42,7 +42,7 @@ async function recover(disk: MemoryFileSystem) {
 const cached = (state: LogState): readonly Entry[] => state.cache.read(state.firstIndex, state.lastIndex, 1e9) ?? []
 
 describe('Wal', () => {
-  it('resolves in the order of the calls, also across segments', async () => {
+  it('resolves writes in call order, even across segments', async () => {
     const { wal } = await newWal()
     const order: number[] = []
     await wal.persist(effectOf({ hardState: hardStateOf(1) }))
@@ -90,7 +90,7 @@ describe('Wal', () => {
     await expect(wal.persist(effectOf({ hardState: hardStateOf(2) }))).rejects.toMatchObject({ code: 'SYNC_FAILED' })
   })
 
-  it('rejects all pending writes when one fails, but no durable one', async () => {
+  it('rejects all pending writes when one of them fails', async () => {
     const { disk, wal } = await newWal()
     await wal.persist(effectOf({ hardState: hardStateOf(1) }))
     const first = wal.persist(effectOf({ entries: [entryOf(1, 1)] }))
@@ -104,7 +104,7 @@ describe('Wal', () => {
     ])
   })
 
-  it('keeps in memory what is not written yet, however small the cache', async () => {
+  it('keeps unwritten entries in the cache, and evicts them once they are durable', async () => {
     const { disk, wal } = await newWal()
     await wal.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 3, 1) }))
     expect(wal.state.cache.length).toBe(0)
@@ -125,7 +125,7 @@ describe('Wal', () => {
 })
 
 describe('a last batch without a sync marker', () => {
-  it('is copied to a new segment during recovery, after which the original is not needed', async () => {
+  it('recovery copies a last batch without a sync marker to a new segment, and no longer needs the original', async () => {
     const { disk, writer } = await newWal()
     await writer.addHardState(hardStateOf(1))
     for (const entry of entriesOf(1, 3, 1)) await writer.addEntry(entry)
@@ -158,14 +158,14 @@ describe('a last batch without a sync marker', () => {
     expect(resumed.positions.find(4)?.checkpoint).toEqual(again.place.positions.find(4)?.checkpoint)
   })
 
-  it('is not copied once it has a marker', async () => {
+  it('recovery does not copy a last batch that has a sync marker', async () => {
     const { disk, wal } = await newWal()
     await wal.persist(effectOf({ hardState: hardStateOf(1), entries: entriesOf(1, 3, 1) }))
     const log = await recover(disk)
     expect([log.place.redo, log.tornAt]).toEqual([null, null])
   })
 
-  it('is truncated and reported if it is torn', async () => {
+  it('recovery drops a torn last batch and reports its position', async () => {
     const { disk, writer } = await newWal()
     await writer.addHardState(hardStateOf(1))
     await writer.flush()

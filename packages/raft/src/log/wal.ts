@@ -62,7 +62,7 @@ interface Task extends Omit<Waiting, 'effect'> {
 }
 
 export interface WalHooks {
-  /** Gives a received snapshot its final name, durable. */
+  /** Durably renames a received snapshot to its final name. */
   install(meta: SnapshotMeta): Promise<void>
   /** The newest durable snapshot. */
   latest(): SnapshotMeta | null
@@ -79,7 +79,7 @@ export class Wal {
   #running: Promise<void> | null = null
   #failure: BalsaError | null = null
   #closed = false
-  /** The newest accepted compaction that a durable snapshot covers. */
+  /** The index of the latest accepted compaction, for `compactEarly`. A durable snapshot covers the entries below it. */
   #compactBelow: LogIndex | null = null
   /** Incremented whenever entries are replaced. A read that spans an increment must restart. */
   generation = 0
@@ -140,7 +140,7 @@ export class Wal {
     }
   }
 
-  /** Runs a queued compaction ahead of the write that is waiting for a new segment. Only that write may call it. */
+  /** Runs a queued compaction early, to free space for a write that is waiting for a new segment. Only that write may call it. */
   async compactEarly(): Promise<void> {
     if (this.#compactBelow !== null) await this.#writer.compact(this.#compactBelow)
   }
@@ -223,7 +223,7 @@ export class Wal {
     this.#state.evict(0, this.#firstUnwritten())
   }
 
-  /** The number of queued effects that fill about one batch. A snapshot installation starts a group, so all before it is durable first. */
+  /** Returns how many queued effects fill about one batch. A snapshot install starts a new group, so earlier effects are durable first. */
   #groupLength(): number {
     let bytes = 0
     let count = 0
@@ -246,11 +246,11 @@ export class Wal {
     const { index, term, timeMs, configuration } = meta
     const hardState = this.#writer.hardState
     await this.#writer.startSegment({ origin: HeadOrigin.installed, lastIndex: index, lastTerm: term, timeMs, hardState, configuration })
-    // Every older segment holds only what the snapshot has replaced.
+    // Retire all older segments, because the snapshot has replaced their contents.
     await this.#writer.compact(asIndex(index + 1))
   }
 
-  /** Runs `work` between two groups. Effects that arrive meanwhile wait. A failure is fatal, as that of a write. */
+  /** Runs `work` between two groups of writes. Effects that arrive meanwhile wait. A failure is fatal, like a failed write. */
   #exclusively(work: () => Promise<void>): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     if (this.#closed) return Promise.resolve()
@@ -261,7 +261,7 @@ export class Wal {
   }
 
   async #runTask({ work, resolve }: Task): Promise<void> {
-    // The last group wrote no marker if others were queued behind it.
+    // Write a sync marker, because the last group wrote none if other effects were queued behind it.
     this.#writer.mark()
     await work()
     this.#tasks.shift()
@@ -273,16 +273,16 @@ export class Wal {
   }
 
   /**
-   * Replaces segments whose bytes were destroyed by an empty log after a snapshot, which `take` must make durable at or above the last
-   * written index. Every entry that was acknowledged is then in the snapshot, or conflicts with a committed one. The hard state is kept.
-   * The log accepts nothing afterwards: it fails with `ended`.
+   * Replaces a log whose segments were destroyed with a snapshot and an empty log. `take` must make a snapshot durable at or above the last
+   * written index. Every acknowledged entry is then in the snapshot, or conflicts with a committed one. The hard state is kept. Afterwards
+   * the log refuses all writes with `ended`.
    */
   replace(take: (lastIndex: LogIndex) => Promise<SnapshotMeta>, ended: BalsaError): Promise<void> {
     return this.#exclusively(async () => {
       const writer = this.#writer
       const { index, term, timeMs, configuration } = await take(writer.lastIndex)
       invariant(index >= writer.lastIndex, 'the snapshot covers the log that it replaces', { index, lastIndex: writer.lastIndex })
-      // No vote was sent in a term that is not durable yet.
+      // Adopt the snapshot's term if it is higher. This member has sent no vote in a term that is not durable yet.
       const hardState = term > writer.hardState.term ? { term, votedFor: null } : writer.hardState
       await writer.startSegment(
         { origin: HeadOrigin.installed, lastIndex: index, lastTerm: term, timeMs, hardState, configuration },
@@ -306,7 +306,7 @@ export class Wal {
   /** Waits for everything accepted and closes the files. */
   async close(): Promise<void> {
     this.#closed = true
-    // The caller of `persist` handles a failure.
+    // Ignore a failure, which the caller of `persist` handles.
     while (this.#running !== null) await this.#running.catch(() => undefined)
     await this.#writer.close()
   }

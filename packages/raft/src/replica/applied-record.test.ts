@@ -22,13 +22,13 @@ describe('AppliedRecord', () => {
     [{ bootId: 'second' }, { ...POINT, isExact: false }],
     [{ bootId: undefined }, { ...POINT, isExact: false }],
     [{ incarnation: 2 }, { index: 0, isExact: false }],
-  ])('is exact after a crash only within the same boot (%j)', async (options, expected) => {
+  ])('trusts the record after a crash only within the same boot and incarnation (%j)', async (options, expected) => {
     const { record, open } = await written()
     expect(record.recovered).toBeNull()
     expect((await open(options)).recovered).toMatchObject(expected)
   })
 
-  it('is exact after a clean stop, but not after a power loss during the next run', async () => {
+  it('trusts the record after a clean stop, but not after a power loss during the next run', async () => {
     const { fileSystem, record, open } = await written()
     await record.close(9)
     await (await fileSystem.open('/data/applied', 'readwrite')).datasync()
@@ -39,19 +39,19 @@ describe('AppliedRecord', () => {
     expect((await open({ bootId: 'third' })).recovered).toEqual({ ...POINT, isExact: false })
   })
 
-  it('is not exact if the log has grown since the clean stop', async () => {
+  it('does not trust the record if the log has grown since the clean stop', async () => {
     const { record, open } = await written()
     await record.close(9)
     expect((await open({}, 10)).recovered).toEqual({ ...POINT, isExact: false })
   })
 
-  it('reports index 0 when it is corrupt', async () => {
+  it('reports index 0 if the record is corrupt', async () => {
     const { fileSystem, open } = await written()
     fileSystem.flipBit('/data/applied', 22, 1)
     expect((await open()).recovered).toMatchObject({ index: 0, isExact: false })
   })
 
-  it('is removed when a full disk leaves it outdated', async () => {
+  it('deletes the record if a full disk prevents updating it', async () => {
     const { fileSystem, record, open } = await written()
     fileSystem.failNext({ operation: 'write', code: 'ENOSPC' })
     record.write({ ...POINT, index: asIndex(8) })

@@ -20,9 +20,9 @@ const FLAG = { exact: 1, closed: 2 }
 export interface AppliedPoint {
   readonly index: LogIndex
   readonly term: Term
-  /** The entry was committed in this term at the latest. */
+  /** The member's term when it applied the entry. The entry was committed in this term or an earlier one. */
   readonly memberTerm: Term
-  /** The member has shown nothing newer. */
+  /** Whether the member is known to have applied no later entry. */
   readonly isExact: boolean
 }
 
@@ -32,7 +32,7 @@ export interface AppliedRecordOptions {
   readonly crc32: Crc32
   /** The incarnation of the log. A record of another log is ignored. */
   readonly incarnation: number
-  /** Differs after each start of the operating system. Without it, every crash counts as a power loss. */
+  /** An id that changes at every OS boot. If omitted, every crash counts as a power loss. */
   readonly bootId?: string | undefined
 }
 
@@ -57,7 +57,7 @@ export class AppliedRecord {
     this.#boot = options.crc32(writer.view())
   }
 
-  /** `lastIndex` is that of the recovered log. */
+  /** Opens or creates the record. `lastIndex` is the last index of the recovered log. */
   static async open(options: AppliedRecordOptions, lastIndex: number): Promise<AppliedRecord> {
     const record = new AppliedRecord(options)
     try {
@@ -83,7 +83,7 @@ export class AppliedRecord {
       this.#view.setFloat64(44, lastIndex)
       this.#write(this.#last, FLAG.closed)
     } catch {
-      // The next start treats this stop as a crash.
+      // Ignore the failure: the next startup treats this stop as a crash.
     }
     await this.#release()
   }
@@ -98,7 +98,7 @@ export class AppliedRecord {
     const handle = await fileSystem.open(this.#path, exists ? 'readwrite' : 'create')
     this.#handle = handle
     if (exists) this.recovered = this.#decode(await handle.read(0, BYTES), lastIndex)
-    // The flag of the last clean stop must not survive a power loss.
+    // Durably clear the clean-stop flag, so that a power loss during this run is not mistaken for a clean stop.
     this.write(this.recovered ?? UNKNOWN)
     await this.#handle?.datasync()
     if (!exists) await fileSystem.syncDirectory(directory)
@@ -137,7 +137,7 @@ export class AppliedRecord {
     }
   }
 
-  /** A full disk does not stop a member. Without a record, its next start waits for the end of its log. */
+  /** Deletes the record when the disk is full, instead of stopping the member. The next startup then waits for its whole log to apply. */
   #remove(): void {
     this.#removing = this.#release()
       .then(() => this.#options.fileSystem.remove(this.#path))

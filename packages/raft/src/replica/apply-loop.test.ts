@@ -87,7 +87,7 @@ describe('apply loop', () => {
     })
     const words = ['a', 'b', 'c', 'costly', 'dear', 'd', 'e']
 
-    it('applies the remainder in later iterations, and is idle in between', async () => {
+    it('applies the rest of an interrupted batch in later iterations, and is idle in between', async () => {
       inMemory(...words)
       commit(7)
       expect([loop.appliedIndex, loop.isIdle]).toEqual([3, true])
@@ -105,7 +105,7 @@ describe('apply loop', () => {
       expect(machine.words).toEqual(['costly', 'dear'])
     })
 
-    it('reads entries from the disk once', async () => {
+    it('reads entries from disk only once, even if the batch is interrupted', async () => {
       disk.entries = words.map((word, position) => entryOf(position + 1, word))
       commit(7)
       await settle()
@@ -113,7 +113,7 @@ describe('apply loop', () => {
       expect(storage.readCalls).toBe(1)
     })
 
-    it('drops remaining entries that a snapshot covers', async () => {
+    it('drops the rest of an interrupted batch if a snapshot covers it', async () => {
       inMemory(...words)
       commit(7)
       disk.entries = core.memory.splice(0)
@@ -157,7 +157,7 @@ describe('apply loop', () => {
     expect(loop.appliedIndex).toBe(2)
   })
 
-  it('waits for a slow machine and loses nothing', async () => {
+  it('waits for a slow state machine without losing entries', async () => {
     let open = (): void => undefined
     machine.gate = new Promise((resolve) => {
       open = resolve
@@ -216,7 +216,7 @@ describe('apply loop', () => {
     )
   })
 
-  it('never applies with a gap', () => {
+  it('throws instead of applying entries with a gap', () => {
     core.entries = () => [entryOf(1, 'a'), entryOf(3, 'c')]
     expect(() => commit(3)).toThrow(/without a gap/)
     expect(machine.words).toEqual([])
@@ -247,7 +247,7 @@ describe('apply loop', () => {
     expect(applied).toEqual([5])
   })
 
-  it('restores only when the file is installed, and applies nothing meanwhile', async () => {
+  it('restores a snapshot only after its file is installed, and applies nothing meanwhile', async () => {
     let installed = (): void => undefined
     inMemory('a')
     loop.restore(metaOf(4), new Promise<void>((resolve) => (installed = resolve)))
@@ -271,7 +271,7 @@ describe('apply loop', () => {
     expect(loop.appliedIndex).toBe(4)
   })
 
-  it('never goes backwards', async () => {
+  it('ignores a snapshot that is older than the applied state', async () => {
     inMemory('a', 'b', 'c')
     commit(3)
     await settle()
@@ -313,7 +313,7 @@ describe('apply loop', () => {
     expect(loop.readable).toBe(true)
   })
 
-  it('prefers a snapshot that arrives during a log read', async () => {
+  it('restores a snapshot that arrives during a log read, and discards the read', async () => {
     let open = (): void => undefined
     storage.readGate = new Promise((resolve) => (open = resolve))
     commit(2)
@@ -345,7 +345,7 @@ describe('apply loop', () => {
     ])
   })
 
-  it('does nothing more once it is stopped, also in the middle of a batch', async () => {
+  it('does nothing after it is stopped, even in the middle of a batch', async () => {
     let open = (): void => undefined
     machine.gate = new Promise((resolve) => (open = resolve))
     inMemory('a', 'b')

@@ -33,12 +33,12 @@ export interface SnapshotPoint extends LogPosition {
 export const START: LogPosition = { index: ZERO_INDEX, term: ZERO_TERM, timeMs: 0 }
 
 export interface ApplyHooks {
-  /** A batch has been applied, and the state machine is idle. */
+  /** Called after a batch has been applied, while the state machine is idle. */
   applied(index: LogIndex, bytes: number): void
   restored(meta: SnapshotMeta): void
-  /** A fatal error: the replica must stop. */
+  /** Called with a fatal error, after which the replica must stop. */
   failed(error: unknown): void
-  /** Work that a clean stop has to wait for. */
+  /** Registers work that a clean stop must wait for. */
   track(work: Promise<unknown>): void
 }
 
@@ -47,7 +47,7 @@ const ENTRY_OVERHEAD_BYTES = 32
 
 const NO_ENTRIES: readonly Entry[] = []
 
-/** Commands that this member forwarded, which wait for its own apply. */
+/** The commands that this member forwarded to the leader. They resolve when this member applies them. */
 interface ForwardedCommands<Result> {
   readonly pending: number
   applied(entry: Entry, result: Result): void
@@ -77,9 +77,8 @@ export class ApplyLoop<Result> {
   readonly #hooks: ApplyHooks
 
   #position: LogPosition
-  /** The position of the entry before the last applied one. */
   #before: LogPosition | null = null
-  /** The applied index at start. The core's commit index may still be lower. */
+  /** The applied index at startup. The core's commit index may still be lower. */
   readonly #startIndex: LogIndex
   #commitIndex: LogIndex
   #restore: PendingRestore | null = null
@@ -90,7 +89,7 @@ export class ApplyLoop<Result> {
   #waitsForDisk = false
   #restoring = false
   #stopped = false
-  /** This member has skipped commands as a witness. */
+  /** Whether this member has skipped commands while it was a witness. */
   #skipped = false
   #idleCallbacks: ((point: SnapshotPoint) => void)[] = []
   /** The unapplied remainder of the last batch, kept to avoid reading it from disk again. */
@@ -128,7 +127,7 @@ export class ApplyLoop<Result> {
     return this.#position.index
   }
 
-  /** False while the state is replaced by a snapshot: there is nothing to read then. */
+  /** Whether the state can be queried. False while a snapshot is being restored. */
   get readable(): boolean {
     return !this.#restoring
   }
@@ -138,25 +137,25 @@ export class ApplyLoop<Result> {
     return !this.#applying
   }
 
-  /** The next batch waits for the state's disk, or for entries from the log. Time inside the state machine does not count. */
+  /** Whether the next batch is waiting for the state machine's disk or for a log read. False while the state machine is applying. */
   get waitsForDisk(): boolean {
     return this.#waitsForDisk
   }
 
-  /** Everything up to `index` may be applied. */
+  /** Allows entries up to `index` to be applied. */
   commit(index: LogIndex): void {
     if (index <= this.#startIndex) return
     invariant(index >= this.#commitIndex, 'the commit index never goes back', { index, commitIndex: this.#commitIndex })
     this.#commitIndex = index
   }
 
-  /** A snapshot replaced the log: it comes next, and commands that it covers are skipped. */
+  /** Queues a snapshot from the leader. It is restored before any further entry, and the entries that it covers are skipped. */
   restore(meta: SnapshotMeta, installed: Promise<unknown>): void {
     this.#restore = { meta, installed }
     if (meta.index > this.#commitIndex) this.#commitIndex = meta.index
   }
 
-  /** Runs `callback` synchronously between two batches, at once if possible. A pending restore goes first. */
+  /** Runs `callback` synchronously between two batches, immediately if possible. A pending restore runs first. */
   whenIdle(callback: (point: SnapshotPoint) => void): void {
     if (this.#applying || this.#restore !== null) this.#idleCallbacks.push(callback)
     else callback(this.#snapshotPoint)
@@ -193,7 +192,7 @@ export class ApplyLoop<Result> {
     if (ready !== null) {
       this.#busy = true
       this.#waitsForDisk = true
-      // `close` must not wait for this: after a log failure, the state may never become durable.
+      // Do not track this wait, or `close` could hang: after a log failure, the state may never become durable.
       void this.#continueWith(ready, () => {
         this.#waitsForDisk = false
         this.#busy = false
@@ -207,7 +206,7 @@ export class ApplyLoop<Result> {
     const rest = this.#rest
     this.#rest = NO_ENTRIES
     if (entries !== null) this.#apply(entries)
-    // A snapshot may have been restored since the last batch.
+    // Use the remainder of the last batch, unless a snapshot has been restored since.
     else if (rest[0]?.index === from) this.#apply(rest)
     else this.#readBatch(from, to)
   }
@@ -219,7 +218,7 @@ export class ApplyLoop<Result> {
     this.#await(read, (entries) => {
       this.#waitsForDisk = false
       this.#busy = false
-      // A snapshot that arrived meanwhile covers what was asked for.
+      // Apply the entries unless a snapshot that covers them arrived during the read.
       if (this.#restore === null) {
         invariant(entries.length > 0, 'committed entries that are not applied yet are in the log', { from, to })
         this.#apply(entries)
@@ -268,7 +267,7 @@ export class ApplyLoop<Result> {
     this.#applied(entries.slice(0, done), results)
   }
 
-  /** Commands skipped as a witness stay missing, even if the configuration that made this member a witness is rolled back. */
+  /** Throws if commands are missing because this member was a witness, even if that configuration has since been rolled back. */
   #requireAll(entries: readonly Entry[]): void {
     const gone = entries.find((entry) => entry.type === EntryType.stripped)
     if (!this.#skipped && gone === undefined) return
@@ -277,7 +276,7 @@ export class ApplyLoop<Result> {
     })
   }
 
-  /** Checks that the batch continues exactly where the last one ended: never twice, never with a gap. */
+  /** Returns the batch's commands, after checking that the batch starts right after the last applied entry and has no gap. */
   #commandsOf(entries: readonly Entry[]): AppliedCommand[] {
     const commands: AppliedCommand[] = []
     let index: number = this.#position.index
@@ -286,7 +285,7 @@ export class ApplyLoop<Result> {
       invariant(entry.index === index, 'entries are applied in order, without a gap', { index: entry.index, expected: index })
       if (entry.type === EntryType.command) {
         requireSessionSupport(this.#machine, entry.payload)
-        // The leader has the caller's object, perhaps a Buffer. Every member's state machine must see the same type.
+        // Convert to a plain Uint8Array: the leader may hold the caller's Buffer, and all state machines must see the same type.
         commands.push({ index: entry.index, term: entry.term, timeMs: entry.timeMs, command: plainBytes(entry.payload) })
       }
     }
@@ -356,7 +355,7 @@ export class ApplyLoop<Result> {
   #beginRestore(pending: PendingRestore): void {
     this.#busy = true
     this.#await(pending.installed, () => {
-      // A later snapshot has superseded this one.
+      // Skip this snapshot if a later one has superseded it.
       if (this.#restore !== pending) {
         this.#busy = false
         this.pump()
@@ -399,7 +398,7 @@ export class ApplyLoop<Result> {
     )
   }
 
-  /** Reports errors of code that runs outside the driver's loop. */
+  /** Runs a step outside the driver's loop, and reports any error as fatal. */
   #guard(step: () => void): void {
     try {
       step()
@@ -460,7 +459,7 @@ export async function restoreMachine(
     // A storage error is the root cause, so prefer it to the state machine's.
     throw broken instanceof BalsaError ? broken : machineFailure('restore', error)
   }
-  // A state machine that swallowed the stream's error has an incomplete state.
+  // Fail even if the state machine swallowed the stream's error, because its state is incomplete.
   if (broken !== null) throw broken instanceof BalsaError ? broken : machineFailure('restore', broken)
   if (meta !== null) await machine.durable?.flush(meta.index)
 }

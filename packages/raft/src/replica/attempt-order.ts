@@ -1,7 +1,7 @@
 import type { Clock } from '../ports/clock.js'
 import type { CallOptions } from './calls.js'
 
-/** The longest that a waiting command takes to notice its signal. */
+/** How often a waiting command checks its abort signal. */
 const POLL_MS = 50
 
 /** A pending command. */
@@ -14,8 +14,8 @@ export interface Turn {
 }
 
 /**
- * Starts the attempts of pending commands in the order of their calls. A runner that checks the order refuses a command that arrives early,
- * and retries on independent timers would keep arriving early.
+ * Sends and retries pending commands in call order. A receiver that enforces order refuses a command that arrives before its predecessor,
+ * and retries on independent timers would keep arriving out of order.
  */
 export class AttemptOrder {
   readonly #clock: Clock
@@ -48,7 +48,7 @@ export class AttemptOrder {
     options: Options,
     attempt: (options: Options) => Promise<Value>,
   ): Promise<Value> {
-    // While any command is held, those in flight behind it will be refused, and a new one would be too.
+    // A new command waits while any command is held, because the receiver would refuse it as out of order.
     const mustWait = turn.previous !== null && (turn.isHeld ? turn.previous.isHeld : this.#held > 0)
     const limited = mustWait ? await this.#wait(turn, options) : options
     this.#setHeld(turn, false)

@@ -1,4 +1,3 @@
-/** Tests automatic leadership transfer with whole replicas in virtual time. */
 import { describe, expect, it } from 'vitest'
 import { holdSyncs } from 'virtual-cluster'
 import type { EventOf } from './events.js'
@@ -13,7 +12,7 @@ interface Observed {
   readonly leader: TestMember
   readonly moves: Moved[]
   readonly elected: number[]
-  /** Writes ten times a second through the current leader. */
+  /** Proposes ten commands per second through the current leader, for `ms` milliseconds. */
   readonly work: (ms: number) => Promise<void>
 }
 
@@ -37,7 +36,7 @@ async function observed(options: Parameters<typeof TestReplicas.open>[1] = {}): 
 }
 
 describe('automatic transfer', () => {
-  it('moves leadership once off a slow disk, and not back when that disk recovers', async () => {
+  it('moves leadership away from a member with a slow disk once, and not back when the disk recovers', async () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(40_000)
@@ -54,7 +53,7 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('a disk that has stopped altogether loses leadership before the policy acts', async () => {
+  it('a leader with a stalled disk loses leadership before an automatic transfer starts', async () => {
     const seen = await observed()
     const { cluster, leader, moves, elected, work } = seen
     await work(35_000)
@@ -88,7 +87,7 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('moves leadership off a member that is reported unfit, and not back while it is unfit', async () => {
+  it('moves leadership away from a member that is reported unfit, and not back while it is unfit', async () => {
     const { cluster, leader, moves, elected, work } = await observed()
     await work(35_000)
     leader.replica.reportUnfit('its state is wrong')
@@ -107,7 +106,7 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('can be switched off', async () => {
+  it('never moves leadership when slowness is null', async () => {
     const seen = await observed({ slowness: null })
     seen.cluster.slowSyncs(seen.leader, 200)
     await seen.work(60_000)

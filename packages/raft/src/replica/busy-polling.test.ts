@@ -10,7 +10,7 @@ function read(polling: BusyPolling, fromMs: number, tookMs: number): boolean {
 }
 
 describe('BusyPolling', () => {
-  it('polls for a single read after a fast one', () => {
+  it('polls for a single pending read if the previous read was fast', () => {
     const polling = new BusyPolling()
     expect(read(polling, 0, 0.2)).toBe(false)
     expect(read(polling, 1, 0.2)).toBe(true)
@@ -25,7 +25,7 @@ describe('BusyPolling', () => {
     expect(read(polling, 7, 2)).toBe(false)
   })
 
-  it('gives up when the response is late', () => {
+  it('stops polling when the response is late', () => {
     const polling = new BusyPolling()
     read(polling, 0, 0.2)
     expect(polling.shouldPoll(1, 1)).toBe(true)

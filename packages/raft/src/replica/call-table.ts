@@ -21,7 +21,7 @@ class PendingCall<Value> implements Cancellable {
   }
 }
 
-/** Pending calls whose outcome takes an exchange of messages, by reference number. */
+/** Tracks pending calls by reference number, until their outcome arrives or the caller gives up. */
 export class CallTable<Value> {
   readonly #guards: CallGuards
   readonly #mayStill: string
@@ -38,7 +38,7 @@ export class CallTable<Value> {
     return this.#pending.size
   }
 
-  /** `begin` starts the call with its reference number. */
+  /** Registers a call and passes its reference number to `begin`, which starts it. */
   add(options: CallOptions, begin: (ref: number) => void): Promise<Value> {
     const refusal = this.#guards.refusal(options)
     if (refusal !== null) return Promise.reject(refusal)
@@ -62,7 +62,7 @@ export class CallTable<Value> {
     for (const ref of this.#pending.keys()) this.fail(ref, error)
   }
 
-  /** The caller gave up. For PendingCall only. */
+  /** Rejects a call whose caller has given up. Only PendingCall calls this. */
   cancel(ref: number, reason: CancelReason, cause: unknown): void {
     const why = reason === 'ABORTED' ? 'the caller aborted' : 'the deadline passed'
     const details = cause === undefined ? {} : { cause }

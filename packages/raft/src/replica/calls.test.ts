@@ -10,14 +10,14 @@ function setUp(): { clock: ManualClock; guards: CallGuards; ended: CancelReason[
   return { clock, guards: new CallGuards(clock), ended, call: { cancel: (reason) => ended.push(reason) } }
 }
 
-describe('call guards', () => {
-  it('allocate nothing without a deadline or a signal', () => {
+describe('CallGuards', () => {
+  it('creates no guard for a call without a deadline or a signal', () => {
     const { guards, call } = setUp()
     expect(guards.guard(call, {})).toBeNull()
     expect(guards.refusal({})).toBeNull()
   })
 
-  it('refuse a call that has already expired or been aborted', () => {
+  it('refuses a call that has already expired or been aborted', () => {
     const { guards } = setUp()
     expect(guards.refusal({ untilMs: 1000 })?.code).toBe('DEADLINE')
     expect(guards.refusal({ timeoutMs: 0 })?.code).toBe('DEADLINE')
@@ -27,7 +27,7 @@ describe('call guards', () => {
     expect(refusal?.cause).toBe('enough')
   })
 
-  it('refuse a NaN time limit, which would break the deadlines of other calls', () => {
+  it('refuses a NaN time limit, which would break the deadlines of other calls', () => {
     const { guards } = setUp()
     expect([{ timeoutMs: Number.NaN }, { untilMs: Number.NaN }].map((options) => guards.refusal(options)?.code)).toEqual([
       'INVALID',
@@ -35,7 +35,7 @@ describe('call guards', () => {
     ])
   })
 
-  it('refuse unknown options, so that a misspelt limit is not ignored', () => {
+  it('refuses unknown options, so that a misspelled limit is not ignored', () => {
     const { guards } = setUp()
     expect(guards.refusal({ timeoutms: 5 } as object)).toMatchObject({
       code: 'INVALID',
@@ -44,7 +44,7 @@ describe('call guards', () => {
     expect(guards.refusal(null as never)).toMatchObject({ code: 'INVALID' })
   })
 
-  it('cancel a call shortly after its deadline, never before', () => {
+  it('cancels a call shortly after its deadline, never before', () => {
     const { clock, guards, ended, call } = setUp()
     guards.guard(call, { timeoutMs: 100 })
     clock.advance(99)
@@ -54,14 +54,14 @@ describe('call guards', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('take the earlier of deadline and timeout', () => {
+  it('cancels a call at the earlier of its deadline and its timeout', () => {
     const { clock, guards, ended, call } = setUp()
     guards.guard(call, { untilMs: 1050, timeoutMs: 500 })
     clock.advance(60)
     expect(ended).toEqual(['DEADLINE'])
   })
 
-  it('share one timer, which is not reset when calls end', () => {
+  it('uses one timer for all calls, and does not reset it when calls end', () => {
     const { clock, guards, ended, call } = setUp()
     const watching = Array.from({ length: 100 }, (_, at) => guards.guard(call, { timeoutMs: 500 + at }))
     expect(clock.pending).toBe(1)
@@ -74,7 +74,7 @@ describe('call guards', () => {
     expect(ended).toEqual([])
   })
 
-  it('cancel each call at its own deadline, in any order of registration', () => {
+  it('cancels each call at its own deadline, in any order of registration', () => {
     const { clock, guards, ended, call } = setUp()
     for (const timeoutMs of [300, 100, 500, 200]) guards.guard(call, { timeoutMs })
     for (const count of [1, 2, 3, 3, 4]) {
@@ -84,14 +84,14 @@ describe('call guards', () => {
     }
   })
 
-  it('leave no timer after stop', () => {
+  it('leaves no timer after stop', () => {
     const { clock, guards, call } = setUp()
     guards.guard(call, { timeoutMs: 100 })?.release()
     guards.stop()
     expect(clock.pending).toBe(0)
   })
 
-  it('end a call once, by signal or deadline, and leave no listener', () => {
+  it('cancels a call only once if it has both a signal and a deadline', () => {
     const { clock, guards, ended, call } = setUp()
     const controller = new AbortController()
     guards.guard(call, { signal: controller.signal, timeoutMs: 100 })
@@ -100,7 +100,7 @@ describe('call guards', () => {
     expect(ended).toEqual(['ABORTED'])
   })
 
-  it('add one listener to a shared signal, which avoids the leak warning of Node.js', () => {
+  it('adds only one listener to a shared signal, which avoids the leak warning of Node.js', () => {
     const { guards, call } = setUp()
     const { signal } = new AbortController()
     const all = Array.from({ length: 20 }, () => guards.guard(call, { signal }))
@@ -109,7 +109,7 @@ describe('call guards', () => {
     expect(getEventListeners(signal, 'abort').length).toBe(0)
   })
 
-  it('ignore a signal after release', () => {
+  it("ignores an abort after the call's guard is released", () => {
     const { guards, ended, call } = setUp()
     const controller = new AbortController()
     guards.guard(call, { signal: controller.signal })?.release()

@@ -4,7 +4,7 @@ import { type OptionKinds, optionsRefusal } from '../given-options.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { ReadOptions } from './read-options.js'
 
-/** Limits on how long a call waits. The first to trigger ends it. Without any, it waits for its result or until the replica stops. */
+/** Limits on how long a call waits. The first one reached ends the call. By default it waits until it completes or the replica stops. */
 export interface CallOptions {
   /** Cancels the call. */
   readonly signal?: AbortSignalLike
@@ -31,7 +31,6 @@ const OPTIONS: OptionKinds<ReadOptions & ProposeOptions> = {
 
 export type CancelReason = 'ABORTED' | 'DEADLINE'
 
-/** A pending call. */
 export interface Cancellable {
   /** Called when the caller stops waiting. The call decides whether its outcome is a refusal or unknown. */
   cancel(reason: CancelReason, cause: unknown): void
@@ -48,7 +47,7 @@ const GRANULARITY_MS = 8
 /** Ends calls whose signal was aborted or whose deadline passed. A call without either costs nothing here. */
 export class CallGuards {
   readonly #clock: Clock
-  /** By deadline. */
+  /** The pending guards, grouped by rounded deadline. */
   readonly #buckets = new Map<number, Bucket>()
   /** One timer for all calls, not cancelled when they end. Deadlines rarely expire, and a spurious wake-up is cheaper than many timers. */
   #timer: Timer | null = null
@@ -69,7 +68,7 @@ export class CallGuards {
     return untilMs !== Infinity && untilMs <= this.#clock.now() ? cancelled('DEADLINE', undefined) : null
   }
 
-  /** Null if the call has neither a deadline nor a signal. */
+  /** Enforces the call's deadline and signal. Returns null if it has neither. */
   guard(call: Cancellable, options: CallOptions): Guard | null {
     const untilMs = this.#untilMs(options)
     if (options.signal === undefined && untilMs === Infinity) return null
@@ -110,7 +109,7 @@ export class CallGuards {
     const due = [...this.#buckets].filter(([bucketMs]) => bucketMs <= atMs)
     for (const [bucketMs] of due) this.#buckets.delete(bucketMs)
     if (this.#buckets.size > 0) this.#arm(Math.min(...this.#buckets.keys()))
-    // Cancelling one call may release others.
+    // Skip released guards, because cancelling one call may release others.
     for (const [, bucket] of due) for (const guard of bucket.all()) if (guard.bucket !== null) guard.fire('DEADLINE', undefined)
   }
 
@@ -120,7 +119,7 @@ export class CallGuards {
     this.#timer = null
   }
 
-  /** For CallGuard only. */
+  /** Removes a guard from its bucket. Only CallGuard calls this. */
   forget(guard: CallGuard, bucketMs: number): void {
     const { bucket } = guard
     if (bucket === null) return
@@ -157,7 +156,7 @@ class Bucket {
     this.#size -= 1
   }
 
-  /** In insertion order. */
+  /** Returns the guards in insertion order. */
   all(): CallGuard[] {
     const guards: CallGuard[] = []
     for (let guard = this.#first; guard !== null; guard = guard.next) guards.push(guard)
@@ -171,7 +170,7 @@ class CallGuard implements Guard {
   readonly #signal: AbortSignalLike | undefined
   readonly #bucketMs: number
   readonly #onAbort: (() => void) | null
-  /** For Bucket only. */
+  /** Linked-list fields, which only Bucket changes. */
   bucket: Bucket | null = null
   previous: CallGuard | null = null
   next: CallGuard | null = null

@@ -13,7 +13,7 @@ function setUp() {
   return { clock, guards, refs, table, add: (options = {}) => table.add(options, (ref) => refs.push(ref)) }
 }
 
-it('resolves to the committed configuration, or rejects with a reason and a hint', async () => {
+it('resolves a change to the committed configuration, or rejects it with a reason and a hint', async () => {
   const { table, refs, add } = setUp()
   const [good, bad, elsewhere] = [add(), add(), add()]
   const changed = { index: asIndex(7), configuration: configurationOf(3) }

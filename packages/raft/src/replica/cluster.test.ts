@@ -12,7 +12,7 @@ import { TestReplicas } from './replicas.test-support.js'
 
 const words = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, position) => `w${from + position}`)
 
-/** A large state makes the log cheaper to send than a snapshot, so the log is kept for an absent member. */
+/** A long word that makes the state more expensive to send than the log, so that the log is kept for an absent member. */
 const LONG = 'x'.repeat(100_000)
 
 async function write(cluster: TestReplicas, member: TestMember, ...all: readonly string[]): Promise<void> {
@@ -55,7 +55,7 @@ describe('crash and restart', () => {
     const leader = await cluster.leader()
     const away = who === 'the leader' ? leader : another(cluster, leader)
     await write(cluster, leader, LONG, ...words(0, 20))
-    // A log that still held the long entry would cost as much as the state.
+    // Wait until the long entry is compacted. Until then, the log costs as much to send as the state.
     await cluster.until(() =>
       cluster.members.every(({ machine, storage }) => machine.words.length === 21 && storage.logBytes < LONG.length),
     )
@@ -158,7 +158,7 @@ describe('a follower far behind', () => {
     return seen
   }
 
-  it('gets the snapshot in chunks, then the log', async () => {
+  it('a lagging follower gets the snapshot in chunks, and then the log', async () => {
     const { cluster, leader, behind } = await leaveBehind(50)
     await write(cluster, leader, 'after')
     const { offsets } = watchReceipt(behind)
@@ -176,7 +176,7 @@ describe('a follower far behind', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('resumes the transfer after its own restart', async () => {
+  it('a follower resumes a snapshot transfer after it restarts', async () => {
     const { cluster, behind } = await leaveBehind(60)
     cluster.network.heal()
     const before = watchReceipt(behind)
@@ -190,7 +190,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('resumes the transfer from a new leader that has the same snapshot', async () => {
+  it('a follower resumes a snapshot transfer from a new leader that has the same snapshot', async () => {
     const { cluster, leader, behind } = await leaveBehind(60)
     const third = another(cluster, leader, behind)
     await cluster.until(() => third.replica.status().appliedIndex === leader.replica.status().appliedIndex)
@@ -207,7 +207,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('tolerates lost, duplicated and reordered chunks', async () => {
+  it('a snapshot transfer tolerates lost, duplicated and reordered chunks', async () => {
     const { cluster } = await leaveBehind(40)
     cluster.network.conditions = { ...cluster.network.conditions, dropRate: 0.1, duplicateRate: 0.2, maxDelayMs: 20, ordered: false }
     cluster.network.heal()
@@ -216,7 +216,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('catches up although the leader keeps taking snapshots', async () => {
+  it('a lagging follower catches up although the leader keeps taking snapshots', async () => {
     const cluster = await TestReplicas.open(3, { core: { snapshotChunkBytes: 16 }, snapshots: { maxLogBytes: 400, trailingEntries: 0 } })
     const leader = await cluster.leader()
     const behind = another(cluster, leader)
@@ -230,7 +230,7 @@ describe('a follower far behind', () => {
     await cluster.close()
   })
 
-  it('can be closed in the middle of the install', async () => {
+  it('a follower can be closed while it installs a snapshot', async () => {
     const { cluster, behind } = await leaveBehind(30)
     const held = gate()
     behind.machine.restoreGate = held.promise
@@ -251,7 +251,7 @@ describe('a follower far behind', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('receives the snapshot no faster than snapshotBytesPerSecond', async () => {
+  it('a follower receives a snapshot no faster than snapshotBytesPerSecond', async () => {
     const cluster = await TestReplicas.open(3, { ...options, limits: { snapshotBytesPerSecond: 100 } })
     const leader = await cluster.leader()
     const behind = another(cluster, leader)
@@ -319,7 +319,7 @@ describe('slow components', () => {
 })
 
 describe('a failed sync', () => {
-  it('stops its member permanently while the others continue', async () => {
+  it('a failed sync stops that member permanently while the others continue', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, 'a')

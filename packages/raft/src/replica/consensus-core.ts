@@ -46,9 +46,9 @@ export interface ConsensusCore {
   peers(): readonly PeerProgress[]
   /** Sets the health of this member's disk and event loop, which the core reports to the leader. */
   reportHealth(health: Health): void
-  /** Whether this member's disk has stopped responding. */
+  /** Tells the core whether this member's disk has stopped responding. */
   reportStall?(isStalled: boolean): void
-  /** The latest time at which a state applied up to `applied` is known to have held every committed entry, or -Infinity. */
+  /** The latest time at which all committed entries are known to have been at or below `applied`. -Infinity if unknown. */
   freshAsOfMs(applied: LogIndex, nowMs: number): number
 }
 

@@ -24,7 +24,7 @@ export class DriverTimers {
 
   armDeadline(): void {
     const deadlineMs = this.#core.deadlineMs()
-    // A timer that fires early is cheaper than resetting it for every message.
+    // Keep an earlier timer: letting it fire early is cheaper than resetting it for every message.
     if (this.#timerAtMs <= deadlineMs) return
     this.#timer?.cancel()
     this.#timerAtMs = deadlineMs
@@ -53,9 +53,9 @@ export class DriverTimers {
     this.#hooks.fired(this.#clock.now() - this.#timerAtMs)
     this.#timer = null
     this.#timerAtMs = Infinity
-    // Usually a message has postponed the deadline since the timer was set.
+    // Re-arm if the deadline has moved. Usually a message has postponed it since the timer was set.
     if (this.#clock.now() < this.#core.deadlineMs()) this.armDeadline()
-    // Deferred, so that messages that arrived during a process pause are stepped before the tick.
+    // Schedule the tick instead of running it, so that messages that arrived during a process pause are handled first.
     else this.#hooks.schedule()
   }
 }

@@ -95,7 +95,7 @@ describe('one iteration of the driver', () => {
     expect(core.inputs[0]).toMatchObject({ proposals: [{ ref: 1 }, { ref: 2 }, { ref: 3 }] })
   })
 
-  it('with gatherMs, delays proposals to rebuild the previous batch, but not other inputs', async () => {
+  it('gatherMs delays proposals until the batch is as large as the previous one, but delays no other input', async () => {
     await replica.close()
     await openNew({ gatherMs: 1 })
     core.onStep = (input) => {
@@ -164,7 +164,7 @@ describe('one iteration of the driver', () => {
     expect(core.times[1]).toBe(70)
   })
 
-  it('follows a deadline that moves earlier or later', async () => {
+  it('ticks at the new deadline when the core moves it earlier or later', async () => {
     core.deadline = 1000
     deliver(2, encodeMessage(heartbeat()))
     await turn()
@@ -230,7 +230,7 @@ describe('one iteration of the driver', () => {
     expect(transport.peers).toHaveLength(2)
   })
 
-  it('sends a ReadIndex request at most twice per heartbeat while a follower has watchers, to get entries sooner', async () => {
+  it('a follower with watchers sends up to two ReadIndex requests per heartbeat, to get entries sooner', async () => {
     const applied = async (index: number): Promise<void> => {
       core.memory.push(entryOf(index, 'a'))
       core.script.push({ commitIndex: asIndex(index) })
@@ -264,7 +264,7 @@ describe('one iteration of the driver', () => {
 })
 
 describe('messages from peers', () => {
-  it('are counted and dropped if they are malformed, truncated or misaddressed', async () => {
+  it('counts and drops peer messages that are malformed, truncated or misaddressed', async () => {
     const good = encodeMessage(heartbeat())
     deliver(2, new Uint8Array([255, 255, 255]))
     deliver(2, new Uint8Array(0))
@@ -283,7 +283,7 @@ describe('messages from peers', () => {
 describe('a failure', () => {
   const persist = { sequence: 1, hardState: { term: asTerm(1), votedFor: null }, entries: [], installSnapshot: null, compactBelow: null }
 
-  it('of a sync stops the replica, and rejects pending calls with the right outcome', async () => {
+  it('a failed sync stops the replica, and rejects pending calls with the right outcome', async () => {
     storage.manual = true
     const events: string[] = []
     replica.on('fatal', ({ error }) => events.push(error.code))
@@ -307,7 +307,7 @@ describe('a failure', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('of an invariant stops the replica before it sends anything more', async () => {
+  it('a violated invariant stops the replica before it sends anything more', async () => {
     core.onStep = () => {
       core.script.push({ messages: [heartbeat(1, 2)] })
       throw new BalsaError('INVARIANT', 'broken')
@@ -318,7 +318,7 @@ describe('a failure', () => {
     expect(transport.sent).toEqual([])
   })
 
-  it('of an unexpected kind is reported as INVARIANT, with its cause', async () => {
+  it('an unexpected exception is reported as INVARIANT, with its cause', async () => {
     const cause = new TypeError('undefined is not a function')
     core.onStep = () => {
       throw cause
@@ -328,7 +328,7 @@ describe('a failure', () => {
     expect(await replica.closed).toMatchObject({ code: 'INVARIANT', cause })
   })
 
-  it('of the state machine stops the replica', async () => {
+  it('a state machine failure stops the replica', async () => {
     machine.failure = new Error('bad command')
     core.memory = [entryOf(1, 'a')]
     core.commitIndex = asIndex(1)
@@ -340,7 +340,7 @@ describe('a failure', () => {
 })
 
 describe('loss of leadership', () => {
-  it('rejects pending proposals in the same iteration', async () => {
+  it('rejects pending proposals in the iteration in which leadership is lost', async () => {
     core.onStep = (input: Input) => {
       if (input.type === 'propose') {
         core.script.push({ proposals: input.proposals.map(({ ref }, at) => ({ ref, index: asIndex(at + 1), term: asTerm(1) })) })
@@ -379,7 +379,7 @@ describe('loss of leadership', () => {
 })
 
 describe('a snapshot from the leader', () => {
-  it('is restored once it is durable, and the proposals that it covers have an unknown outcome', async () => {
+  it("restores a leader's snapshot once it is durable, and reports an unknown outcome for proposals that it covers", async () => {
     storage.manual = true
     core.onStep = (input: Input) => {
       if (input.type === 'propose') {
@@ -405,7 +405,7 @@ describe('a snapshot from the leader', () => {
     expect(replica.status().appliedIndex).toBe(5)
   })
 
-  it('delays reads during the restore, even those at an index that is already applied', async () => {
+  it('delays reads while a snapshot is restored, even if their read index is already applied', async () => {
     let open = (): void => undefined
     machine.restoreGate = new Promise((resolve) => (open = resolve))
     storage.disk.snapshot = { meta: metaOf(5), chunks: [bytesOf('new')] }

@@ -41,7 +41,7 @@ const MAX_PASSES = 16
 /** A backlog of at most this many entries is applied in the iteration that commits it. */
 const FEW_ENTRIES = 16
 
-/** Divides the group commit delay for reads, whose rounds are cheaper because they need no fsync. */
+/** The group commit delay is divided by this for reads, because a ReadIndex round needs no fsync and so is cheaper. */
 const READ_SHARE = 3
 
 /** How long to poll while a single read waits. That covers its response, and usually the caller's next read. */
@@ -77,7 +77,7 @@ export class Driver<Result> {
   readonly applyLoop: ApplyLoop<Result>
   readonly taker: SnapshotTaker<Result>
   readonly stalls: StallMonitor
-  /** Messages of peers that could not be decoded, or were not for this member. */
+  /** The number of peer messages that were malformed or misaddressed. */
   droppedMessages = 0
   /** The fatal error that stopped the driver. */
   stopCause: BalsaError | undefined
@@ -85,7 +85,7 @@ export class Driver<Result> {
   readonly #storage: Storage
   readonly #transport: Transport
   readonly #sender: SnapshotSender
-  /** For a state machine whose state must not run ahead of the log. */
+  /** Tells a durable state machine how much of the log is on disk, so that its state never gets ahead. Null for an in-memory state. */
   readonly #durableEnd: DurableEnd | null
   readonly #source: StateSource
   readonly #receiver: SnapshotReceiver
@@ -97,7 +97,7 @@ export class Driver<Result> {
   readonly #readBatching: GroupCommit
   readonly #polling = new BusyPolling()
   #inbox: Input[] = []
-  /** Transfers of leadership and changes of membership. */
+  /** The queued leadership transfers and membership changes. */
   #requests: Input[] = []
   #scheduled = false
   /** An iteration is running and will step any new input. */
@@ -191,7 +191,7 @@ export class Driver<Result> {
     return this.#running
   }
 
-  /** Starts the transport, and with it the delivery of peers' messages. */
+  /** Starts the transport, which then delivers messages from peers. */
   async start(): Promise<void> {
     this.#peers.update()
     await this.#transport.start({
@@ -209,7 +209,7 @@ export class Driver<Result> {
 
   input(input: Input): void {
     if (!this.#running) return
-    // Most iterations have one input, and an array literal allocates a tenth of what the first `push` does.
+    // Start with an array literal: most iterations have one input, and the first `push` would allocate ten times as much.
     if (this.#inbox.length === 0) this.#inbox = [input]
     else this.#inbox.push(input)
     this.schedule()
@@ -286,7 +286,7 @@ export class Driver<Result> {
       if (message.from === from && message.to === this.core.id) this.input({ type: 'message', message })
       else this.droppedMessages++
     } catch (error) {
-      // A malformed message is counted and dropped. Raft tolerates message loss.
+      // Count and drop a malformed message. Raft tolerates message loss.
       if (error instanceof BalsaError && error.family === 'refused') this.droppedMessages++
       else this.fail(error)
     }
@@ -427,7 +427,7 @@ export class Driver<Result> {
     this.#lastTerm = core.term
   }
 
-  /** Null if the write completed synchronously. The core then learns of it in this iteration. */
+  /** Starts a log write. Returns null if it completed synchronously, in which case the core is told in this iteration. */
   #persist(effect: PersistEffect): Promise<void> | null {
     this.#transport.flush?.()
     this.#automatic?.writeBegan(this.#clock.now())
@@ -488,7 +488,7 @@ export class Driver<Result> {
         this.events.emit(event)
         return
       case 'peerState':
-        // Too frequent for an event. `status()` shows it.
+        // Emit no event, because peer states change too often. `status()` shows them.
         if (event.state !== 'snapshot') this.#sender.release(event.peer)
         return
     }
@@ -502,13 +502,12 @@ export class Driver<Result> {
     this.#requestNoDelay()
   }
 
-  /** The leader does not delay entries for a follower that serves reads. Watches need the same, so they trigger a dummy read. */
+  /** Sends a dummy read while this follower has watches. The leader then replicates to it without delay, as to any follower with reads. */
   #requestNoDelay(): void {
     if (this.core.role !== 'follower' || this.#machine.isWatched?.() !== true) return
     const nowMs = this.#clock.now()
     if (nowMs < this.#noDelayUntilMs) return
     this.#noDelayUntilMs = nowMs + this.#options.core.heartbeatIntervalMs / 2
-    // Only the request matters, not its result.
     this.reads.add({}, () => null).catch(() => undefined)
     this.schedule()
   }
@@ -522,13 +521,13 @@ export class Driver<Result> {
     this.#readsReady()
   }
 
-  /** Resumes reads whose time slice had run out. The iteration then wakes a `close` that waits for them. */
+  /** Resumes reads after their time slice ran out, and schedules an iteration so that a waiting `close` sees them finish. */
   #resumeReads(): void {
     this.#readsReady()
     this.schedule()
   }
 
-  /** Reads run only between two batches. */
+  /** Runs the reads whose index has been applied, unless a batch is being applied. */
   #readsReady(): void {
     if (this.applyLoop.isIdle) this.reads.applied(this.applyLoop.appliedIndex)
   }

@@ -23,7 +23,7 @@ const effect = (from: number, to: number): PersistEffect => ({
 })
 
 describe('the durable end of the log', () => {
-  it('advances as writes complete, and moves back when entries are overwritten', () => {
+  it('the durable index advances as writes complete, and moves back when entries are overwritten', () => {
     const reported: number[] = []
     const end = new DurableEnd(asIndex(4), (index) => reported.push(index))
     end.begun(effect(5, 7))
@@ -46,7 +46,7 @@ describe('the durable end of the log', () => {
     expect(reported.at(-1)).toBe(8)
   })
 
-  it('resets when a snapshot is installed', () => {
+  it("the durable index drops to 0 while a snapshot is installed, and then equals the snapshot's index", () => {
     const reported: number[] = []
     const end = new DurableEnd(asIndex(4), (index) => reported.push(index))
     const meta = { index: asIndex(90), term: asTerm(2), timeMs: 0, configuration: {} as never, sizeBytes: 1, checksum: 1 }

@@ -53,7 +53,7 @@ async function stateIn({ storage: { snapshots } }: TestMember): Promise<string> 
 }
 
 describe('a durable state', () => {
-  it('resumes at its applied index after a restart, without a restore', async () => {
+  it('a durable state resumes at its applied index after a restart, without a restore', async () => {
     const durables = new Durables()
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
@@ -70,7 +70,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('does not block close when it can no longer flush', async () => {
+  it('close does not hang when the durable state can no longer flush', async () => {
     for (const stuck of ['ready', 'flush'] as const) {
       const cluster = await new Durables().open(1)
       const leader = await cluster.leader()
@@ -84,7 +84,7 @@ describe('a durable state', () => {
     }
   })
 
-  it('stops the replica if its disk fails, even when logDurable reports the failure', async () => {
+  it("the replica stops if logDurable reports a failure of the state's disk", async () => {
     const cluster = await new Durables().open(1)
     const leader = await cluster.leader()
     const logDurable = (): never => {
@@ -97,7 +97,7 @@ describe('a durable state', () => {
     await cluster.run(leader.replica.close())
   })
 
-  it('sets the initial commit index, so that its snapshot never lies above the commit index', async () => {
+  it('a durable state sets the initial commit index, so that a snapshot never exceeds the commit index', async () => {
     const durables = new Durables()
     const cluster = await durables.open(3, { maxLogBytes: -1, trailingEntries: 0 })
     const leader = await cluster.leader()
@@ -113,7 +113,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('is not copied when the log is compacted', async () => {
+  it('compacting the log does not copy the durable state', async () => {
     const cluster = await new Durables().open(3)
     const leader = await cluster.leader()
     await write(cluster, leader, ...words(0, 60))
@@ -130,7 +130,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('has its log compacted even if the member restarts frequently', async () => {
+  it('the log is compacted even if the member restarts frequently', async () => {
     const durables = new Durables()
     durables.flushChance = 1
     const cluster = await durables.open(1)
@@ -147,7 +147,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('is sent in full to a peer that needs it, even after the sender restarts', async () => {
+  it('a durable state is sent in full to a peer that needs it, even after the sender restarts', async () => {
     const durables = new Durables()
     const cluster = await durables.open(3)
     const leader = await cluster.leader()
@@ -168,7 +168,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('is written in full when the service requests a snapshot', async () => {
+  it('a snapshot that the service requests contains the whole durable state', async () => {
     const cluster = await new Durables().open(1)
     const [member] = cluster.members as [TestMember]
     await cluster.leader()
@@ -179,7 +179,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('refuses to start with an empty log, and starts again with its own', async () => {
+  it('a durable state refuses to start with an empty log, and starts once its own log is back', async () => {
     const durables = new Durables()
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
@@ -200,7 +200,7 @@ describe('a durable state', () => {
     await cluster.close()
   })
 
-  it('is reported as CORRUPT if it was deleted and the log is compacted', async () => {
+  it('startup fails with CORRUPT if the durable state was deleted and the log is compacted', async () => {
     const durables = new Durables()
     const cluster = await durables.open(1)
     const [member] = cluster.members as [TestMember]
@@ -214,7 +214,7 @@ describe('a durable state', () => {
     })
   })
 
-  it('never gets ahead of its log, so a member can start after a crash at any time', async () => {
+  it('a durable state never gets ahead of its log, so a member can restart after any crash', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const cluster = await new Durables().open(3, SMALL_LOG, { seed, diskMs: 3 })
       const expected: string[] = []
@@ -255,7 +255,7 @@ describe('a direct transfer of a durable state', () => {
 
   const needWholeSnapshots = (member: TestMember): unknown => Object.assign(machineOf(member).durable, { needsWholeSnapshots: true })
 
-  it('falls back to a snapshot file while the state needs whole snapshots', async () => {
+  it('sends a snapshot file instead of the durable state while needsWholeSnapshots is set', async () => {
     const { cluster, leader, away } = await withOneBehind()
     needWholeSnapshots(leader)
     await cluster.restart(away)
@@ -264,7 +264,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('falls back to a snapshot file even if the leader has applied nothing since it received the state', async () => {
+  it('sends a snapshot file even if the leader has applied nothing since it received the state itself', async () => {
     const cluster = await new Durables(true).open(5, SMALL_LOG)
     const leader = await cluster.leader()
     const [next, away, other, last] = cluster.members.filter((member) => member !== leader) as [
@@ -289,7 +289,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('writes whole snapshots in proportion to the log, not to the square of the state', async () => {
+  it('the bytes written for whole snapshots grow linearly with the log, not quadratically', async () => {
     const cluster = await new Durables(true).open(1)
     const leader = await cluster.leader()
     needWholeSnapshots(leader)
@@ -301,7 +301,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('writes no snapshot file, and the received state survives a restart', async () => {
+  it('a direct transfer writes no snapshot file, and the received state survives a restart', async () => {
     const { cluster, leader, away } = await withOneBehind()
     let adoptions = 0
     await cluster.restart(away)
@@ -317,7 +317,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('works when only non-command entries lie between the state and the start of the log', async () => {
+  it('a direct transfer works if only non-command entries lie between the state and the start of the log', async () => {
     // The last compacted entry is the last command, or the no-op after it.
     for (const trailingEntries of [1, 0]) {
       const { cluster, leader, away } = await withOneBehind(0, trailingEntries)
@@ -333,7 +333,7 @@ describe('a direct transfer of a durable state', () => {
     }
   })
 
-  it('lets the service take a snapshot while the state is being adopted', async () => {
+  it('the service can take a snapshot while a transferred state is being installed', async () => {
     const { cluster, away } = await withOneBehind(5)
     await cluster.restart(away)
     await cluster.until(() => away.replica.status().snapshotIndex > away.replica.status().appliedIndex)
@@ -343,7 +343,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('restarts when the received state fails its check', async () => {
+  it('a direct transfer restarts if the received state fails verification', async () => {
     const { cluster, away } = await withOneBehind()
     await cluster.restart(away)
     machineOf(away).refuses = true
@@ -363,7 +363,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('restarts from a new leader, and the old leader releases its state', async () => {
+  it('a direct transfer restarts from a new leader, and the old leader releases its shared state', async () => {
     const { cluster, leader, away } = await withOneBehind()
     await cluster.restart(away)
     await cluster.until(() => machineOf(leader).open === 1)
@@ -377,7 +377,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('is abandoned when a new leader sends the same data as log entries', async () => {
+  it('a direct transfer is abandoned when a new leader sends the same data as log entries', async () => {
     const cluster = await new Durables(true).open(3, { maxLogBytes: -1, trailingEntries: 0 })
     const leader = await cluster.leader()
     const away = cluster.members.find((member) => member !== leader) as TestMember
@@ -396,7 +396,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('releases the state some time after the receiver crashes', async () => {
+  it('the leader eventually releases its shared state after the receiver crashes', async () => {
     const { cluster, leader, away } = await withOneBehind()
     await cluster.restart(away)
     await cluster.until(() => machineOf(leader).open === 1)
@@ -405,7 +405,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('stops the receiver on a full disk, and leaves it able to recover', async () => {
+  it('a full disk during a direct transfer stops the receiver, which recovers after a restart', async () => {
     const { cluster, away } = await withOneBehind()
     await cluster.restart(away)
     const { transfer } = machineOf(away).durable

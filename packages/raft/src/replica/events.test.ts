@@ -13,7 +13,7 @@ async function collect(events: AsyncIterable<ReplicaEvent>): Promise<ReplicaEven
 }
 
 describe('listeners', () => {
-  it('receive events of their type until they are disposed', () => {
+  it('a listener receives events of its type until it is disposed', () => {
     const hub = new EventHub(new ManualClock())
     const heard: number[] = []
     const listener = hub.on('commit', (event) => heard.push(event.index))
@@ -27,7 +27,7 @@ describe('listeners', () => {
     expect(hub.wants('commit')).toBe(false)
   })
 
-  it('that throw do not affect other listeners, and their error is rethrown later', () => {
+  it('a listener that throws does not affect other listeners, and its error is rethrown later', () => {
     const clock = new ManualClock()
     const hub = new EventHub(clock)
     const heard: number[] = []
@@ -42,7 +42,7 @@ describe('listeners', () => {
 })
 
 describe('streams', () => {
-  it('give events in order and end when the hub closes', async () => {
+  it('a stream yields events in order and ends when the hub closes', async () => {
     const hub = new EventHub(new ManualClock())
     const collected = collect(hub.stream({}))
     for (const index of [1, 2, 3]) hub.emit(commit(index))
@@ -51,7 +51,7 @@ describe('streams', () => {
     expect(await collect(hub.stream({}))).toEqual([])
   })
 
-  it('report how many events a slow reader missed, at the position of the gap', async () => {
+  it('a stream reports how many events a slow reader missed, at the position of the gap', async () => {
     const hub = new EventHub(new ManualClock())
     const reader = hub.stream({ capacity: 2 })[Symbol.asyncIterator]()
     for (const index of [1, 2, 3, 4]) hub.emit(commit(index))
@@ -66,7 +66,7 @@ describe('streams', () => {
     expect((await reader.next()).done).toBe(true)
   })
 
-  it('end by their signal and by leaving the loop', async () => {
+  it('a stream ends when its signal aborts or the reader leaves the loop', async () => {
     const hub = new EventHub(new ManualClock())
     const controller = new AbortController()
     const collected = collect(hub.stream({ signal: controller.signal }))

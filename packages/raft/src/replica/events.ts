@@ -13,7 +13,7 @@ export type ReplicaEvent =
   | { readonly type: 'snapshot'; readonly meta: SnapshotMeta }
   /** The state machine was replaced by a snapshot of the leader. */
   | { readonly type: 'restored'; readonly meta: SnapshotMeta }
-  /** Active from now on, committed or not. */
+  /** A new configuration is active, whether or not it is committed. */
   | { readonly type: 'membership'; readonly index: LogIndex; readonly configuration: Configuration }
   /** Uncommitted entries were truncated. */
   | { readonly type: 'truncated'; readonly fromIndex: LogIndex; readonly lastIndex: LogIndex }
@@ -27,7 +27,7 @@ export type ReplicaEvent =
     }
   /** The replica has stopped after a fatal error. */
   | { readonly type: 'fatal'; readonly error: BalsaError }
-  /** The reader of `events()` was too slow: this many events were left out here. */
+  /** The reader of `events()` was too slow, and `lost` events were dropped at this point. */
   | { readonly type: 'overflow'; readonly lost: number }
 
 /** The name of a {@link ReplicaEvent}. */
@@ -59,7 +59,7 @@ export class EventHub {
   on<T extends ReplicaEventType>(type: T, listener: (event: EventOf<T>) => void): Disposable {
     const listeners = this.#listeners.get(type) ?? new Set()
     this.#listeners.set(type, listeners)
-    // A wrapper of its own, so that one function can be registered twice.
+    // Wrap the listener, so that the same function can be registered twice.
     const entry: Listener = (event) => listener(event as EventOf<T>)
     listeners.add(entry)
     return { [Symbol.dispose]: () => void listeners.delete(entry) }

@@ -5,10 +5,10 @@ import { formatId, type MemberId, type Term } from '../types.js'
 import { type Call, encodeReplicaMessage, type Forward, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import type { ForwardingParts } from './forward-sender.js'
 
-/** Connects the leader's inbox to the proposal queue and the transport. */
+/** The leader's side of forwarding: queues forwarded commands as proposals, and sends the responses. */
 export class ForwardReceiver<Result> {
   readonly #parts: ForwardingParts<Result>
-  /** For the last term that this process led. It outlives the leadership, so that late commands get exact answers. */
+  /** The inbox of the last term that this process led. It is kept after stepping down, so that late commands get definite responses. */
   #inbox: ForwardInbox | null = null
   #closing = false
 
@@ -28,7 +28,7 @@ export class ForwardReceiver<Result> {
   receive(from: MemberId, message: Forward): void {
     const inbox = this.#inbox
     if (inbox === null) return
-    // A non-member gets no entries, so it would never learn the result.
+    // Refuse commands from a non-member: it receives no entries, so it would never learn the result.
     const isMember = this.#parts.core.configuration.members.some(({ id }) => id === from)
     for (const command of inbox.receive(from, message)) {
       if (isMember) this.#admit(inbox, command)
@@ -36,7 +36,7 @@ export class ForwardReceiver<Result> {
     }
   }
 
-  /** Responses share the lane of the entries and precede them, so on an ordered transport the apply never overtakes them. */
+  /** Sends pending responses on the append lane, ahead of the entries, so that on an ordered transport they arrive before the entries. */
   flush(): void {
     if (this.#inbox?.hasResponses !== true) return
     for (const { to, response } of this.#inbox.takeResponses()) {
@@ -44,7 +44,7 @@ export class ForwardReceiver<Result> {
     }
   }
 
-  /** On the lane of the responses, so that it overtakes none. */
+  /** Responds to a barrier on the same lane as the forward responses, so that it cannot overtake them. */
   returnBarrier(to: MemberId, barrier: Call): void {
     this.#parts.transport.send(to, 'append', encodeReplicaMessage(barrierResponse(barrier)), REPLICA_MESSAGE_VERSION)
   }

@@ -6,7 +6,7 @@ import { forwardingCluster } from './forwarding.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
 
 describe('a member that forwards', () => {
-  it('sends one message for a burst and answers from its own apply, with no ReadIndex', async () => {
+  it('forwards a burst in one message, and returns results from the local apply without ReadIndex', async () => {
     const { cluster, origin, propose } = await forwardingCluster()
     const types: unknown[] = []
     cluster.network.addFilter(({ message }) => types.push(replicaMessageType(message) ?? message[0]) > 0)
@@ -16,7 +16,7 @@ describe('a member that forwards', () => {
     expect(types).not.toContain(MESSAGE_TYPE_CODES.readIndexRequest)
   })
 
-  it('waits four network hops and no replication delay, on either follower', async () => {
+  it('a forwarded command takes four network hops with no replication delay, from either follower', async () => {
     const { cluster, leader } = await forwardingCluster({ core: { commitNotifyMs: 20, spareDelayMs: 40 } })
     cluster.network.conditions = { ...cluster.network.conditions, minDelayMs: 1, maxDelayMs: 1 }
     await cluster.clock.advanceAsync(10)
@@ -28,14 +28,14 @@ describe('a member that forwards', () => {
     }
   })
 
-  it('forwards only when asked to, and never at cluster version 1', async () => {
+  it('forwards only if forwarding is enabled, and never at cluster version 1', async () => {
     const off = await forwardingCluster({ forwarding: false })
     expect(await off.cluster.run(Promise.all([off.propose('a'), off.propose('b', { forward: true })]))).toEqual(['NOT_LEADER', 1])
     const old = await forwardingCluster({ maxClusterVersion: 1 })
     expect([old.origin.replica.canForward, await old.cluster.run(old.propose('a'))]).toEqual([false, 'NOT_LEADER'])
   })
 
-  it.each(['forward', 'forwardResponse'] as const)('gets the exact result after losing %s messages', async (type) => {
+  it.each(['forward', 'forwardResponse'] as const)("returns a forwarded command's result even if %s messages are lost", async (type) => {
     const { cluster, leader, propose, drop } = await forwardingCluster()
     const restore = drop(type)
     const result = propose('a')
@@ -45,7 +45,7 @@ describe('a member that forwards', () => {
     expect(leader.machine.words).toEqual(['a'])
   })
 
-  it('refuses what a dead leader never appended, but not what it did', async () => {
+  it('after a leader crash, refuses a command that was never appended, and reports an appended one as unknown', async () => {
     const { cluster, leader, origin, propose, drop } = await forwardingCluster()
     drop('forwardResponse')
     const appended = propose('a')
@@ -56,7 +56,7 @@ describe('a member that forwards', () => {
     expect(await cluster.run(Promise.all([appended, lost]))).toEqual(['LEADERSHIP_LOST', 'SUPERSEDED'])
   })
 
-  it('rejects on a partition even without a deadline, and distinguishes unsent from sent commands when cancelled', async () => {
+  it('rejects forwarded commands in a partition, and distinguishes sent from unsent ones when cancelled', async () => {
     const { cluster, origin, propose } = await forwardingCluster()
     const controller = new AbortController()
     const results = [propose('a'), propose('b', { timeoutMs: 50 }), propose('c', { signal: controller.signal })]
@@ -66,7 +66,7 @@ describe('a member that forwards', () => {
     expect(origin.replica.pendingProposals).toBe(0)
   })
 
-  it('applies its own limits first', async () => {
+  it('checks its own limits before it forwards a command', async () => {
     const { cluster, propose } = await forwardingCluster({ limits: { maxPendingProposals: 1, maxCommandBytes: 2 } })
     expect(await cluster.run(Promise.all(['abc', 'a', 'b'].map((word) => propose(word))))).toEqual(['TOO_LARGE', 1, 'OVERLOADED'])
   })
@@ -74,7 +74,7 @@ describe('a member that forwards', () => {
   it.each([
     [false, { result: 1 }],
     [true, { code: 'NOT_LEADER' }],
-  ])('may be a learner but not a witness (witness: %s)', async (witness, expected) => {
+  ])('a learner can forward commands but a witness cannot (witness: %s)', async (witness, expected) => {
     const { cluster, leader } = await forwardingCluster()
     const { id, replica } = await cluster.join(asMemberId(4))
     const member = { id, name: 'd', address: 'd:1', clientAddress: '' }

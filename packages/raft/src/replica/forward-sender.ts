@@ -19,7 +19,7 @@ import { overloaded, type ProposalTable, type Proposed, refusalError } from './p
 
 const MAX_QUEUED_BYTES = 64 * 1024 * 1024
 
-/** What the two sides of forwarding need of the driver. */
+/** The parts of the driver that ForwardSender and ForwardReceiver use. */
 export interface ForwardingParts<Result> {
   readonly core: ConsensusCore
   readonly clock: Clock
@@ -31,10 +31,10 @@ export interface ForwardingParts<Result> {
   readonly schedule: () => void
 }
 
-/** Connects the origin's outboxes to callers, clock and transport. */
+/** The sending side of forwarding: queues commands for the leader, sends them and settles their calls. */
 export class ForwardSender<Result> {
   readonly #parts: ForwardingParts<Result>
-  /** By ascending term. All but the last are dropped once their commands have ended. */
+  /** One outbox per term, oldest first. An outbox of an earlier term is dropped once it has no pending commands. */
   readonly #outboxes: ForwardOutbox<Result>[] = []
   #timer: Timer | null = null
   #timerAtMs = Infinity
@@ -95,14 +95,14 @@ export class ForwardSender<Result> {
     if (barrier !== null) transport.send(leader, 'append', encodeReplicaMessage(barrierRequest(stream, barrier)), REPLICA_MESSAGE_VERSION)
   }
 
-  /** Returns false if the response belongs to an ordinary peer call. */
+  /** Handles the leader's response to a barrier. Returns false if the response belongs to an ordinary peer call. */
   barrierReturned({ stream, sequence }: CallResponse): boolean {
     const outbox = this.#outboxes.find(({ options }) => options.stream === stream)
     outbox?.barrierReturned(sequence, this.#parts.clock.now())
     return outbox !== undefined
   }
 
-  /** Ends every pending command, because this member cannot apply it. Those already sent have an unknown outcome. */
+  /** Rejects every pending command, because this member cannot apply it. Commands that were already sent have an unknown outcome. */
   abandon(refusal: BalsaError): void {
     for (const outbox of this.#outboxes) outbox.stop(refusal, unknownOutcome(refusal.message))
   }
@@ -135,7 +135,7 @@ export class ForwardSender<Result> {
     return outbox
   }
 
-  /** A timer that fires too early costs one empty iteration, which is cheaper than a timer for each command. */
+  /** Schedules an iteration by `atMs`. An earlier timer is kept, because an empty iteration is cheaper than a timer per command. */
   #wakeAt(atMs: number, nowMs: number): void {
     if (atMs >= this.#timerAtMs) return
     this.#timer?.cancel()
@@ -174,7 +174,7 @@ class ForwardedCall<Result> implements Caller<Result> {
 
   cancel(reason: CancelReason, cause: unknown): void {
     this.#outbox.fail(this.#command, this.#command.stage === 'queued' ? cancelled(reason, cause) : cancelledUnknown(reason, cause))
-    // The window may have room again.
+    // Schedule an iteration, because the send window may have room again.
     this.#schedule()
   }
 }

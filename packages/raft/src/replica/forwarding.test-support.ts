@@ -3,7 +3,7 @@ import { replicaMessageType } from '../wire/replica-messages.js'
 import { TestReplicas } from './replicas.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
 
-/** Three settled members with forwarding. `propose` goes to `origin`, a follower, and gives the result or the error code. */
+/** Starts three members with forwarding. `propose` runs on the follower `origin`, and resolves to the result or the error code. */
 export async function forwardingCluster(options: Parameters<typeof TestReplicas.open>[1] = {}) {
   const cluster = await TestReplicas.open(3, { forwarding: true, ...options })
   const leader = await cluster.leader()

@@ -30,7 +30,7 @@ it.each([
   await cluster.close()
 })
 
-it('a cluster of full members commits only the commands that its disks admit', async () => {
+it('a cluster whose disks are all full commits only the commands that `admits` allows', async () => {
   const cluster = await TestReplicas.open(3)
   const { replica } = await cluster.leader()
   for (const member of cluster.members) {

@@ -38,14 +38,14 @@ describe('GroupCommit', () => {
     }
   })
 
-  it('waits no longer than its limit, and then expects only as many callers as arrived', () => {
+  it('waits no longer than its limit, and then lowers the expected batch size to the callers that arrived', () => {
     const batching = new GroupCommit(1)
     batching.shouldDelay(4, 0, 0)
     expect([batching.shouldDelay(2, 0, 10), batching.shouldDelay(3, 0, 10.9), batching.shouldDelay(3, 0, 11)]).toEqual([true, true, false])
     expect(batching.shouldDelay(3, 0, 20)).toBe(false)
   })
 
-  it('backs off while delays gain nothing, and resumes once they do', () => {
+  it('backs off while delays do not enlarge batches, and resumes delaying once they do', () => {
     const batching = new GroupCommit(1)
     let nowMs = 0
     /** Runs a batch of two, then a single caller. Returns whether that caller was delayed. */

@@ -1,7 +1,7 @@
-/** Caps the backoff: the number of batches sent without delay after delays proved useless. */
+/** The maximum backoff, in batches that are sent without delay after delays have proved useless. */
 const MAX_SKIPPED = 32
 
-/** A timer can fire a rounding error early. Waiting for the remainder would spin, because it is too small to advance the clock. */
+/** The tolerance for a timer that fires early through rounding. Waiting out so small a remainder would spin without advancing the clock. */
 const ROUNDING_MS = 1e-3
 
 /**
@@ -13,11 +13,11 @@ const ROUNDING_MS = 1e-3
  */
 export class GroupCommit {
   readonly #maxMs: number
-  /** The callers that were pending when the previous batch left. */
+  /** The batch size to wait for: the number of callers that were pending when the previous batch was sent. */
   #wanted = 1
   /** When the current delay started, or Infinity. */
   #sinceMs = Infinity
-  /** The callers that were waiting at that time. */
+  /** The number of callers that were waiting when the current delay started. */
   #first = 0
   #backoff = 0
   #skip = 0
@@ -47,7 +47,7 @@ export class GroupCommit {
     return false
   }
 
-  /** A delay was useful if the batch grew by half. */
+  /** Updates the backoff after a delay. The delay counts as useful if the batch grew by at least half. */
   #ended(waiting: number): void {
     if (waiting * 2 >= this.#first * 3) {
       this.#backoff = 0

@@ -1,4 +1,3 @@
-/** Tests joining members in virtual time: their snapshots, and the restart of a witness. */
 import { afterEach, expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
 import type { SnapshotDescription } from '../log/storage.js'

@@ -13,12 +13,12 @@ import type { DiskSpace } from '../repair/disk-space.js'
 export const LOG_SPACE: unique symbol = Symbol('log space')
 
 const MIB = 1024 * 1024
-/** Less log is not worth a snapshot. A quarter of a segment, so that a full disk is noticed while the log still has room. */
+/** The smallest log that is worth a snapshot. It is a quarter of a segment, so a full disk is noticed while the log still has room. */
 const MIN_LOG_BYTES = 4 * MIB
-/** The log gets only part of the free space, because it grows during a snapshot and is freed in whole segments. */
+/** The log may use the free space divided by this, because it keeps growing during a snapshot and is freed only in whole segments. */
 const FREE_SPACE_DIVISOR = 4
 const MIN_RETRY_MS = 250
-/** The pause after a failed snapshot lasts this many times as long as the attempt. */
+/** The pause after a failed snapshot, as a multiple of the failed attempt's duration. */
 const RETRY_FACTOR = 4
 
 export class LogSpace {
@@ -31,21 +31,21 @@ export class LogSpace {
   #timer: Timer | null = null
   #endShortage: (() => void) | null = null
 
-  /** `freeBytes` returns null if the file system does not say. */
+  /** `freeBytes` returns the free disk space, or null if it is unknown. */
   constructor(clock: Clock, space: DiskSpace, freeBytes: () => number | null) {
     this.#clock = clock
     this.#space = space
     this.#freeBytes = freeBytes
   }
 
-  /** Lets a full leader accept the commands that `machine` says free space. */
+  /** Lets a leader with a full disk accept the commands for which `machine.freesSpace` returns true. */
   admitFor(machine: Pick<StateMachine, 'freesSpace'>): void {
     if (machine.freesSpace === undefined) return
     this.#space.admits = (command) => {
       try {
         return !this.#space.isBlocked && machine.freesSpace?.(command) === true
       } catch {
-        // The core calls this in the middle of a step.
+        // Do not throw, because the core calls this in the middle of a step.
         return false
       }
     }
@@ -56,7 +56,7 @@ export class LogSpace {
     return this.#limitBytes
   }
 
-  /** Called after each batch. The next snapshot needs about `snapshotBytes` beside the current one. */
+  /** Updates `limitBytes` after a batch. It reserves `snapshotBytes` for the next snapshot, which coexists with the current one. */
   applied(bytes: number, snapshotBytes: number): void {
     this.#bytesSinceSample += bytes
     if (this.#bytesSinceSample < MIB) return

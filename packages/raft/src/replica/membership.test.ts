@@ -1,4 +1,3 @@
-/** Tests membership changes through the replica, with the real core in virtual time. */
 import { afterEach, expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
 import type { MembershipChange } from '../core/membership-change.js'
@@ -69,7 +68,7 @@ it('replaces a dead member in one step, and never accepts its id again', async (
   await expect(cluster.run(again)).rejects.toMatchObject({ code: 'MEMBER_REMOVED' })
 })
 
-it('refuses on a follower, names the leader, and lets a leader remove itself', async () => {
+it('a follower refuses a change and names the leader, and a leader can remove itself', async () => {
   const leader = await settledLeader()
   const follower = cluster.members.find((member) => member !== leader)
   if (follower === undefined) throw new Error('no follower')

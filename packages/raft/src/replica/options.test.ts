@@ -41,11 +41,11 @@ it.each([
   [{ snapshots: { trailingEntries: -1 } }, /trailingEntries/],
   [{ gatherMs: -1 }, /gatherMs/],
   [{ core: { electionTimeoutMs: 10, heartbeatIntervalMs: 10 } }, /electionTimeoutMs/],
-])('refuses %j', (options, text) => {
+])('refuses the invalid options %j', (options, text) => {
   expect(() => resolveReplicaOptions({ ...base(), ...options })).toThrow(text)
 })
 
-it('refuses the storage of another member, and closes what it was given', async () => {
+it('refuses the storage of another member, and closes that storage', async () => {
   const options = { ...base(), identity: { clusterId: 9, memberId: asMemberId(2) } }
   await expect(Replica.open(options)).rejects.toMatchObject({ code: 'IDENTITY_MISMATCH', family: 'fatal' })
   expect(options.storage.closed).toBe(true)

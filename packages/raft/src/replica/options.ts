@@ -21,7 +21,7 @@ import type { SnapshotPolicy } from './snapshot-taking.js'
 
 /** Limits on a replica's commands, reads and snapshot transfers. */
 export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
-  /** Reads that wait for confirmation, for the state machine, or for other reads. */
+  /** The maximum number of pending reads. */
   readonly maxPendingReads: number
   /** The total rate of snapshot transfers to all peers. Infinity: no limit. */
   readonly snapshotBytesPerSecond: number
@@ -33,17 +33,17 @@ type FirstCommand = (context: { readonly index: LogIndex }) => Uint8Array | null
 export interface ReplicaOptions<Result, Query, Answer> {
   /** This member's id. */
   readonly id: MemberId
-  /** Which cluster and member the storage belongs to; checked against `id`. */
+  /** The cluster and member that own the storage. It must match `id`. */
   readonly identity?: Identity
   /** The source of time and timers. */
   readonly clock: Clock
   /** The source of randomness. */
   readonly random: Random
-  /** The replica takes ownership: it starts and closes the transport. */
+  /** The peer transport. The replica starts and closes it. */
   readonly transport: Transport
-  /** Open and recovered. The replica takes ownership, even if `open` fails. */
+  /** The opened and recovered storage. The replica takes ownership, even if `open` fails. */
   readonly storage: Storage
-  /** Its state is replaced at the start: by the newest snapshot, or by the empty state. */
+  /** The state machine. On startup, an in-memory state is replaced by the newest snapshot, or by the empty state. */
   readonly stateMachine: StateMachine<Result, Query, Answer>
   /** Raft settings: timeouts, pre-vote and sizes. */
   readonly core?: Omit<CoreOptions, 'id' | 'random'>
@@ -79,7 +79,7 @@ export interface ReplicaOptions<Result, Query, Answer> {
   readonly firstCommand?: FirstCommand
   /** The highest cluster version that this member announces and uses. Default: the highest that this release supports. */
   readonly maxClusterVersion?: number
-  /** Members that announce less are refused; see `setMinClusterVersion`. Default 1. */
+  /** Members that support only a lower cluster version are refused; see `setMinClusterVersion`. Default 1. */
   readonly minClusterVersion?: number
   /** Replaces `RaftCore`, for tests of the replica and for injected bugs. */
   readonly createCore?: CoreFactory
@@ -114,7 +114,7 @@ const DEFAULT_LIMITS: ReplicaLimits = {
 }
 const DEFAULT_SNAPSHOTS: SnapshotPolicy = { maxLogBytes: 64 * MIB, trailingEntries: 1024 }
 
-/** Fills in defaults; refuses what is unknown or cannot work: CONFIG, IDENTITY_MISMATCH (fatal). */
+/** Validates the options and fills in defaults. Throws CONFIG or IDENTITY_MISMATCH (fatal). */
 export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOptions<Result, Query, Answer>): ResolvedReplicaOptions {
   const core = resolveCoreOptions({ ...options.core, id: options.id, random: options.random })
   checkAgainst(DEFAULT_LIMITS, 'limits', options.limits)
@@ -140,7 +140,7 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
       hint: 'Point the member at its own data directory.',
     })
   }
-  // Release 0.1.0 would pass session headers to its state machine as commands.
+  // `exactlyOnce` needs version 2, because release 0.1.0 would pass session headers to its state machine as commands.
   const versions = resolveVersions(options.minClusterVersion ?? (exactlyOnce ? 2 : undefined), options.maxClusterVersion)
   return {
     core,

@@ -23,7 +23,7 @@ describe('calls between members', () => {
     expect(callers).toEqual([caller.id, callee.id])
   })
 
-  it('reports refusals as refusals and other failures as unknown', async () => {
+  it("passes a handler's BalsaError to the caller, and reports other handler failures as OUTCOME_UNKNOWN", async () => {
     const { cluster, callee, call } = await setUp()
     const huge = new Uint8Array(MAX_CALL_BYTES + 1)
     callee.replica.handlePeerCalls('deny', () => Promise.reject(new BalsaError('PERMISSION_DENIED', 'no')))
@@ -34,7 +34,7 @@ describe('calls between members', () => {
     expect(codes).toEqual(['PERMISSION_DENIED', 'OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'UNSUPPORTED', 'TOO_LARGE'])
   })
 
-  it('bounds calls in time and number, on both sides', async () => {
+  it('times out calls, and limits the calls in flight on both the caller and the callee', async () => {
     const { cluster, callee, call } = await setUp()
     callee.replica.handlePeerCalls('hang', () => new Promise(() => undefined))
     const calls = Array.from({ length: MAX_CALLS_PER_PEER }, () => call('hang'))
@@ -43,7 +43,7 @@ describe('calls between members', () => {
     expect(await cluster.run(call('hang'))).toBe('OVERLOADED')
   })
 
-  it('refuses at once when the peer is down or at version 1', async () => {
+  it('refuses a call immediately if the peer is down or at cluster version 1', async () => {
     const { cluster, callee, call } = await setUp()
     await cluster.crash(callee)
     expect(await call('any')).toBe('UNAVAILABLE')

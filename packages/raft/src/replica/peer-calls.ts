@@ -11,17 +11,17 @@ import { overloaded } from './proposals.js'
 /** Answers one call of another member. A thrown `BalsaError` reaches the caller with its code. */
 export type PeerCallHandler = (request: Uint8Array, from: MemberId) => Uint8Array | Promise<Uint8Array>
 
-/** Call options that make the request leave before `call` returns. */
+/** Call options that flush the transport, so that the request is sent before `call` returns. */
 export const SEND_AT_ONCE: CallOptions = Object.freeze({})
 
 export const MAX_CALL_BYTES = 8 * 1024 * 1024
 export const MAX_CALLS_PER_PEER = 256
 const DEFAULT_TIMEOUT_MS = 5000
-/** Larger messages take the append lane, so that they never delay heartbeats. */
+/** The largest call message for the control lane. Larger ones use the append lane, so that they never delay heartbeats. */
 const MAX_CONTROL_BYTES = 16 * 1024
-/** A call that arrives this many calls late is dropped as a possible duplicate. */
+/** A call that arrives this many sequence numbers late may be dropped as a duplicate. */
 const DUPLICATE_WINDOW = 1024
-/** A caller starts a new stream each time it restarts. */
+/** How many streams per peer are remembered for duplicate detection. A caller starts a new stream each time it restarts. */
 const MAX_STREAMS = 16
 
 interface Parts {

@@ -8,7 +8,7 @@ import type { ConsensusCore } from './consensus-core.js'
 export class PeerList {
   readonly #core: ConsensusCore
   readonly #transport: Transport
-  /** The transport still knows members that an uncommitted change leaves out. */
+  /** Whether an uncommitted change removes members, so that the list must be updated when it commits. */
   #hasUncommittedChange = false
 
   constructor(core: ConsensusCore, transport: Transport) {
@@ -22,7 +22,7 @@ export class PeerList {
     const committed = core.configurationAt(core.commitIndex)
     const leaving = committed.members.filter(({ id }) => members.every((member) => member.id !== id))
     this.#hasUncommittedChange = leaving.length > 0 || committed.removed.length !== core.configuration.removed.length
-    // A member stops for good when it learns of its removal, so report only committed removals.
+    // Report only committed removals, because a member stops permanently when it learns of its removal.
     this.#transport.setPeers([...members, ...leaving], committed.removed)
   }
 

@@ -11,7 +11,7 @@ async function withStoppedFollower() {
 }
 
 describe('cluster versions', () => {
-  it('forgets the announcement of a stopped member and sees its rollback', async () => {
+  it("forgets a stopped member's version, and sees the lower version after its downgrade", async () => {
     const { cluster, leader, follower } = await withStoppedFollower()
     expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([null, null])
     await cluster.restart(follower, { maxClusterVersion: 1 })
@@ -19,7 +19,7 @@ describe('cluster versions', () => {
     expect([leader.peerVersion(follower.id), leader.supportedClusterVersion()]).toEqual([1, 1])
   })
 
-  it('does not count a member that seems connected but is silent', async () => {
+  it('supportedClusterVersion is null while a connected member is silent', async () => {
     const { cluster, leader, follower } = await withStoppedFollower()
     await cluster.restart(follower)
     cluster.network.addFilter(({ from }) => from !== follower.id)

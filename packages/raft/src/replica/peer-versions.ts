@@ -24,14 +24,14 @@ export class PeerVersions {
   }
 
   /**
-   * The highest version that every member supports, or null. A connection can outlive the process behind it, so a leader also discards
-   * the announcement of a peer that it has not heard since `heardSinceMs`: that peer may have been rolled back.
+   * Returns the highest version that every member supports, or null if one is unknown. A leader treats a peer's version as unknown if it
+   * has not heard from the peer since `heardSinceMs`: a connection can outlive its process, and the peer may have been downgraded.
    */
   supportedByAll(heardSinceMs: number): number | null {
     const core = this.#core
     if (core.configuration.members.length === 0 || core.peers().some((peer) => peer.lastContactMs < heardSinceMs)) return null
     let lowest = this.#range.max
-    // A member whose removal is not committed may yet stay.
+    // Include members whose removal is not committed, because they may stay.
     for (const { id } of [...core.configuration.members, ...core.configurationAt(core.commitIndex).members]) {
       const version = this.of(id)
       if (version === null) return null
@@ -50,11 +50,11 @@ export class PeerVersions {
   }
 }
 
-/** The version to assume when sending. Peers behind a transport without announcements are taken to run this release. */
+/** The cluster version to assume for a peer when sending. If the transport reports no versions, the peer is assumed to run this release. */
 export const assumedVersion = (transport: Transport, peer: MemberId): number | null =>
   transport.peerVersion === undefined ? PEER_PROTOCOL.max : transport.peerVersion(peer)
 
-/** Leaves out what cluster version 1 cannot express, if either side is limited to it. */
+/** Clears `diskFull` in a heartbeat response if either member is limited to cluster version 1, which cannot encode it. */
 export function forPeer(message: Message, transport: Transport, ownVersion: number): Message {
   if (message.type !== 'heartbeatResponse' || message.diskFull !== true) return message
   const version = Math.min(ownVersion, assumedVersion(transport, message.to) ?? 1)

@@ -37,7 +37,7 @@ describe('proposal table', () => {
     expect([outcomes, table.pending]).toMatchObject([[{ code: 'NO_LEADER' }], 0])
   })
 
-  it('answers each call with its own result', async () => {
+  it('resolves each proposal with its own result', async () => {
     const calls = [add(), add()]
     accept(5)
     table.settle(asIndex(5), asTerm(1), 'five')
@@ -84,7 +84,7 @@ describe('proposal table', () => {
     expect(await late).toMatchObject({ result: 'late' })
   })
 
-  it('ends all waiters with LEADERSHIP_LOST, except those that are committed', async () => {
+  it('rejects uncommitted proposals with LEADERSHIP_LOST when leadership ends', async () => {
     const calls = [add(), add(), add()]
     accept(5)
     table.leadershipEnded(null, asIndex(5))
@@ -92,7 +92,7 @@ describe('proposal table', () => {
     expect(await Promise.all(calls.map(codeOf))).toEqual(['resolved', 'LEADERSHIP_LOST/unknown', 'LEADERSHIP_LOST/unknown'])
   })
 
-  it('distinguishes terms when leadership is lost and regained within one iteration', async () => {
+  it("keeps only the new term's proposals when leadership is lost and regained within one iteration", async () => {
     const old = add()
     accept(5, 1)
     const recent = add()
@@ -149,7 +149,7 @@ describe('proposal table', () => {
     expect(await Promise.all(waiting)).toEqual(['STOPPED/refused', 'STOPPED/refused', 'STOPPED/refused'])
   })
 
-  it('names the leader and its client address', async () => {
+  it('NOT_LEADER names the leader and its client address', async () => {
     const call = add()
     const [proposal] = table.take()
     table.outcomes([{ ref: proposal?.ref ?? 0, refused: 'NOT_LEADER', leaderId: asMemberId(2) }], asTerm(1), addresses)

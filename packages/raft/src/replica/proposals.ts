@@ -41,9 +41,9 @@ export interface ProposalLimits {
 /** A command that another member forwarded to this one. */
 interface Forwarded {
   readonly origin: MemberId
-  /** The only term in which it may be appended: the origin relies on that to prove that it was not. */
+  /** The only term in which the command may be appended. The origin relies on this to prove that a command was never appended. */
   readonly term: Term
-  /** Called once, with its index or with the reason why it has none. */
+  /** Called once, with the command's log index or with the reason why it was not appended. */
   readonly decided: (outcome: LogIndex | BalsaError) => void
 }
 
@@ -95,7 +95,7 @@ const ignore = (): void => undefined
 export class ProposalTable<Result> {
   readonly #limits: ProposalLimits
   readonly #guards: CallGuards
-  /** Counts the commands that this member has forwarded. They share the limit. */
+  /** Returns the number of commands that this member has forwarded. They count toward `maxPendingProposals` too. */
   readonly #outbound: () => number
   #queue: PendingProposal<Result>[] = []
   #queued = 0
@@ -112,7 +112,6 @@ export class ProposalTable<Result> {
     this.#guards = guards
   }
 
-  /** Commands that wait for their outcome. */
   get pending(): number {
     return this.#queued + this.#unanswered + this.#accepted.size
   }
@@ -174,7 +173,7 @@ export class ProposalTable<Result> {
     }
   }
 
-  /** Why a command cannot be taken now, or null. */
+  /** Returns the reason to refuse a command now, or null if it can be queued. */
   refusal(payload: Uint8Array, options: CallOptions | null): BalsaError | null {
     const { maxCommandBytes, maxPendingProposals } = this.#limits
     if (!isBytes(payload)) {
@@ -194,7 +193,7 @@ export class ProposalTable<Result> {
     this.#queued++
   }
 
-  /** Everything that arrived since the last call, for one `propose` input. */
+  /** Removes and returns all queued proposals, for one `propose` input to the core. */
   take(): readonly Proposal[] {
     const batch = this.#queue.length === this.#queued ? this.#queue : this.#queue.filter((proposal) => proposal.stage === 'queued')
     this.#queue = []
@@ -252,7 +251,7 @@ export class ProposalTable<Result> {
     this.#reject(proposal, refusalError(code, leaderId, describe))
   }
 
-  /** The entry at `index` was applied with this result (undefined for an entry that is not a command). */
+  /** Settles the proposal at `index` after that entry is applied. `result` is undefined if the entry is not a command. */
   settle(index: LogIndex, term: Term, result: Result): void {
     const proposal = this.#accepted.get(index)
     if (proposal === undefined) return
@@ -284,7 +283,7 @@ export class ProposalTable<Result> {
     }
   }
 
-  /** Called when a snapshot replaces the log up to `index`. It does not show which commands it includes. */
+  /** Rejects the proposals up to `index` with an unknown outcome, because a snapshot does not show which commands it includes. */
   replacedBySnapshot(index: LogIndex): void {
     for (const proposal of this.#accepted.values()) {
       if (proposal.index > index) continue

@@ -45,14 +45,14 @@ async function costly(options: Parameters<typeof TestReplicas.open>[1] = {}) {
 }
 
 describe('reads whose queries exceed a time slice', () => {
-  it.each(['linearizable', 'stale'] as const)('are spread over several event-loop iterations: %s', async (consistency) => {
+  it.each(['linearizable', 'stale'] as const)('spreads expensive %s reads over several event-loop iterations', async (consistency) => {
     const { replica, outcomes, read, turnsUntil } = await costly()
     read(READS, { consistency })
     expect(await turnsUntil(READS)).toBe(QUERY_SLICE_MS)
     expect([outcomes, replica.pendingReads]).toEqual([Array.from({ length: READS }, () => 1), 0])
   })
 
-  it('do not delay a stale read behind linearizable ones', async () => {
+  it('a stale read does not wait behind queued linearizable reads', async () => {
     const { machine, outcomes, read, turnsUntil } = await costly()
     read(READS)
     await turnsUntil(1)
@@ -62,7 +62,7 @@ describe('reads whose queries exceed a time slice', () => {
     expect(outcomes.slice(QUERY_SLICE_MS)).toEqual([2])
   })
 
-  it('wait for the end of a batch, unless they are stale', async () => {
+  it('queued linearizable reads wait for the batch that is being applied, but stale reads do not', async () => {
     const { cluster, replica, machine, outcomes, read, turnsUntil } = await costly()
     let open = (): void => undefined
     machine.gate = new Promise((resolve) => (open = resolve))
@@ -78,7 +78,7 @@ describe('reads whose queries exceed a time slice', () => {
     expect(outcomes.slice(READS - 1, READS + 1)).toEqual([1, 2])
   })
 
-  it('count as pending and can be aborted, even if they are stale', async () => {
+  it('queued stale reads count toward maxPendingReads and can be aborted', async () => {
     const { outcomes, read, turnsUntil } = await costly({ limits: { maxPendingReads: 2 } })
     const caller = new AbortController()
     read(QUERY_SLICE_MS + 1, STALE)
@@ -94,7 +94,7 @@ describe('reads whose queries exceed a time slice', () => {
   it.each([
     [undefined, 1],
     [0, 'STOPPED'],
-  ])('finish or are rejected when the replica closes with a timeout of %s ms', async (timeoutMs, last) => {
+  ])('queued reads finish on close unless its timeout is 0 (timeoutMs: %s)', async (timeoutMs, last) => {
     const { cluster, replica, outcomes, read } = await costly()
     read(READS, STALE)
     const startMs = cluster.clock.now()

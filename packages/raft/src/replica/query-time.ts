@@ -22,7 +22,7 @@ export class QueryTime {
     return this.#spentMs >= QUERY_SLICE_MS
   }
 
-  /** Must not be called while `isUp`. */
+  /** Runs a query and charges its time to the budget. Must not be called while `isUp` is true. */
   spend<Argument, Answer>(query: (argument: Argument) => Answer, argument: Argument): Answer {
     const startMs = this.#clock.now()
     try {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { ManualClock } from '../memory/manual-clock.js'
 import { RateLimiter } from './rate-limiter.js'
 
-it('lets bytes pass at the rate, in order', async () => {
+it('releases waiters in order, at the configured rate', async () => {
   const clock = new ManualClock()
   const limiter = new RateLimiter(clock, 1000)
   const passed: [number, number][] = []

@@ -21,7 +21,7 @@ export class RateLimiter {
     this.#bytesPerSecond = bytesPerSecond
   }
 
-  /** Resolves when `bytes` may be sent. After an idle period the first call resolves at once, and delays the next. */
+  /** Resolves when `bytes` may be sent. After an idle period, the first call resolves immediately and delays the next call. */
   take(bytes: number): Promise<void> {
     if (this.#bytesPerSecond === Infinity) return Promise.resolve()
     return new Promise((resolve) => {

@@ -36,7 +36,7 @@ function sniff(cluster: TestReplicas): Map<string, number> {
 }
 
 describe('stale reads', () => {
-  it('are answered immediately by every member, with an upper bound on their age', async () => {
+  it('every member serves stale reads immediately, with an upper bound on their age', async () => {
     const cluster = await TestReplicas.open(3)
     const { leader, followers } = await ready(cluster)
     await cluster.clock.advanceAsync(1000)
@@ -50,7 +50,7 @@ describe('stale reads', () => {
     await cluster.close()
   })
 
-  it('are refused by a partitioned follower or leader once maxStaleMs is exceeded, and served without that bound', async () => {
+  it('a partitioned member refuses stale reads once maxStaleMs is exceeded, and serves them without that bound', async () => {
     const cluster = await TestReplicas.open(3)
     const { leader, followers } = await ready(cluster)
     const [follower] = followers
@@ -81,7 +81,7 @@ describe('stale reads', () => {
     await cluster.close()
   })
 
-  it('have an unknown age just after a restart', async () => {
+  it("the age of a member's state is unknown just after a restart", async () => {
     const cluster = await TestReplicas.open(3)
     const { followers } = await ready(cluster)
     const [follower] = followers
@@ -96,7 +96,7 @@ describe('stale reads', () => {
 })
 
 describe('lease reads', () => {
-  it('are refused when leases are off, and contradictory options are always refused', async () => {
+  it('refuses lease reads when leases are off, and refuses contradictory read options', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     expect(await codeOf(leader.replica.read('words', { consistency: 'lease' }))).toBe('LEASES_OFF')
@@ -106,7 +106,7 @@ describe('lease reads', () => {
     await cluster.close()
   })
 
-  it('cost no message on the leader, and one request on a follower', async () => {
+  it('lease reads need no message on the leader, and one request on a follower', async () => {
     const cluster = await TestReplicas.open(3, LEASES)
     const { leader, followers } = await ready(cluster)
     await cluster.clock.advanceAsync(500)
@@ -123,7 +123,7 @@ describe('lease reads', () => {
     await cluster.close()
   })
 
-  it('wait for a new round during a leadership transfer', async () => {
+  it('lease reads wait for a ReadIndex round during a leadership transfer', async () => {
     const cluster = await TestReplicas.open(3, LEASES)
     const { leader, followers } = await ready(cluster)
     await cluster.clock.advanceAsync(500)
@@ -142,7 +142,7 @@ describe('lease reads', () => {
 })
 
 describe('linearizable reads', () => {
-  it.each([1, 10_000])('%i at once cost one round of heartbeats on the leader', async (reads) => {
+  it.each([1, 10_000])('%i concurrent reads on the leader need one round of heartbeats', async (reads) => {
     // A long heartbeat interval keeps idle heartbeats out of the count.
     const cluster = await TestReplicas.open(3, { core: { heartbeatIntervalMs: 1000, electionTimeoutMs: 5000 } })
     const { leader } = await ready(cluster)
@@ -155,7 +155,7 @@ describe('linearizable reads', () => {
     await cluster.close()
   })
 
-  it('10,000 at once cost one request and no round on a follower', async () => {
+  it('10,000 concurrent reads on a follower need one request and no heartbeat round', async () => {
     const cluster = await TestReplicas.open(3, { core: { heartbeatIntervalMs: 1000, electionTimeoutMs: 5000 } })
     const { followers } = await ready(cluster)
     await cluster.clock.advanceAsync(100)
@@ -166,7 +166,7 @@ describe('linearizable reads', () => {
     await cluster.close()
   })
 
-  it('10,000 that come one after the other within a round trip cost two rounds', async () => {
+  it('10,000 reads spread over one round trip need two heartbeat rounds', async () => {
     const cluster = await TestReplicas.open(3, { core: { heartbeatIntervalMs: 1000, electionTimeoutMs: 5000 } })
     const { leader } = await ready(cluster)
     await cluster.clock.advanceAsync(100)

@@ -5,8 +5,8 @@ import type { CallOptions } from './calls.js'
 export interface ReadOptions extends CallOptions {
   /**
    * - `linearizable` (default): sees everything that was committed before the read began.
-   * - `lease`: the same, and refused where lease reads are off: for callers that rely on their low latency.
-   * - `stale`: what this member has applied. After a restart, never less than it has shown before.
+   * - `lease`: the same guarantee, but refused if lease reads are disabled. For callers that rely on their low latency.
+   * - `stale`: sees what this member has applied. The state never goes backward, even across a restart.
    */
   readonly consistency?: 'linearizable' | 'lease' | 'stale'
   /** For `stale`: the maximum age of the result in ms. Default: no limit. */

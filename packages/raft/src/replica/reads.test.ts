@@ -23,7 +23,7 @@ describe('read table', () => {
   const add = (options = {}) => reads.add(options, (index) => index)
   const confirm = (ref: number | null, index: number): void => reads.outcomes([{ ref: ref ?? -1, index: asIndex(index) }], () => ({}))
 
-  it('waits for the state machine, not only for the confirmation', async () => {
+  it('resolves a read only after its read index is both confirmed and applied', async () => {
     let answer = 0
     void add().then((index) => {
       answer = index
@@ -73,7 +73,7 @@ describe('read table', () => {
     expect(await other).toBe(1)
   })
 
-  it('passes on the refusal of the core', async () => {
+  it('rejects a read with the error that the core reports', async () => {
     const call = add()
     reads.outcomes([{ ref: reads.take() ?? -1, refused: 'NOT_LEADER', leaderId: asMemberId(2) }], () => ({ address: 'client-2' }))
     await expect(call).rejects.toMatchObject({ code: 'NOT_LEADER', leaderAddress: 'client-2' })

@@ -9,7 +9,7 @@ import { cancelled, stopped } from './calls.js'
 import { type DescribeMember, refusalError } from './proposals.js'
 import { QueryTime } from './query-time.js'
 
-/** Thousands may be pending, so this class allocates no closures. */
+/** One pending read. There may be thousands, so this class allocates no closures. */
 class PendingRead implements Cancellable {
   guard: Guard | null = null
   done = false
@@ -42,7 +42,7 @@ class PendingRead implements Cancellable {
 interface Confirmed {
   readonly index: LogIndex
   readonly reads: readonly PendingRead[]
-  /** How many of them have been served. */
+  /** How many of `reads` have been served. */
   passed: number
 }
 
@@ -68,7 +68,7 @@ export class ReadTable {
   #pending = 0
   readonly #stale = new Fifo<PendingRead>()
   readonly #time: QueryTime
-  /** A separate budget, so that neither kind of read starves the other. */
+  /** The time budget for stale reads. It is separate so that neither kind of read starves the other. */
   readonly #staleTime: QueryTime
 
   constructor({ maxPending, guards, clock, onResume }: ReadTableOptions) {
@@ -94,7 +94,7 @@ export class ReadTable {
     return this.#queue.length > 0
   }
 
-  /** `ready` runs synchronously at a moment when the state machine has applied the confirmed index. */
+  /** Queues a linearizable read. `ready` runs synchronously once the state machine has applied the confirmed read index. */
   add<T>(options: CallOptions, ready: (index: LogIndex) => T): Promise<T> {
     return this.#admit(options, ready, this.#queue)
   }
@@ -152,14 +152,14 @@ export class ReadTable {
     }
   }
 
-  /** Everything up to `index` is applied, and nothing is being applied or restored right now. */
+  /** Serves the reads whose read index is at most `index`. Call it only while the state machine is idle. */
   applied(index: LogIndex): void {
     if (this.#confirmed.length === 0) return
     for (const confirmed of this.#confirmed) if (confirmed.index <= index) this.#answer(confirmed)
     this.#confirmed = this.#confirmed.filter(({ reads, passed }) => passed < reads.length)
   }
 
-  /** A read that waits for the next time slice may see a later state. It still runs within its call, so it stays linearizable. */
+  /** Serves reads until the time slice ends. A postponed read may see a later state, which is still linearizable. */
   #answer(confirmed: Confirmed): void {
     while (!this.#time.isUp) {
       const read = confirmed.reads[confirmed.passed]

@@ -6,12 +6,12 @@ import { bytesOf } from './word-list.test-support.js'
 const STALE = { consistency: 'stale' } as const
 const RECORD = '/data/applied'
 
-/** Member 1 has applied three words, and then all members have crashed. */
+/** Returns a cluster in which member 1 applied three words, after which all members crashed. */
 async function crashed({ hasRecord = true } = {}) {
   const cluster = await TestReplicas.open(3, { forwarding: true, bootId: 'first' })
   const member = cluster.member(1)
   const restart = (bootId: string) => cluster.restart(member, { bootId }).then(() => member.replica)
-  /** The record survives, although it is never synced. The log loses its unsynced entries. */
+  /** Crashes the member, but keeps its `applied` file although that is never synced. The log loses its unsynced entries. */
   const kill = async () => {
     const record = member.fileSystem.contents(RECORD).slice()
     await cluster.crash(member)
@@ -28,12 +28,12 @@ async function crashed({ hasRecord = true } = {}) {
 }
 
 describe('a restarted member', () => {
-  it('serves its previous state without a quorum', async () => {
+  it('a restarted member serves its previous state without a quorum', async () => {
     const { restart, kill } = await crashed()
     for (let starts = 0; starts < 2; starts++, await kill()) expect((await restart('first')).query('length')).toBe(3)
   })
 
-  it.each([true, false])('refuses after a power loss or without a record, until it has caught up (%s)', async (hasRecord) => {
+  it.each([true, false])('refuses stale reads after a power loss until it has caught up (has record: %s)', async (hasRecord) => {
     const { cluster, restart, kill } = await crashed({ hasRecord })
     await restart('second')
     // Another crash must not make it trust its record.
@@ -51,7 +51,7 @@ describe('a restarted member', () => {
     expect((await restart('second')).query('length')).toBe(3)
   })
 
-  it('makes a stale read wait for the first election', async () => {
+  it('a stale read after a power loss waits for the first election', async () => {
     const { cluster, restart } = await crashed()
     await cluster.restart(cluster.member(2))
     expect(await cluster.run((await restart('second')).read('length', STALE))).toBe(3)

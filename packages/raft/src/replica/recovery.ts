@@ -17,7 +17,7 @@ import type { ResolvedReplicaOptions } from './options.js'
 
 /** The key of a replica's `Recovery`. It is a symbol so that it stays out of the public API. */
 export const RECOVERY: unique symbol = Symbol('recovery')
-/** A replica option: where the `AppliedRecord` is. Without it, a replica shows its state from the start. */
+/** A replica option with the location of the `AppliedRecord`. Without it, a replica serves its state immediately on startup. */
 export const APPLIED_RECORD: unique symbol = Symbol('applied record')
 /** A read option: the stale read is for diagnostics, and need not wait for the recovery. */
 export const DURING_RECOVERY: unique symbol = Symbol('during recovery')
@@ -32,7 +32,7 @@ export interface RecoveryPlan {
   readonly start: LogPosition
   /** An entry of the log that is known to be committed. */
   readonly committed: AppliedPoint | null
-  /** The member has shown nothing beyond this index. Infinity if it cannot tell. */
+  /** The highest index whose state the member may have exposed before the restart. Infinity if unknown. */
   readonly shownIndex: number
 }
 
@@ -41,10 +41,10 @@ export async function planRecovery(record: AppliedRecord | null, storage: Storag
   const point = record?.recovered ?? null
   const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity }
   if (point === null) return { ...plan, shownIndex: record === null ? 0 : lastIndex }
-  // An earlier release, which keeps no record, may have taken that snapshot and gone on.
+  // The record is outdated. An earlier release, which keeps no record, may have taken the snapshot and applied the rest of the log.
   if (point.index < start.index) return { ...plan, shownIndex: Math.max(plan.shownIndex, lastIndex) }
   if (point.index === start.index) return plan
-  // A member may apply an entry that only the others have synced.
+  // Check that the entry is in the log, because a member may apply an entry that only its peers have synced.
   const [entry] = point.index <= lastIndex ? await storage.readEntries(point.index, point.index, 1) : []
   return entry?.term === point.term ? { ...plan, committed: point } : { ...plan, shownIndex: Infinity }
 }
@@ -76,7 +76,7 @@ export class Recovery {
     if (record !== null) driver.applyLoop.beforeApply = (last) => this.#beforeApply(record, last)
   }
 
-  /** Call it once the driver runs. */
+  /** Starts the recovery. Call it once the driver is running. */
   begin(): void {
     const { driver } = this.#parts
     const { committed, shownIndex, start } = this.#plan
@@ -94,7 +94,7 @@ export class Recovery {
     return this.#isComplete
   }
 
-  /** Call it when the member has applied a read index, or a command that it proposed. */
+  /** Ends the recovery. Call it when the member has applied a read index, or a command that it proposed. */
   readonly complete = (): void => {
     if (this.#isComplete) return
     this.#isComplete = true
@@ -136,7 +136,7 @@ export class Recovery {
     await this.#plan.record?.close(this.#parts.driver.core.lastIndex)
   }
 
-  /** Entries of this member's log, committed or not, beginning at `from`. Empty if they are gone. */
+  /** Reads log entries from `from` on, whether or not they are committed. Empty if they have been compacted. */
   readLog(from: LogIndex, to: LogIndex): Promise<readonly Entry[]> {
     return this.#parts.storage.readEntries(from, to, READ_BYTES)
   }

@@ -14,7 +14,7 @@ const outcomeOf = (call: Promise<unknown>): Promise<string> =>
   )
 
 describe('a cluster of one', () => {
-  it('commits, applies and answers', async () => {
+  it('a single member commits and applies commands, and serves reads', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     const first = await cluster.run(leader.replica.propose(bytesOf('a')))
@@ -26,7 +26,7 @@ describe('a cluster of one', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('applies plain bytes, as followers do, whatever class they were proposed in', async () => {
+  it('passes a plain Uint8Array to the state machine, even if a subclass was proposed', async () => {
     const cluster = await TestReplicas.open(1)
     const { replica, machine } = await cluster.leader()
     const apply = vi.spyOn(machine, 'apply')
@@ -124,7 +124,7 @@ describe('calls in a cluster of three', () => {
     expect(leader.machine.words).toEqual(['a'])
   })
 
-  it('every member reads what was acknowledged before, also through a follower', async () => {
+  it('every member, including followers, reads all previously acknowledged writes', async () => {
     for (let round = 0; round < 10; round++) {
       await cluster.run(leader.replica.propose(bytesOf(`w${round}`)))
       for (const member of cluster.members) expect(await cluster.run(member.replica.read('length'))).toBe(round + 1)
@@ -142,7 +142,7 @@ describe('calls in a cluster of three', () => {
     expect(await cluster.run(follower.replica.start(bytesOf('b')))).toMatchObject({ isLeader: false, index: 0 })
   })
 
-  it('refuses commands over the limit', async () => {
+  it('refuses a command larger than maxCommandBytes', async () => {
     expect(await outcomeOf(leader.replica.propose(new Uint8Array(2 ** 20 + 1)))).toBe('TOO_LARGE/refused')
   })
 
@@ -153,7 +153,7 @@ describe('calls in a cluster of three', () => {
     expect(await cluster.run(outcomeOf(follower.replica.transferLeadership(asMemberId(9))))).toBe('INVALID/refused')
   })
 
-  it('waits for conditions', async () => {
+  it('waitFor resolves when its condition holds, and rejects at its timeout', async () => {
     await cluster.run(follower.replica.waitFor('leader-known'))
     await cluster.run(leader.replica.waitFor('is-leader'))
     await cluster.run(follower.replica.waitFor('caught-up'))
@@ -170,7 +170,7 @@ describe('calls in a cluster of three', () => {
     await expect(cluster.run(waiting)).rejects.toMatchObject({ code: 'DEADLINE', hint: expect.stringContaining('More than half of these') })
   })
 
-  it('caught-up waits until a majority can be reached', async () => {
+  it('waitFor caught-up blocks until the member can reach a majority', async () => {
     cluster.network.isolate(follower.id)
     for (let i = 0; i < 20; i++) await cluster.run(leader.replica.propose(bytesOf(`w${i}`)))
     let ready = false
@@ -212,7 +212,7 @@ describe('calls in a cluster of three', () => {
 })
 
 describe('close', () => {
-  it.each([false, true])('finishes pending calls and refuses new ones (transferLeadership: %s)', async (transferLeadership) => {
+  it.each([false, true])('close finishes pending calls and refuses new ones (transferLeadership: %s)', async (transferLeadership) => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     const calls = [leader.replica.propose(bytesOf('a')), leader.replica.read('words')].map(outcomeOf)
@@ -225,7 +225,7 @@ describe('close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('with timeoutMs 0 rejects every pending call, is idempotent, and leaves no timer', async () => {
+  it('close with timeoutMs 0 rejects every pending call, is idempotent, and leaves no timer', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     cluster.network.isolate(leader.id)
@@ -257,7 +257,7 @@ describe('close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('waits for a pending disk write', async () => {
+  it('close waits for a pending disk write', async () => {
     const cluster = await TestReplicas.open(1)
     const leader = await cluster.leader()
     const release = holdSyncs(leader)
@@ -276,7 +276,7 @@ describe('close', () => {
     expect(cluster.clock.pending).toBe(0)
   })
 
-  it('transfers leadership first on request', async () => {
+  it('close transfers leadership first if asked to', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     const startedMs = cluster.clock.now()
@@ -287,7 +287,7 @@ describe('close', () => {
     await cluster.close()
   })
 
-  it('gives up a transfer that no peer completes', async () => {
+  it('close gives up a leadership transfer that no peer completes', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()
     cluster.network.isolate(leader.id)

@@ -52,7 +52,7 @@ export interface ChangeOptions extends CallOptions {
   readonly force?: boolean
 }
 
-/** Such a command would be mistaken for one with a session header. */
+/** Rejects a command that starts with the `exactlyOnce` tag, which would be mistaken for a session header. Otherwise returns null. */
 function reservedPrefix(command: Uint8Array): Promise<never> | null {
   if (!isBytes(command) || !hasTag(command, EXACTLY_ONCE_TAG)) return null
   return Promise.reject(new BalsaError('INVALID', 'the command starts with the nine bytes that are reserved for exactlyOnce'))
@@ -77,7 +77,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   readonly [RECOVERY]: Recovery
   readonly #ports: Ports<Query, Answer>
   readonly #driver: Driver<unknown>
-  /** Null without `exactlyOnce`. */
+  /** Retries commands for `exactlyOnce`. Null if that option is off. */
   readonly #session: SessionProposer<Result> | null
   readonly #waits: Waits
   readonly #versions: PeerVersions
@@ -233,7 +233,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     if (refusal !== null) return Promise.reject(refusal)
     if (consistency === 'stale') {
       const read = () => this.#driver.reads.addStale(options, () => this.#readStale(query, maxStaleMs ?? Infinity))
-      // A state of a known age is recovered.
+      // A finite `maxStaleMs` need not wait for the recovery: a state whose age is known has already recovered.
       const mayRead = this[RECOVERY].isComplete || (maxStaleMs ?? Infinity) < Infinity || DURING_RECOVERY in options
       return mayRead || this.#driver.core.isWitness ? read() : this[RECOVERY].wait(options).then(read)
     }
@@ -243,7 +243,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     })
   }
 
-  /** Waits for neither the disk nor another member. */
+  /** Queries the applied state without waiting for the disk or for another member. */
   #readStale(query: Query, maxStaleMs: number): AgedAnswer<Answer> {
     const { ageMs } = this
     if (maxStaleMs < Infinity && !(ageMs <= maxStaleMs)) throw tooStale(ageMs, maxStaleMs)
@@ -334,14 +334,14 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#driver.changes.add(call, (ref) => this.#driver.request({ type: 'change', ref, changes, force }))
   }
 
-  /** Bytes of log that a snapshot taken now would free: for a service that decides by itself when to call {@link takeSnapshot}. */
+  /** The log bytes that a snapshot would free now. A service can use it to decide when to call {@link takeSnapshot}. */
   get logBytes(): number {
     return this.#ports.storage.logBytes
   }
 
   /**
-   * Takes a snapshot of everything that is applied now; resolves when it is durable. Resolves to the newest one when nothing was applied
-   * since. INVALID (refused) when nothing was ever applied.
+   * Takes a snapshot of the applied state, and resolves when it is durable. Returns the newest snapshot if nothing was applied since it was
+   * taken. Rejects with INVALID (refused) if nothing was ever applied.
    */
   takeSnapshot(): Promise<SnapshotMeta> {
     return this.#state === 'running' ? this.#driver.taker.take() : Promise.reject(this.#stopped())
@@ -390,7 +390,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     return this.#versions.of(id)
   }
 
-  /** The highest cluster version that all members support; null while one is disconnected, or silent towards this leader. */
+  /** The highest cluster version that all members support. Null while a member is disconnected or not responding to this leader. */
   supportedClusterVersion(): number | null {
     return this.#versions.supportedByAll(this.#ports.clock.now() - this.#electionTimeoutMs)
   }
@@ -442,8 +442,8 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * All events from the moment when the iteration begins, until the replica stops, the signal is aborted or the loop is left. A reader
-   * that is too slow gets an `overflow` event in place of what it missed.
+   * Yields all events from the start of the iteration until the replica stops, the signal aborts or the loop exits. A slow reader gets an
+   * `overflow` event in place of the events that it missed.
    */
   events(options: EventStreamOptions = {}): AsyncIterable<ReplicaEvent> {
     return this.#driver.events.stream(options)
@@ -464,7 +464,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
    * time, and more than once.
    */
   close(options: CloseOptions = {}): Promise<void> {
-    // Used as a callback, `close` may get null. A TypeError would be cached for all later calls.
+    // Accept null, which `close` may get when used as a callback. A TypeError would be cached for all later calls.
     this.#closing ??= this.#close(options ?? {})
     return this.#closing
   }
@@ -496,7 +496,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   #failed(error: BalsaError): void {
     this.#state = 'failed'
     this.#failure = error
-    // What goes wrong while closing after a fatal error is a consequence of that error.
+    // Ignore errors while closing, which are only consequences of the fatal error.
     this.#closing ??= this.#release().catch(() => undefined)
   }
 

@@ -30,7 +30,7 @@ interface Surroundings {
 
 const SEGMENT_BYTES = 16 * 1024
 
-/** Replicas of a word list. A member that fails stays down. */
+/** A test cluster whose replicas run the WordList state machine. A member that fails stays down. */
 export class TestReplicas extends VirtualCluster {
   readonly members: TestMember[] = []
   readonly #options: Options
@@ -87,7 +87,7 @@ export class TestReplicas extends VirtualCluster {
   async crash(member: TestMember, mode: CrashMode = 'lost'): Promise<void> {
     this.network.isolate(member.id)
     member.alive = false
-    // The closing replica writes to the old copy.
+    // Fork the disk, so that the closing replica writes only to the discarded copy.
     member.fileSystem = member.fileSystem.fork()
     member.fileSystem.crash(mode)
     await this.run(member.lifecycle.close({ timeoutMs: 0 }))

@@ -3,12 +3,12 @@ import type { Clock } from '../ports/clock.js'
 import type { CallOptions } from './calls.js'
 
 const FIRST_PAUSE_MS = 5
-/** Also the longest that a retrying call takes to notice its signal or the end of its replica. */
+/** The longest backoff. It also bounds how long a retrying call takes to notice an abort or a stopped replica. */
 const MAX_PAUSE_MS = 50
 
 const LEADER_CHANGES: readonly ErrorCode[] = ['NO_LEADER', 'NOT_LEADER', 'TRANSFER_IN_PROGRESS', 'SUPERSEDED']
 
-/** A refusal that passes once the cluster has a stable leader. */
+/** Whether the error is a transient refusal that ends once the cluster has a stable leader. */
 export const isLeaderChange = ({ code }: BalsaError): boolean => LEADER_CHANGES.includes(code)
 
 /** Repeats a replica call, with backoff and within one deadline. `attempt` must enforce its options, as replica calls do. */

@@ -80,7 +80,7 @@ export class ScriptedCore implements ConsensusCore {
     return this.memory[this.memory.length - 1]?.index ?? ZERO_INDEX
   }
 
-  /** The newest committed configuration. Null means the one in force. */
+  /** The newest committed configuration. Null means the same as `configuration`. */
   committedConfiguration: Configuration | null = null
 
   configurationAt(): Configuration {

@@ -10,7 +10,7 @@ import { SessionProposer } from './session-proposer.js'
 import { bytesOf } from './word-list.test-support.js'
 
 describe('exactlyOnce', () => {
-  it('retries an unknown outcome on the next leader, and returns the first result', async () => {
+  it('exactlyOnce retries an unknown outcome on the next leader, and returns the original result', async () => {
     const { cluster, leader, origin, propose, drop } = await forwardingCluster({ exactlyOnce: true })
     const restore = drop('forwardResponse')
     const result = propose('a')
@@ -20,7 +20,7 @@ describe('exactlyOnce', () => {
     expect([await cluster.run(result), origin.machine.words]).toEqual([1, ['a']])
   })
 
-  it('ends at the deadline: unknown once sent, refused otherwise', async () => {
+  it('at the deadline, a sent command has an unknown outcome and an unsent one is refused', async () => {
     const { cluster, origin, propose } = await forwardingCluster({ exactlyOnce: true })
     const sent = propose('a', { timeoutMs: 2000 })
     cluster.network.isolate(origin.id)
@@ -29,7 +29,7 @@ describe('exactlyOnce', () => {
     await expect(cluster.run(read)).rejects.toThrow(/deadline passed while retrying: no leader/)
   })
 
-  it('opens data written without it, and stops a member that still lacks it', async () => {
+  it('exactlyOnce opens data written without it, and stops a member that has not enabled it', async () => {
     const { cluster, leader, origin, propose } = await forwardingCluster()
     await expect(leader.replica.propose(tag)).rejects.toMatchObject({ code: 'INVALID' })
     await cluster.run(propose('snapshotted').then(() => origin.replica.takeSnapshot()))
@@ -48,7 +48,7 @@ describe('exactlyOnce', () => {
   it.each<[ErrorCode, string]>([
     ['NO_LEADER', 'applied'],
     ['LEADERSHIP_LOST', 'OUTCOME_UNKNOWN'],
-  ])('renews an evicted session only when that is safe: after %s', async (code, expected) => {
+  ])('renews an evicted session only if no attempt can have been applied (first error: %s)', async (code, expected) => {
     const clock = new ManualClock()
     const place = { index: asIndex(9), term: asTerm(1) }
     let attempts = 0

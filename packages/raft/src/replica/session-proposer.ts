@@ -14,7 +14,7 @@ interface Parts<Result> {
   /** The tag of the `SessionMachine` behind `propose`. */
   readonly tag: Uint8Array
   readonly maxPending: number
-  /** Starts attempts in the order of the calls, for a `propose` that refuses a command ahead of its predecessor. */
+  /** Whether attempts start in call order. Needed if `propose` refuses a command that arrives before its predecessor. */
   readonly isOrdered?: boolean
   readonly propose: (command: Uint8Array, options: ProposeOptions) => Promise<Proposed<SessionOutcome<Result>>>
 }
@@ -74,7 +74,7 @@ export class SessionProposer<Result> {
     try {
       return await retryCall(clock, options, order && turn ? (limited) => order.run(turn, limited, attempt) : attempt, shouldRetry)
     } catch (cause) {
-      // The refusal of a retry says nothing about the attempts before it.
+      // Report a refusal only if no earlier attempt may have been applied.
       if (!mayBeApplied) throw cause
       throw new BalsaError('OUTCOME_UNKNOWN', `the command takes effect once or not at all: ${messageOf(cause)}`, {
         hint: 'Read the state before proposing it again: a new call is a new command.',

@@ -21,7 +21,7 @@ function pass(meter: SlownessMeter, fromMs: number, count: number, diskMs: numbe
 }
 
 describe('SlownessMeter', () => {
-  it('reports unknown until it has enough samples, and then healthy', () => {
+  it('reports unknown health until it has enough samples, and then healthy', () => {
     const meter = new SlownessMeter(DEFAULT_SLOWNESS, 0)
     const nowMs = pass(meter, 0, windows - 1, 1)
     expect(meter.health).toBe('unknown')
@@ -102,13 +102,13 @@ describe('TransferDecider', () => {
     ['the healthy members cannot lead', [peer(2, { eligible: false })]],
     ['the healthy members have not responded', [peer(2, { lastContactMs: coolDownMs - windowMs })]],
     ['it is alone', []],
-  ])('keeps the leader when %s', (_, peers) => {
+  ])('does not transfer leadership when %s', (_, peers) => {
     const decider = new TransferDecider(DEFAULT_SLOWNESS)
     decider.decide('slow', 1, peers, 0)
     expect(decider.decide('slow', 1, peers, coolDownMs)).toBeNull()
   })
 
-  it('never moves from a leader that is not slow, and never twice within the cool-down, whatever is reported', () => {
+  it('never transfers from a leader that is not slow, and never twice within the cool-down', () => {
     const health = fc.constantFrom('unknown' as const, 'healthy' as const, 'slow' as const)
     const step = fc.record({ own: health, other: health, newTerm: fc.boolean(), afterMs: fc.integer({ min: 1, max: 20_000 }) })
     fc.assert(

@@ -3,19 +3,19 @@ import type { LogIndex, MemberId } from '../types.js'
 
 /** When a member counts as slow, and when a slow leader transfers leadership. Times in ms. */
 export interface SlownessPolicy {
-  /** Measurements are judged in windows of this length. */
+  /** The length of a measurement window. */
   readonly windowMs: number
   /** This many consecutive slow windows make a member slow, and as many good ones make it healthy. */
   readonly windows: number
-  /** A window in which writes to the log took this long on average is slow. A write that has not ended counts with its age. */
+  /** A window is slow if log writes took at least this long on average. A pending write counts with its duration so far. */
   readonly slowDiskMs: number
-  /** A window in which timers fired this much too late on average is slow. */
+  /** A window is slow if timers fired at least this late on average. */
   readonly slowTimerMs: number
   /** No automatic transfer starts within this time of an election or of the previous attempt. */
   readonly coolDownMs: number
 }
 
-/** The thresholds are far above a healthy machine's delays, and react more slowly than an election: only lasting slowness counts. */
+/** The default policy. Its thresholds are far above a healthy machine's delays, so only sustained slowness triggers a transfer. */
 export const DEFAULT_SLOWNESS: SlownessPolicy = { windowMs: 1000, windows: 5, slowDiskMs: 100, slowTimerMs: 50, coolDownMs: 30_000 }
 
 /** Measures this member's disk and event loop. */
@@ -111,7 +111,7 @@ export interface Candidate {
   readonly health: Health
   readonly matchIndex: LogIndex
   readonly lastContactMs: number
-  /** Whether it is a voter with data in the `replicate` state. */
+  /** Whether the peer is a voter, not a witness, and in the `replicate` state. */
   readonly eligible: boolean
 }
 

@@ -50,7 +50,7 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }): void {
   taker = new SnapshotTaker<number>({ core, storage, machine, applyLoop: loop, policy, hooks })
 }
 
-/** Appends to memory and disk and commits. Every entry counts 32 bytes and its word. */
+/** Appends the words to the log and commits them. Each entry counts as 32 bytes plus its word. */
 function write(...words: string[]): void {
   const entries = words.map((word, position) => entryOf(core.lastIndex + 1 + position, word))
   core.memory.push(...entries)
@@ -64,7 +64,7 @@ const settle = (): Promise<void> => clock.advanceAsync(0)
 const contents = (): string => (storage.disk.snapshot?.chunks ?? []).map(textOf).join('').trim()
 
 describe('snapshots triggered by log size', () => {
-  it('takes one when the limit is passed, and tells the core what to keep', async () => {
+  it('takes a snapshot when the log exceeds maxLogBytes, and tells the core which entries to keep', async () => {
     setUp({ maxLogBytes: 100, trailingEntries: 1 })
     write('a', 'b', 'c')
     await settle()
@@ -92,7 +92,7 @@ describe('snapshots triggered by log size', () => {
     }
   })
 
-  it('takes none with maxLogBytes -1', async () => {
+  it('takes no snapshot with maxLogBytes -1', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write(...Array.from({ length: 100 }, () => 'word'))
     await settle()
@@ -109,7 +109,7 @@ describe('snapshots triggered by log size', () => {
     expect(inputs.length).toBeLessThanOrEqual(20)
   })
 
-  it('waits for a running transfer, but not forever', async () => {
+  it('delays a snapshot while one is being sent to a peer, until the log grows too large', async () => {
     setUp({ maxLogBytes: 100, trailingEntries: 0 })
     core.progress = [
       {
@@ -133,7 +133,7 @@ describe('snapshots triggered by log size', () => {
 })
 
 describe('snapshots requested by the service', () => {
-  it('takes one when asked, at exactly the applied index', async () => {
+  it('takes a requested snapshot at exactly the applied index', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a', 'b')
     await settle()
@@ -145,7 +145,7 @@ describe('snapshots requested by the service', () => {
     expect(contents()).toBe('a b')
   })
 
-  it('takes one when the state machine wants it, at most once per applied index', async () => {
+  it('takes a snapshot when the state machine wants one, at most once per applied index', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     machine.wants = true
     write('a')
@@ -154,7 +154,7 @@ describe('snapshots requested by the service', () => {
     expect(inputs.map(({ meta }) => meta.index)).toEqual([1])
   })
 
-  it('returns the latest one if nothing was applied since, and refuses if nothing was ever applied', async () => {
+  it('returns the latest snapshot if nothing was applied since, and refuses if nothing was ever applied', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     await expect(taker.take()).rejects.toMatchObject({ code: 'INVALID' })
     write('a')
@@ -165,7 +165,7 @@ describe('snapshots requested by the service', () => {
     expect(inputs).toHaveLength(1)
   })
 
-  it('follows a running snapshot with one more that covers the calls made meanwhile', async () => {
+  it('serves all requests made during a snapshot with one further snapshot', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     let open = (): void => undefined
     storage.writeGate = new Promise((resolve) => (open = resolve))
@@ -182,7 +182,7 @@ describe('snapshots requested by the service', () => {
     expect(inputs).toHaveLength(2)
   })
 
-  it('waits for the end of the current batch', async () => {
+  it('starts a requested snapshot only after the current batch is applied', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     write('a')
     await settle()
@@ -198,7 +198,7 @@ describe('snapshots requested by the service', () => {
     expect(contents()).toBe('a b')
   })
 
-  it('resolves with a snapshot from the leader that arrives meanwhile', async () => {
+  it('resolves a pending request with a snapshot that arrives from the leader', async () => {
     setUp({ maxLogBytes: -1, trailingEntries: 0 })
     storage.writeGate = new Promise(() => undefined)
     write('a')

@@ -11,13 +11,13 @@ import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { LogSpace } from './log-space.js'
 
-/** When the replica takes snapshots by itself; the service may ask for one at any time. */
+/** Controls when the replica takes snapshots automatically. The service can also request one at any time. */
 export interface SnapshotPolicy {
-  /** Bytes of log that a snapshot would free, above which one is taken. -1: never. */
+  /** A snapshot is taken when it would free more than this many log bytes. -1: never. */
   readonly maxLogBytes: number
   /**
-   * Entries kept below a snapshot, so that a follower that is a little behind needs no snapshot. Fewer when they are large: they may take
-   * half of `maxLogBytes`.
+   * How many entries are kept below a snapshot, so that a slightly lagging follower needs no snapshot. Large entries are limited to half of
+   * `maxLogBytes` in total.
    */
   readonly trailingEntries: number
 }
@@ -36,7 +36,7 @@ const TRANSFER_LOG_FACTOR = 3
 const MIN_TRAILING_ENTRIES = 16
 
 interface Waiter {
-  /** The snapshot must cover at least this. */
+  /** The snapshot must cover at least this index. */
   readonly index: LogIndex
   readonly resolve: (meta: SnapshotMeta) => void
   readonly reject: (error: unknown) => void
@@ -70,9 +70,9 @@ export class SnapshotTaker<Result> {
   #stopped = false
   /** Index of the newest snapshot, taken or installed. */
   #snapshotIndex: LogIndex
-  /** The estimated bytes applied since then. A long log causes no new snapshot unless enough of it has been applied. */
+  /** The estimated bytes applied since the newest snapshot. A long log triggers a snapshot only if enough of it has been applied. */
   #bytesSince = 0
-  /** The checksums, by index, of the snapshots that are known to hold the state. */
+  /** The checksums, by index, of the snapshots that are known to contain the whole state rather than a reference. */
   readonly #whole = new Map<LogIndex, number>()
   /** The next whole snapshot may replace a reference at the same index. */
   #mayReplace = false
@@ -128,12 +128,12 @@ export class SnapshotTaker<Result> {
     return this.#machine.durable ?? null
   }
 
-  /** Null when this snapshot holds the state; otherwise resolves to one that does. Rejects as `take`. */
+  /** Returns null if `meta` contains the whole state. Otherwise resolves to a snapshot that does, or rejects like `take`. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
     if (this.#durable === null || this.#isWhole(meta)) return null
     return this.take().then((latest) => {
       if (this.#isWhole(latest)) return latest
-      // The reference to a received state lies at the applied index, and this leader may need the peer to commit anything newer.
+      // Replace the reference at the applied index: this leader may be unable to commit a later entry until the peer catches up.
       this.#mayReplace = true
       return this.#awaitWhole(latest.index)
     })
@@ -143,7 +143,7 @@ export class SnapshotTaker<Result> {
     return this.#whole.get(index) === checksum
   }
 
-  /** The leader's snapshot replaced the state. */
+  /** Called after a snapshot from the leader has replaced the state. */
   restored(meta: SnapshotMeta): void {
     this.#covered(meta, meta.form === 'state' ? 'reference' : 'whole')
     // Even a reference resolves the waiters: no other snapshot can be taken until another entry is applied.
@@ -160,7 +160,7 @@ export class SnapshotTaker<Result> {
     const latest = this.#storage.snapshots.latest
     if (this.#storage.snapshots.isLatestLost === true) this.#mayReplace = true
     else if (latest !== null && latest.index >= index) {
-      // A snapshot at the applied index is whole, unless it refers to a state that a transfer delivered.
+      // A snapshot at the applied index contains the whole state, unless it is a reference to a directly transferred state.
       if (this.#durable?.transfer === undefined) this.#whole.set(latest.index, latest.checksum)
       return Promise.resolve(latest)
     }
@@ -188,7 +188,7 @@ export class SnapshotTaker<Result> {
     this.#waiters = []
   }
 
-  /** A joining member has no configuration below the first one in its log. A snapshot there would describe a cluster without members. */
+  /** Whether a configuration is known at `index`. A joining member has none at first, and its snapshot would list no members. */
   #hasConfigurationAt(index: LogIndex): boolean {
     return this.#core.configurationAt(index).voters.length > 0
   }
@@ -217,7 +217,6 @@ export class SnapshotTaker<Result> {
   #request(kind: Kind): void {
     if (this.#stopped) return
     if (this.#requested !== null) {
-      // Upgrade the pending request.
       if (kind === 'whole') this.#requested = kind
       return
     }
@@ -265,7 +264,7 @@ export class SnapshotTaker<Result> {
 
   #finish(kind: Kind, writing: Promise<SnapshotMeta>, index: LogIndex): void {
     const written = writing.then(
-      // A write that a received snapshot has overtaken returns that one, which may be a reference.
+      // If a received snapshot overtook this write, `meta` is that snapshot, which may be a reference.
       (meta) => this.#written(meta, meta.index === index ? kind : 'reference'),
       (error: unknown) => this.#failed(error),
     )
@@ -288,7 +287,7 @@ export class SnapshotTaker<Result> {
     this.#request('whole')
   }
 
-  /** Requests the first chunk synchronously. A generator's body runs only then, and would otherwise capture a later state. */
+  /** Captures the state by requesting the first chunk now. A generator runs only on that request, and would otherwise see a later state. */
   #captureChunks(): AsyncIterable<Uint8Array> {
     const isStopped = (): boolean => this.#stopped
     const iterator = this.#machine.snapshot()[Symbol.asyncIterator]()
@@ -329,7 +328,7 @@ export class SnapshotTaker<Result> {
     if (this.#waiters.length > 0) this.#request('whole')
   }
 
-  /** Estimated from the average entry size. */
+  /** How many entries to keep below a snapshot, estimated from the average entry size. */
   get #trailingEntries(): number {
     const { maxLogBytes, trailingEntries } = this.#policy
     if (maxLogBytes < 0) return trailingEntries

@@ -31,7 +31,7 @@ beforeEach(() => {
 })
 
 describe('sender', () => {
-  it('reads chunks and marks the last one', async () => {
+  it('the sender reads a snapshot in chunks and marks the last one', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6, stored: 0 })
@@ -54,7 +54,7 @@ describe('sender', () => {
     expect(failures).toEqual([])
   })
 
-  it('keeps to its rate', async () => {
+  it('the sender limits its total rate across all peers', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     for (const id of [2, 3, 4]) sender.read({ peer: asMemberId(id), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
@@ -103,7 +103,7 @@ describe('sender', () => {
     }
   })
 
-  it('reports a deleted file once', async () => {
+  it('the sender reports a deleted snapshot file to the core only once', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     sender.read({ peer, meta: metaOf(4), offset: 10, maxBytes: 10, stored: 0 })
@@ -111,7 +111,7 @@ describe('sender', () => {
     expect(inputs).toEqual([{ type: 'snapshotReadFailed', peer }])
   })
 
-  it('fails on a disk error or a truncated file', async () => {
+  it('the sender fails on a disk error or a truncated snapshot file', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('01234')] }
     sender.read({ peer, meta: metaOf(4), offset: 5, maxBytes: 10, stored: 0 })
@@ -123,7 +123,7 @@ describe('sender', () => {
     expect(inputs).toEqual([])
   })
 
-  it('drops queued reads when it stops', async () => {
+  it('the sender drops queued reads when it stops', async () => {
     const sender = new SnapshotSender(storage, clock, 1, hooks)
     storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
     for (let i = 0; i < 3; i++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
@@ -137,7 +137,7 @@ describe('sender', () => {
 describe('receiver', () => {
   const chunk = (offset: number, text: string, done = false) => ({ meta: metaOf(4), offset, data: bytesOf(text), done })
 
-  it('stores one chunk at a time, in order', async () => {
+  it('the receiver stores one chunk at a time, in order', async () => {
     let inFlight = 0
     let peak = 0
     const offsets: number[] = []
@@ -160,7 +160,7 @@ describe('receiver', () => {
     ])
   })
 
-  it('bounds its queue, and accepts chunks again once it drains', async () => {
+  it('the receiver drops chunks while its queue is full, and accepts them again once it drains', async () => {
     let open = (): void => undefined
     const gate = new Promise<void>((resolve) => (open = resolve))
     let stored = 0
@@ -180,7 +180,7 @@ describe('receiver', () => {
     expect(stored).toBe(before + 1)
   })
 
-  it('fails on a disk error, and reports nothing after it stops', async () => {
+  it('the receiver fails on a disk error, and reports nothing after it stops', async () => {
     storage.receive = () => Promise.reject(new BalsaError('DISK_FULL', 'no space'))
     new SnapshotReceiver(storage, hooks).store(chunk(0, 'x'))
     await clock.advanceAsync(0)

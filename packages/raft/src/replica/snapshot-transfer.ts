@@ -14,24 +14,23 @@ type SnapshotRead = Effects['snapshotReads'][number]
 type SnapshotChunk = Effects['snapshotChunks'][number]
 
 export interface TransferHooks {
-  /** Gives the core an input. */
   input(input: Input): void
   failed(error: unknown): void
   track(work: Promise<unknown>): void
 }
 
 export interface SendingHooks extends TransferHooks {
-  /** Null when this snapshot holds the state; otherwise settles when there may be a newer one that does. */
+  /** Returns null if `meta` contains the whole state. Otherwise returns a promise of a snapshot that does. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null
 }
 
 /** The most bytes sent to one peer per event-loop iteration: a millisecond or two of encoding, checksums and socket writes. */
 const MAX_BYTES_PER_ITERATION = 1024 * 1024
 
-/** A chunk that is read at once and waits to be sent. */
+/** A chunk that waits to be sent. Its read starts as soon as it is queued. */
 interface QueuedChunk {
   readonly request: SnapshotRead
-  /** Null when it cannot be read any more. */
+  /** Resolves to null if the snapshot is no longer available. */
   readonly data: Promise<Uint8Array | null>
 }
 
@@ -45,7 +44,7 @@ export class SnapshotSender {
   readonly #limiter: RateLimiter
   readonly #hooks: SendingHooks
   readonly #sharing: StateSharing | null
-  /** Peers for which the state is being written into a file, or held open. */
+  /** The peers for which a snapshot file is being written, or the durable state is being opened. */
   readonly #preparing = new Set<MemberId>()
   readonly #queues = new Map<MemberId, QueuedChunk[]>()
   #stopped = false
@@ -67,7 +66,7 @@ export class SnapshotSender {
     if (prepared !== null) {
       this.#preparing.add(peer)
       const done = prepared.finally(() => this.#preparing.delete(peer)).catch((error: unknown) => this.#hooks.failed(error))
-      // `close` must not wait for a share: it needs a durable state, which may never come after a log failure.
+      // Do not track the opening of a shared state, or `close` could hang: after a log failure, the state may never become durable.
       if (this.#sharing?.isEnabled() !== true) this.#hooks.track(done)
       return
     }
@@ -127,7 +126,7 @@ export class SnapshotSender {
         .then((offered) => (offered === null ? again() : input({ type: 'snapshotOffered', peer, meta: offered })))
     }
     const whole = this.#hooks.wholeInsteadOf(meta)
-    // The core does not learn of a snapshot that replaced another at the same index.
+    // Offer a snapshot explicitly if it replaced another at the same index, because the core does not notice that.
     const offer = (taken: SnapshotMeta): void =>
       taken.index === meta.index && !isSameSnapshot(taken, meta) ? input({ type: 'snapshotOffered', peer, meta: taken }) : again()
     return whole === null ? null : whole.then(offer, again)
@@ -140,7 +139,7 @@ export class SnapshotSender {
       const data = await chunk.data
       if (data !== null && !paid) await this.#limiter.take(data.length)
       if (this.#stopped) return
-      // If a retransmission has become the head of the queue, it inherits the allowance. Otherwise retries could starve the transfer.
+      // If a retransmitted chunk is now first in the queue, send it on this chunk's rate allowance, or retries could starve the transfer.
       paid = chunk !== waiting[0]
       if (paid) continue
       waiting.shift()
@@ -159,7 +158,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Null when the file is gone: a newer one took its place. */
+  /** Reads a chunk of the snapshot file. Returns null if a newer snapshot has replaced the file. */
   async #readFile({ meta, offset }: SnapshotRead, length: number): Promise<Uint8Array | null> {
     try {
       const data = await this.#storage.snapshots.readFile(meta, offset, length)
@@ -172,7 +171,7 @@ export class SnapshotSender {
   }
 }
 
-/** Chunks beyond this many waiting for the disk are dropped. The leader retransmits them. */
+/** The most chunks that may wait for the disk. Further chunks are dropped, and the leader retransmits them. */
 const MAX_WAITING_CHUNKS = 16
 
 /** Stores received chunks one at a time, in order. */

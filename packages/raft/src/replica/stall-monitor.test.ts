@@ -23,7 +23,7 @@ async function start(size = 3, options = {}) {
   return { cluster, leader, follower, other, writeFor }
 }
 
-it('releases the callers of a stalled follower, tells the leader, and recovers', async () => {
+it('a stalled follower rejects its pending calls, notifies the leader, and recovers with its disk', async () => {
   const { cluster, leader, follower, writeFor } = await start()
   const reported: unknown[] = []
   follower.replica.onStall((stall) => reported.push(stall?.reason ?? null))
@@ -45,7 +45,7 @@ it('releases the callers of a stalled follower, tells the leader, and recovers',
   expect(reported).toEqual(['a write to the log has waited for more than 2 s', null])
 })
 
-it('moves leadership off a stalled disk, which the new leader then knows', async () => {
+it('moves leadership away from a stalled member, and the new leader reports it as stalled', async () => {
   const { leader, follower, other, writeFor } = await start()
   holdSyncs(leader)
   await writeFor(4500, follower)
@@ -54,7 +54,7 @@ it('moves leadership off a stalled disk, which the new leader then knows', async
   expect(await outcomeOf(leader.replica.read('length'))).toBe('UNAVAILABLE')
 })
 
-it('holds only a few responses, however long the stall lasts', async () => {
+it('a stalled follower queues only a few responses, however long the stall lasts', async () => {
   const { cluster, follower, writeFor } = await start()
   const recover = holdSyncs(follower)
   await writeFor(500)
@@ -91,7 +91,7 @@ it('does not mistake a slow disk for a stalled one', async () => {
   expect(stalls).toBe(0)
 })
 
-it('keeps the pending commands of exactlyOnce until the disk recovers', async () => {
+it('a stalled follower with exactlyOnce keeps its pending commands until the disk recovers', async () => {
   const { cluster, follower, writeFor } = await start(3, { exactlyOnce: true })
   const recover = holdSyncs(follower)
   await writeFor(500)

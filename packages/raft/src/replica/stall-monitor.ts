@@ -1,5 +1,5 @@
 /**
- * Detects a disk that has stopped responding. Heartbeats cannot show that, because a member answers them from memory.
+ * Detects a disk that has stopped responding. Heartbeats cannot show that, because a member responds to them from memory.
  *
  * A stalled member reports the stall to its core, its listeners and its leader. It refuses calls only once it has also fallen behind the
  * cluster. Until then it either still serves them from memory, or the whole cluster waits for disks and a retry would only add work.
@@ -15,12 +15,12 @@ import type { PeerCalls } from './peer-calls.js'
 import type { ReadTable } from './reads.js'
 
 const CHECK_MS = 500
-/** Counting checks instead of elapsed time keeps a paused process from blaming its disk. */
+/** The checks without progress that count as a stall. Checks are counted, not time, so that a process pause is not mistaken for one. */
 const STALLED_AFTER_CHECKS = 4
-/** How much older than usual the state of a stalled follower may be. The usual age is up to three heartbeat intervals. */
+/** The extra age at which a stalled follower's state counts as behind, on top of the usual three heartbeat intervals. */
 const MAX_LAG_MS = 1000
 
-/** A peer call, because a member that cannot persist the current term may send no Raft message in it. */
+/** The peer call that reports a stall. It is not a Raft message, because a member that cannot persist its term may not send one. */
 const REPORT_METHOD = 'balsa.stalled'
 const REPORT_VALID_MS = 3 * CHECK_MS
 const EMPTY = new Uint8Array(0)
@@ -28,7 +28,7 @@ const EMPTY = new Uint8Array(0)
 /** Why a member makes no progress. */
 export interface Stall {
   readonly reason: string
-  /** Set while the cluster advances without this member: the error for its forwarded proposals and linearizable reads. */
+  /** The error for this member's forwarded proposals and linearizable reads. Null unless the cluster is advancing without it. */
   readonly refusal: BalsaError | null
 }
 
@@ -40,7 +40,7 @@ interface Monitored {
   readonly forwardSender: Pick<ForwardSender<unknown>, 'abandon'>
 }
 
-/** Counts the consecutive checks that found an activity waiting at the same position. Null is the position of one that does not wait. */
+/** Counts the consecutive checks in which an activity was waiting at the same position. A null position means that it is not waiting. */
 class StallCounter {
   #position: number | null = null
   #checks = 0
@@ -66,7 +66,7 @@ export class StallMonitor {
   #writesBegun = 0
   #writesEnded = 0
   #current: Stall | null = null
-  /** Runs only while something waits for the disk. */
+  /** The timer for the next check. It runs only while something is waiting for the disk. */
   #timer: Timer | null = null
   #stopped = false
 
@@ -89,7 +89,7 @@ export class StallMonitor {
     return { [Symbol.dispose]: () => void this.#listeners.delete(listener) }
   }
 
-  /** Known only to the leader. */
+  /** Whether the peer has recently reported a stall. Only the leader receives such reports. */
   isPeerStalled(id: MemberId): boolean {
     return this.#clock.now() - (this.#reportedAtMs.get(id) ?? -Infinity) < REPORT_VALID_MS
   }
@@ -135,7 +135,7 @@ export class StallMonitor {
   #reason(): string | null {
     const isLogStalled = this.#log.isStalledAt(this.#logPosition)
     if (!isLogStalled && !this.#apply.isStalledAt(this.#applyPosition)) return null
-    // A full disk has its own rules (core/full-disk.ts), under which the member serves reads for as long as it is up to date.
+    // On a full disk, report a stall only once the member is behind. Until then it keeps serving reads (core/full-disk.ts).
     if (this.#options.core.disk?.isFull === true) return this.#isBehind() ? 'no space is left' : null
     const waiting = isLogStalled ? 'a write to the log' : 'applying the log'
     return `${waiting} has waited for more than ${(STALLED_AFTER_CHECKS * CHECK_MS) / 1000} s`
@@ -156,7 +156,7 @@ export class StallMonitor {
     if (core.leaderId !== null) calls.call(core.leaderId, REPORT_METHOD, EMPTY, { timeoutMs: CHECK_MS }).catch(() => undefined)
     if (refusal === null) return
     reads.refuseLinearizable(refusal)
-    // The session of `exactlyOnce` lives in this process, so its commands could not be retried safely anywhere else.
+    // Keep `exactlyOnce` commands pending: their session lives in this process, so they cannot be retried safely on another member.
     if (!this.#options.exactlyOnce) forwardSender.abandon(refusal)
   }
 
@@ -165,7 +165,7 @@ export class StallMonitor {
     this.#current = stall
     if (!hasChanged) return
     this.#member.core.reportStall?.(stall !== null)
-    // Deferred, so that a listener that throws cannot stop the replica.
+    // Defer the calls, so that a listener that throws cannot stop the replica.
     for (const listener of this.#listeners) this.#clock.defer(() => listener(stall))
   }
 }

@@ -46,7 +46,7 @@ it('accepts chunks in order, and returns the next offset', async () => {
   expect(storage.disk.partial?.meta).toEqual(stateOf(5))
 })
 
-it('switches to another state at its first chunk, and restarts one that is too long', async () => {
+it('switches to a new transfer only at its first chunk, and restarts a transfer that exceeds its size', async () => {
   const { events, receiving } = setUp()
   await receiving.receive(stateOf(5), 0, new Uint8Array(4))
   expect(await receiving.receive(stateOf(7), 4, new Uint8Array(4))).toBe(0)
@@ -64,7 +64,7 @@ it('keeps a complete state until the machine has reached its index, because the 
   expect(events).toEqual(['begin 5', '10 bytes', 'whole', 'begin 9', '4 bytes'])
 })
 
-it('also releases a complete state when non-command entries reach its index', async () => {
+it('accepts a new transfer once non-command entries reach the index of the previous complete state', async () => {
   const { receiving } = setUp()
   await receiving.receive(stateOf(5), 0, new Uint8Array(10))
   receiving.applied(asIndex(4))
@@ -73,7 +73,7 @@ it('also releases a complete state when non-command entries reach its index', as
   expect(await receiving.receive(stateOf(9), 0, new Uint8Array(4))).toBe(4)
 })
 
-it('fails for a state machine without durable state', async () => {
+it('refuses a state transfer if the state machine has no durable state', async () => {
   const { storage } = setUp()
   await expect(new StateReceiving(null, storage.snapshots).receive(stateOf(5), 0, new Uint8Array(4))).rejects.toMatchObject({
     code: 'STATE_MACHINE_FAILED',

@@ -27,7 +27,7 @@ export class StateReceiving {
     this.#snapshots = snapshots
   }
 
-  /** Returns null if the chunk cannot be taken yet. */
+  /** Stores a chunk. Returns the next expected offset, 'complete', or null if the chunk cannot be accepted yet. */
   async receive(meta: SnapshotMeta, offset: number, data: Uint8Array): Promise<number | 'complete' | null> {
     if (this.#complete !== null && isSameSnapshot(this.#complete, meta)) return 'complete'
     // The log may already refer to the previous complete state, so keep that until the state machine has reached its index.
@@ -41,7 +41,7 @@ export class StateReceiving {
     return receiving.size < meta.sizeBytes ? receiving.size : this.#finish(receiving)
   }
 
-  /** Forgets a complete but uninstalled state once the log has passed it. The state machine's own index counts only commands. */
+  /** Forgets a complete but uninstalled state once `index` reaches it. The state machine's own index would miss non-command entries. */
   applied(index: LogIndex): void {
     if (this.#complete !== null && this.#complete.index <= index) this.#complete = null
   }
@@ -51,14 +51,13 @@ export class StateReceiving {
     return this.#receiving !== null && this.#receiving.meta.index <= applied
   }
 
-  /** Discards the partial state. */
   async abort(): Promise<void> {
     const receiving = this.#receiving
     this.#receiving = null
     await receiving?.state.abort()
   }
 
-  /** Continues the current transfer, or starts another at offset 0. Null otherwise, so that a delayed chunk cannot abort a transfer. */
+  /** Returns the transfer for `meta`, or null. A new one starts only at offset 0, so that a delayed chunk cannot abort a transfer. */
   async #begin(meta: SnapshotMeta, offset: number): Promise<Receiving | null> {
     if (this.#receiving !== null && isSameSnapshot(this.#receiving.meta, meta)) return this.#receiving
     if (offset !== 0) return null

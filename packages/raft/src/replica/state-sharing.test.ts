@@ -5,7 +5,7 @@ import { configurationOf } from './configuration.test-support.js'
 import { metaOf } from './scripted-core.test-support.js'
 import { StateSharing } from './state-sharing.js'
 
-it('keeps a state open while its peer makes progress, even from offset 0 again, and closes it when the peer stalls', async () => {
+it("keeps a shared state open while the peer's offset changes, even back to 0, and closes it on a stall", async () => {
   const clock = new ManualClock()
   const peer = asMemberId(2)
   const sharing = new StateSharing({

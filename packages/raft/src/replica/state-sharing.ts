@@ -20,7 +20,7 @@ interface Shared {
 
 /** Holds a point-in-time view of this member's durable state open for each peer that is receiving it. */
 export class StateSharing {
-  /** False while peers must get a snapshot instead. */
+  /** Whether the state can be sent directly. If not, peers get a snapshot file. */
   readonly isEnabled: () => boolean
   readonly #transfer: StateTransfer
   readonly #core: ConsensusCore
@@ -74,7 +74,7 @@ export class StateSharing {
     }
     if (this.#stopped) return null
     if (meta === null) {
-      // The log is compacted past the state's last command, and committing another may need this peer. So advance the state's index.
+      // Advance the state's index if the log is compacted past it. Waiting for a new command could deadlock: its commit may need this peer.
       if (state.index < this.#core.firstIndex) await this.#catchUp()
       return null
     }
@@ -103,7 +103,7 @@ export class StateSharing {
     this.closeAll()
   }
 
-  /** Null if the entry at the state's index has been compacted, so that its term is unknown. */
+  /** Builds the snapshot metadata for a shared state. Null if the entry at its index has been compacted, so that its term is unknown. */
   async #describe({ index: held, sizeBytes }: SharedState): Promise<SnapshotMeta | null> {
     const index = asIndex(held)
     const { latest } = this.#storage.snapshots
@@ -116,7 +116,7 @@ export class StateSharing {
     return { index, term: entry.term, timeMs: entry.timeMs, configuration, sizeBytes, checksum, form: 'state' }
   }
 
-  /** An open state pins disk space, so a stalled transfer is closed after one to two times STALLED_MS. */
+  /** Closes a stalled transfer after one to two times STALLED_MS, because an open state pins disk space. */
   #watch(): void {
     this.#timer ??= this.#clock.setTimer(STALLED_MS, () => {
       this.#timer = null

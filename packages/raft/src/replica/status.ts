@@ -4,13 +4,13 @@ import type { PeerProgress } from './consensus-core.js'
 
 /** The leader's view of replication to one peer. */
 export interface PeerReplication extends PeerProgress {
-  /** Entries that this peer is not known to have on disk. */
+  /** The number of entries that this peer is not known to have on disk. */
   readonly lag: number
   /** Present while the peer reports that its disk is stalled. */
   readonly stalled?: true
 }
 
-/** How this member sees itself and the cluster, at one moment. */
+/** A point-in-time view of this member and its cluster. */
 export interface ReplicaStatus {
   /** Whether the replica runs, or how it stopped. */
   readonly state: 'running' | 'closing' | 'closed' | 'failed'
@@ -42,7 +42,7 @@ export interface ReplicaStatus {
   readonly pendingProposals: number
   /** The number of reads that wait. */
   readonly pendingReads: number
-  /** Messages of peers that were malformed or not for this member, since the start. */
+  /** The number of malformed or misaddressed peer messages since startup. */
   readonly droppedMessages: number
   /** Present while this member's disk is stalled. */
   readonly stalled?: true

@@ -100,7 +100,7 @@ export class TestStorage implements Storage, SnapshotStore {
   manual = false
   /** Set to make every write take this long. */
   slow: { readonly clock: Clock; readonly ms: number } | null = null
-  /** The next persist, and all after it, fail. */
+  /** If set, every persist fails with this error. */
   failure: BalsaError | null = null
   closed = false
   readCalls = 0

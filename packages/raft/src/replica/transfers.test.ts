@@ -12,7 +12,7 @@ function setUp() {
   return { clock, guards, refs, table, add: (options = {}) => table.add(options, (ref) => refs.push(ref)) }
 }
 
-it('resolves to the new leader, or rejects with the reason', async () => {
+it('resolves a transfer to the new leader, or rejects it with the reason', async () => {
   const { table, refs, add } = setUp()
   const [good, bad, wrong] = [add(), add(), add()]
   table.outcomes(

@@ -6,7 +6,7 @@ import type { CallGuards, CallOptions } from './calls.js'
 import { stopped } from './calls.js'
 import { type DescribeMember, refusalError } from './proposals.js'
 
-/** The given target cannot lead, or no target was given and no follower qualifies. */
+/** The error for a target that cannot lead, or for a transfer without a target when no follower qualifies. */
 const invalidTarget = (): BalsaError =>
   new BalsaError('INVALID', 'cannot transfer leadership: the target must be a reachable voter that is not a witness', {
     hint: 'balsactl member list, or `status().configuration`, shows who votes.',

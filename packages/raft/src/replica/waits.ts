@@ -50,7 +50,7 @@ export class Waits {
         const temporary = error instanceof BalsaError && ['NO_LEADER', 'NOT_LEADER', 'OVERLOADED', 'UNAVAILABLE'].includes(error.code)
         if (!temporary) throw error
         if (error.code === 'OVERLOADED' || error.code === 'UNAVAILABLE') {
-          // The refused read itself causes an iteration, so waiting for the next one would spin.
+          // Wait on a timer. The refused read itself triggers a driver iteration, so waiting for the next iteration would spin.
           await new Promise<void>((resolve) => void this.#host.clock.setTimer(this.#host.electionTimeoutMs / 10, resolve))
           continue
         }

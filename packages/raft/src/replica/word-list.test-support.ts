@@ -13,9 +13,9 @@ export class WordList implements StateMachine<number, 'words' | 'length', readon
   restores = 0
   wants = false
   watched = false
-  /** Set to make `apply` wait for it. */
+  /** If set, `apply` waits for this promise. */
   gate: Promise<void> | null = null
-  /** Set to make `restore` wait for it. */
+  /** If set, `restore` waits for this promise. */
   restoreGate: Promise<void> | null = null
   failure: Error | null = null
   /** Words in one chunk of a snapshot. */

@@ -3,7 +3,7 @@ export class WorkInFlight {
   #count = 0
   #waiting: (() => void)[] = []
 
-  /** The owner of the work handles its errors. */
+  /** Counts `work` until it settles. The caller must handle its errors. */
   track(work: Promise<unknown>): void {
     this.began()
     work.then(this.ended, this.ended)
