@@ -40,7 +40,7 @@ async function run(seed: number) {
 }
 
 describe('forwarding under loss, duplication, reordering, restarts and snapshots', () => {
-  it.each(Array.from({ length: 8 }, (_, at) => at + 1))('reports the true outcome of each forwarded command, seed %i.', async (seed) => {
+  it.each(Array.from({ length: 8 }, (_, at) => at + 1))('reports exact outcomes for forwarded commands, seed %i.', async (seed) => {
     const { ended, words } = await run(seed)
     const replay = `npx vitest run forwarding-faults -t 'seed ${seed}\\.'`
     const wrong = ended.filter((outcome, step) =>
