@@ -91,6 +91,23 @@ test('reclamation stops on an idle store even if each pass creates as much garba
     expect(passes).toBeLessThan(30)
   }))
 
+test('garbage that was tolerated in a small store is no longer tolerated once the store has grown', () =>
+  forSeeds(2, async (random) => {
+    const engine = await open(new MemoryFileSystem(), { limits: { ...limits, fanout: 6, sectorBytes: 512 } })
+    let index = 0
+    const fill = async (count: number, keyOf: (at: number) => string, valueBytes: number): Promise<void> => {
+      for (let at = 0; at < count; at++) {
+        await engine.ready()
+        engine.write(++index, (batch) => batch.put('current', keyOf(at), new Uint8Array(valueBytes)))
+      }
+      await engine.flush()
+      await idle()
+    }
+    await fill(700, () => `${'p'.repeat(100)}${random.int(400)}`, 20)
+    await fill(1500, () => `key${random.int(KEYS)}`, 1000)
+    expect(engine.totalBytes).toBeLessThan(2 * engine.usedBytes + 4 * SLACK_BYTES)
+  }))
+
 test('many restarts do not leave many files', async () => {
   const fileSystem = new MemoryFileSystem()
   for (let start = 0; start < 100; start++) {

@@ -52,6 +52,8 @@ export class Reclaimer {
   #retry: Timer | null = null
   /** The garbage that is tolerated, as a share of the live bytes. */
   #startShare = START_SHARE
+  /** The garbage at which that share was raised. A store that grows afterwards does not get the raised share for its new data. */
+  #futileBytes = 0
   /** The bytes that writers have added since the latest pass began. */
   #writtenBytes = 0
   #isScheduled = false
@@ -85,7 +87,9 @@ export class Reclaimer {
   }
 
   get #toleratedBytes(): number {
-    return this.#startShare * this.#state.manifest.usedBytes + this.#state.context.limits.slackBytes
+    const { usedBytes } = this.#state.manifest
+    const raisedBytes = Math.min(this.#startShare * usedBytes, this.#futileBytes)
+    return Math.max(START_SHARE * usedBytes, raisedBytes) + this.#state.context.limits.slackBytes
   }
 
   /** Schedules a pass if there is enough garbage. Called after each checkpoint. */
@@ -148,8 +152,10 @@ export class Reclaimer {
     if (!mustShrink) return
     const growth = sizeOf(segments.live) - size
     if (growth < 0) this.#startShare = START_SHARE
-    else if (this.#state.openBatchTime === null && writtenBefore + this.#writtenBytes <= QUIET_SHARE * freed)
-      this.#startShare = Math.max(START_SHARE, (garbage + growth) / Math.max(1, manifest.usedBytes))
+    else if (this.#state.openBatchTime === null && writtenBefore + this.#writtenBytes <= QUIET_SHARE * freed) {
+      this.#futileBytes = garbage + growth
+      this.#startShare = this.#futileBytes / Math.max(1, manifest.usedBytes)
+    }
   }
 
   async #empty(victims: readonly Segment[]): Promise<void> {
