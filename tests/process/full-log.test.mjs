@@ -14,13 +14,11 @@ import { balsad, freeUrl } from './deployment.mjs'
 /** System programs. They do not come from an npm package. */
 const [MOUNT, UMOUNT] = ['mount', 'umount']
 const DISK_MIB = 64
-/** The disk size for a store, which also needs space for its data files and its reserve. */
-const STORE_DISK_MIB = 96
 const VALUE = 'x'.repeat(400_000)
 const FULL = { code: 'NO_SPACE' }
 const root = mkdtempSync(join(tmpdir(), 'balsa-full-log-'))
-const mount = (/** @type {string} */ path, mebibytes = DISK_MIB) =>
-  spawnSync(MOUNT, ['-t', 'tmpfs', '-o', `mode=700,size=${mebibytes}m`, 'tmpfs', path]).status === 0
+const mount = (/** @type {string} */ path) =>
+  spawnSync(MOUNT, ['-t', 'tmpfs', '-o', `mode=700,size=${DISK_MIB}m`, 'tmpfs', path]).status === 0
 const mounted = mount(root) ? [root] : []
 const OPTIONS = { timeout: 120_000, skip: mounted.length === 0 && 'mounting a tmpfs needs root, or `unshare -rm`' }
 
@@ -29,9 +27,9 @@ after(() => {
   rmSync(root, { recursive: true, force: true })
 })
 
-function newDisk(mebibytes = DISK_MIB) {
+function newDisk() {
   const path = mkdtempSync(join(root, 'disk-'))
-  assert.ok(mount(path, mebibytes))
+  assert.ok(mount(path))
   mounted.push(path)
   return path
 }
@@ -177,7 +175,7 @@ const STORES = {
 
 for (const [name, open] of Object.entries(STORES)) {
   test(`${name} compacts its log and its history early`, OPTIONS, async (context) => {
-    const store = await open(newDisk(STORE_DISK_MIB), context)
+    const store = await open(newDisk(), context)
     try {
       // A tmpfs can fill faster than any disk, so a write may be refused while the member frees space.
       const put = () => until(() => store.put('same', VALUE).then(() => true, ignore), { what: 'space for a put', timeoutMs: 60_000 })

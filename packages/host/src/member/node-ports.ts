@@ -14,7 +14,7 @@ export const nodePorts = (
   bootId: bootId(),
   directory,
   fileSystem: fileSystemOn({ calls: fileThreads()?.calls }),
-  freeBytes: () => freeDiskBytes(directory),
+  freeBytes: freeDiskBytes,
   crc32,
   clock: new NodeClock(),
   random: new NodeRandom(),

@@ -27,6 +27,7 @@ import { Wal } from './wal.js'
 import { placeLog, refuseForeignLog } from './wal-directory.js'
 
 export const NON_WAITING: unique symbol = Symbol('non-waiting files')
+export const IS_SPACE_SHORT: unique symbol = Symbol('is space short')
 
 /** Options of {@link DurableStorage.open}. */
 export interface DurableStorageOptions {
@@ -56,6 +57,8 @@ export interface DurableStorageOptions {
   readonly cacheBytes?: number
   /** Files that fail on a full disk instead of waiting, used for local snapshots and spare segments. Default: `fileSystem`. */
   readonly [NON_WAITING]?: NonWaitingFiles | undefined
+  /** Whether the log's disk has too little space for several spare segments. Default: never. */
+  readonly [IS_SPACE_SHORT]?: () => boolean
 }
 
 export const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
@@ -112,6 +115,7 @@ export class DurableStorage implements Storage {
     if (segmentNumbers(logNames).length === 0) requireNew(isNew ? names : [IDENTITY_NAME], logDirectory)
     const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: nonWaiting?.fileSystem, directory, identity, crc32 }, names)
     const spares = new SparePool(fileSystem, logDirectory, segmentBytes, nonWaiting)
+    spares.isSpaceShort = given[IS_SPACE_SHORT] ?? spares.isSpaceShort
     let base: Configuration = options.initialConfiguration
     const baseConfiguration = (): Configuration => snapshots.latest?.configuration ?? base
     const files = { fileSystem, directory: logDirectory, identity, crc32 }

@@ -34,6 +34,14 @@ describe('SparePool', () => {
     expect(disk.contents('/d/spare-3.tmp')).toEqual(new Uint8Array(3 * BYTES))
   })
 
+  it('keeps only one retired segment while space is short', async () => {
+    const pool = await poolOn(new MemoryFileSystem())
+    pool.recycled(['spare-1.tmp'])
+    expect(pool.freeSlots).toBe(3)
+    pool.isSpaceShort = () => true
+    expect(pool.freeSlots).toBe(0)
+  })
+
   it('removes the spares of an earlier run, whose length may not be durable', async () => {
     const disk = new MemoryFileSystem()
     await disk.makeDirectory('/d')

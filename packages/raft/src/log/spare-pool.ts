@@ -35,6 +35,8 @@ interface Spare {
 export class SparePool {
   /** Frees disk space. With `NonWaitingFiles`, `take` calls it before each retry on a full disk. */
   reclaim: (() => Promise<void>) | null = null
+  /** While this is true, the pool keeps only one retired segment. More would withhold the last free space from other files. */
+  isSpaceShort: () => boolean = () => false
   readonly #fileSystem: FileSystem
   readonly #nonWaiting: NonWaitingFiles | undefined
   readonly #directory: string
@@ -54,7 +56,7 @@ export class SparePool {
 
   /** How many more files the pool would keep. */
   get freeSlots(): number {
-    return Math.max(0, MAX_SPARES - this.#ready.length)
+    return Math.max(0, (this.isSpaceShort() ? 1 : MAX_SPARES) - this.#ready.length)
   }
 
   #path(name: string): string {

@@ -1,7 +1,7 @@
 /**
  * The write-ahead log: one ordered stream of hard states and entries in segment files.
  *
- * Layout. The segments `wal-0000000000000001.wal`, 2, 3 … have equal length, and are preallocated with zeros or recycled. segment.ts
+ * Layout. The segments `wal-0000000000000001.wal`, 2, 3 … have fixed lengths and are preallocated with zeros or recycled. segment.ts
  * specifies the first sector, record.ts batches and records, and snapshot-file.ts the snapshots beside them.
  *
  * Group commit. All effects that arrive during an fsync form the next batch: one write and one fsync. An idle log writes a single effect

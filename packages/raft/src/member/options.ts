@@ -128,8 +128,8 @@ export interface MemberPorts extends KindOptions {
   readonly discovery?: Discovery | undefined
   /** Opens a second descriptor of a file of `fileSystem`. Without it, the member notices only the removal of its whole directory. */
   readonly holdFile?: ((path: string) => HeldFile | null) | undefined
-  /** Returns the free space for `directory`, or null if unknown. If set, the log shrinks when disk space is low (log-space.ts). */
-  readonly freeBytes?: (() => number | null) | undefined
+  /** Returns a directory's free disk space, or null if it is unknown. With it, the log shrinks when space is short (log-space.ts). */
+  readonly freeBytes?: ((directory: string) => number | null) | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
   readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
   /** Peers below this cluster version take no part in rollback detection. */

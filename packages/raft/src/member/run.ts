@@ -1,7 +1,7 @@
 /** One opening of a member's files: it assembles log, transport and replica, watches them, and closes everything in order. */
 import { DEFAULT_ELECTION_TIMEOUT_MS } from '../core/options.js'
 import { BalsaError, invariant, messageOf } from '../errors.js'
-import { DurableStorage, NON_WAITING } from '../log/durable-storage.js'
+import { DurableStorage, IS_SPACE_SHORT, NON_WAITING } from '../log/durable-storage.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
 import type { Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
@@ -11,7 +11,7 @@ import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../repair/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
-import { LOG_SPACE, LogSpace } from '../replica/log-space.js'
+import { LOG_SPACE, LogSpace, SMALL_SEGMENT_BYTES } from '../replica/log-space.js'
 import { APPLIED_RECORD } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../types.js'
@@ -133,8 +133,9 @@ export class Run implements RunContext {
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
     const { identity, clock, random, network, logger, minGuardedVersion, freeBytes } = this.#ports
     const isDurable = (options.stateMachine.durable ?? null) !== null
-    const logSpace = freeBytes && new LogSpace(clock, this.space, freeBytes)
-    const { storage, peers } = await this.#openLog(meters, logSpace !== undefined && !isDurable)
+    const logDirectory = this.#ports.storage?.walDirectory ?? this.#ports.directory
+    const logSpace = freeBytes && new LogSpace(clock, this.space, () => freeBytes(logDirectory))
+    const { storage, peers } = await this.#openLog(meters, logSpace, isDurable)
     const transport =
       network?.createTransport({
         identity,
@@ -200,15 +201,21 @@ export class Run implements RunContext {
     if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
-  async #openLog(meters: Meters, failsWhenFull: boolean): Promise<{ readonly storage: DurableStorage; readonly peers: IncarnationTable }> {
+  async #openLog(meters: Meters, logSpace: LogSpace | undefined, isDurable: boolean): Promise<Pick<Consensus, 'storage' | 'peers'>> {
     const ports = this.#ports
     const { directory, crc32, identity } = ports
     const metered = meters.fileSystem?.(ports.fileSystem) ?? ports.fileSystem
     const files = { directory, crc32, fileSystem: waitingFileSystem(metered, this.space) }
-    const nonWaiting = { [NON_WAITING]: failsWhenFull ? { fileSystem: metered, retry: this.space.retry } : undefined }
+    const isLow = (): boolean => logSpace?.isLow() === true
+    const fitting = {
+      [NON_WAITING]: logSpace !== undefined && !isDurable ? { fileSystem: metered, retry: this.space.retry } : undefined,
+      [IS_SPACE_SHORT]: isLow,
+      // An in-memory state keeps large segments: their unused part is its only room for commands that free space.
+      ...(isDurable && isLow() && { segmentBytes: SMALL_SEGMENT_BYTES }),
+    }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     const initial = { incarnation: drawIncarnation(ports.random), initialConfiguration: foundingConfiguration(ports.members) }
-    const storage = await DurableStorage.open({ ...files, ...ports.storage, ...nonWaiting, ...initial, identity })
+    const storage = await DurableStorage.open({ ...files, ...fitting, ...ports.storage, ...initial, identity })
     const { recovered, tornAt } = storage
     try {
       checkOwner(ports, await withAnnouncedAddress(ports, recovered.configurations.at(-1)?.configuration ?? recovered.baseConfiguration))

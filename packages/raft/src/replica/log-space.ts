@@ -1,7 +1,7 @@
 /**
  * Keeps the log from filling the disk, and keeps a full member able to shrink its state.
  *
- *  - When space is short, a snapshot is due early and the log keeps no trailing entries.
+ *  - When space is short, a snapshot is due early, and the log keeps fewer trailing entries and spare segments.
  *  - A snapshot of an in-memory state that does not fit is deleted and taken again later, from the state of that time. Meanwhile the member
  *    counts as full, and keeps the rest of its preallocated log for commands that free space.
  */
@@ -17,6 +17,10 @@ const MIB = 1024 * 1024
 const MIN_LOG_BYTES = 4 * MIB
 /** The log may use the free space divided by this, because it keeps growing during a snapshot and is freed only in whole segments. */
 const FREE_SPACE_DIVISOR = 4
+/** With less free space, spare segments of the default size would take a large share of it. */
+const LOW_FREE_BYTES = 256 * MIB
+/** The segment size of a durable state machine that opens on such a disk. */
+export const SMALL_SEGMENT_BYTES = 4 * MIB
 const MIN_RETRY_MS = 250
 /** The pause after a failed snapshot, as a multiple of the failed attempt's duration. */
 const RETRY_FACTOR = 4
@@ -56,10 +60,23 @@ export class LogSpace {
     return this.#limitBytes
   }
 
+  /** Whether the limit is at its minimum, so that the disk has no room for trailing entries. */
+  get isExhausted(): boolean {
+    return this.#limitBytes === MIN_LOG_BYTES
+  }
+
+  isLow(): boolean {
+    return (this.#freeBytes() ?? Number.POSITIVE_INFINITY) < LOW_FREE_BYTES
+  }
+
   /** Updates `limitBytes` after a batch. It reserves `snapshotBytes` for the next snapshot, which coexists with the current one. */
   applied(bytes: number, snapshotBytes: number): void {
     this.#bytesSinceSample += bytes
-    if (this.#bytesSinceSample < MIB) return
+    if (this.#bytesSinceSample >= MIB) this.sample(snapshotBytes)
+  }
+
+  /** Recomputes the limit. Also called after each snapshot, because a sample taken during it has counted its partial file as used. */
+  sample(snapshotBytes: number): void {
     this.#bytesSinceSample = 0
     const freeBytes = this.#freeBytes() ?? Number.POSITIVE_INFINITY
     this.#limitBytes = Math.max(MIN_LOG_BYTES, (freeBytes - snapshotBytes) / FREE_SPACE_DIVISOR)

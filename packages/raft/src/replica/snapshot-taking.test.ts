@@ -2,10 +2,12 @@ import { describe, expect, it } from 'vitest'
 import type { Input } from '../core/effects.js'
 import { BalsaError } from '../errors.js'
 import { ManualClock } from '../memory/manual-clock.js'
+import { DiskSpace } from '../repair/disk-space.js'
 import type { SnapshotMeta } from '../types.js'
 import { asIndex, asMemberId } from '../types.js'
 import { ApplyLoop, START } from './apply-loop.js'
 import { CallGuards } from './calls.js'
+import { LogSpace } from './log-space.js'
 import { ProposalTable } from './proposals.js'
 import { SnapshotTaker } from './snapshot-taking.js'
 import { configurationOf } from './configuration.test-support.js'
@@ -24,7 +26,7 @@ let taker: SnapshotTaker<number>
 let inputs: Taken[]
 let failures: unknown[]
 
-function setUp(policy: { maxLogBytes: number; trailingEntries: number }): void {
+function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeBytes?: () => number): void {
   clock = new ManualClock()
   core = new ScriptedCore()
   storage = new TestStorage(new TestDisk(configurationOf(3)))
@@ -47,7 +49,8 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }): void {
     hooks: { ...hooks, applied: (_index, bytes) => taker.applied(bytes), restored: (meta) => taker.restored(meta) },
     start: START,
   })
-  taker = new SnapshotTaker<number>({ core, storage, machine, applyLoop: loop, policy, hooks })
+  const space = freeBytes && new LogSpace(clock, new DiskSpace(clock, () => undefined), freeBytes)
+  taker = new SnapshotTaker<number>({ core, storage, machine, applyLoop: loop, policy, hooks, space })
 }
 
 /** Appends the words to the log and commits them. Each entry counts as 32 bytes plus its word. */
@@ -62,6 +65,42 @@ function write(...words: string[]): void {
 const settle = (): Promise<void> => clock.advanceAsync(0)
 /** Returns the words in the stored snapshot. */
 const contents = (): string => (storage.disk.snapshot?.chunks ?? []).map(textOf).join('').trim()
+
+describe('snapshots on a disk that is short of space', () => {
+  const MIB = 1024 * 1024
+  let freeMib: number
+
+  /** Applies 20 entries that take 1 MiB each in the log. */
+  async function applyEntries(): Promise<void> {
+    setUp({ maxLogBytes: 64 * MIB, trailingEntries: 1000 }, () => freeMib * MIB)
+    Object.defineProperty(storage, 'logBytes', { get: () => MIB * core.memory.length })
+    write(...Array.from({ length: 20 }, () => 'word'))
+    await settle()
+  }
+
+  it.each([
+    [42, 5],
+    [10, 0],
+  ])('with %i MiB free, keeps %i trailing entries', async (free, kept) => {
+    freeMib = free
+    await applyEntries()
+    taker.applied(20 * MIB)
+    await settle()
+    expect(inputs.map(({ meta, firstIndexToKeep }) => meta.index + 1 - firstIndexToKeep)).toEqual([kept])
+  })
+
+  it('takes no second snapshot because the first one used space while it was written', async () => {
+    freeMib = 10
+    await applyEntries()
+    taker.applied(20 * MIB)
+    taker.applied(8 * MIB)
+    freeMib = 1000
+    await settle()
+    write('more')
+    await settle()
+    expect(inputs.map(({ isLogCostly }) => isLogCostly)).toEqual([false])
+  })
+})
 
 describe('snapshots triggered by log size', () => {
   it('takes a snapshot when the log exceeds maxLogBytes, and tells the core which entries to keep', async () => {

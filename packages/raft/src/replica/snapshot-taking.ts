@@ -320,6 +320,7 @@ export class SnapshotTaker<Result> {
     this.#writing = false
     if (this.#stopped) return
     this.#covered(meta, kind)
+    this.#space?.sample(meta.sizeBytes)
     const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - this.#trailingEntries))
     const stateBytes = this.#durable?.sizeBytes ?? meta.sizeBytes
     const isLogCostly = this.#isSpaceShort || this.#storage.logBytes > Math.max(0, this.#policy.maxLogBytes) + stateBytes / LOG_COST
@@ -332,9 +333,11 @@ export class SnapshotTaker<Result> {
   get #trailingEntries(): number {
     const { maxLogBytes, trailingEntries } = this.#policy
     if (maxLogBytes < 0) return trailingEntries
-    if (this.#isSpaceShort) return 0
     const entryBytes = this.#storage.logBytes / Math.max(1, this.#core.lastIndex + 1 - this.#core.firstIndex)
-    return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, Math.floor(maxLogBytes / 2 / Math.max(1, entryBytes))))
+    const fitting = Math.floor(this.#maxLogBytes / 2 / Math.max(1, entryBytes))
+    if (!this.#isSpaceShort) return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, fitting))
+    // Keep some if possible. A follower's disk is probably short too, and a snapshot needs more of it than these entries.
+    return this.#space?.isExhausted === true ? 0 : Math.min(trailingEntries, fitting)
   }
 
   #covered(meta: SnapshotMeta, kind: Kind): void {
