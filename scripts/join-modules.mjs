@@ -5,6 +5,9 @@ import { root } from './processes.mjs'
 /** Matches imports of third-party packages: not `@balsa/*`, a path or a `node:` module. */
 export const FOREIGN = /^(?!@balsa\/)[@a-z][^:]*$/i
 
+/** Leaves out the comment that names each module, which would add 90 KB to the package. */
+export const NO_MODULE_COMMENTS = /** @type {const} */ ({ attachDebugInfo: 'none' })
+
 /** @type {import('rolldown').OutputOptions} */
 export const OUTPUT = { format: 'esm', comments: { jsdoc: false }, minify: { compress: true, mangle: false, codegen: false } }
 
@@ -33,7 +36,14 @@ export const STATIC_IMPORTS = {
  * @param {string} entry path of a file that the compiler wrote @param {string} file
  */
 export async function joinModules(entry, file) {
-  const bundle = await rolldown({ cwd: root, input: entry, platform: 'node', external: FOREIGN, plugins: [STATIC_IMPORTS] })
+  const bundle = await rolldown({
+    cwd: root,
+    input: entry,
+    platform: 'node',
+    external: FOREIGN,
+    plugins: [STATIC_IMPORTS],
+    experimental: NO_MODULE_COMMENTS,
+  })
   await bundle.write({ ...OUTPUT, file, codeSplitting: false })
   await bundle.close()
 }

@@ -7,6 +7,7 @@
  */
 import { posix } from 'node:path'
 import { rolldown } from 'rolldown'
+import { NO_MODULE_COMMENTS } from '../join-modules.mjs'
 import { root } from '../processes.mjs'
 
 const VIRTUAL = '/balsa/'
@@ -90,8 +91,8 @@ export async function linkEntries(options, tiers) {
       preserveEntrySignatures: 'allow-extension',
       treeshake: { moduleSideEffects: false },
       checks: { ineffectiveDynamicImport: false },
-      // Turn this off, because it would move shared code into an entry point and export it from there.
-      experimental: { chunkOptimization: false },
+      // Turn off chunk optimization, because it would move shared code into an entry point and export it from there.
+      experimental: { ...NO_MODULE_COMMENTS, chunkOptimization: false },
     })
     await build.write({ ...output, codeSplitting: { groups } })
     await build.close()

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
-import { FOREIGN, OUTPUT, STATIC_IMPORTS } from '../join-modules.mjs'
+import { FOREIGN, NO_MODULE_COMMENTS, OUTPUT, STATIC_IMPORTS } from '../join-modules.mjs'
 import { root } from '../processes.mjs'
 
 const { resolve } = createRequire(import.meta.url)
@@ -18,7 +18,7 @@ export const isExternal = (/** @type {string} */ name) => name !== 'ws' && FOREI
 
 /** @param {import('rolldown').InputOptions} options */
 async function scriptOf(options) {
-  const bundle = await rolldown({ cwd: root, platform: 'node', external: isExternal, ...options })
+  const bundle = await rolldown({ cwd: root, platform: 'node', external: isExternal, experimental: NO_MODULE_COMMENTS, ...options })
   const { output } = await bundle.generate({ ...COMMONJS, codeSplitting: false })
   await bundle.close()
   return output[0].code
