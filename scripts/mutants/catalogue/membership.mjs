@@ -137,8 +137,8 @@ export const membership = [
     patches: [
       [
         'raft/core/leader',
-        '    syncProgress(state, leadership);\n    // The fastest',
-        "    if (!isVoter(state.configuration, state.id)) {\n        becomeFollower(state, state.term, null, 'it is being removed');\n        return;\n    }\n    syncProgress(state, leadership);\n    // The fastest",
+        '    leadership.quorumUntilMs = -Infinity;\n    syncProgress(',
+        "    if (!isVoter(state.configuration, state.id)) {\n        becomeFollower(state, state.term, null, 'it is being removed');\n        return;\n    }\n    leadership.quorumUntilMs = -Infinity;\n    syncProgress(",
       ],
     ],
     swarm: ['churn', 'deposed', 'membership'],

@@ -36,7 +36,7 @@ export const mirrors = [
     key: 'MI4',
     title: 'sync does not wait for the watch',
     patches: [
-      [FOLLOWER, 'await catchUp();\n        // The local', 'await this.#storeRevision(budget.remaining());\n        // The local'],
+      [FOLLOWER, 'remaining());\n        await catchUp();', 'remaining());\n        await this.#storeRevision(budget.remaining());'],
       [FOLLOWER, 'this.ttls.hide(ttl);', 'this.ttls.hide(ttl);\n        return;'],
     ],
     swarm: ['store'],
