@@ -26,7 +26,7 @@ export function converged(world: World, ofRunning = false): boolean {
   const { joining, witnesses } = core.configuration
   if (joining.some(({ id }) => !witnesses.includes(id) && world.find(id)?.lost === false)) return false
   const { term, lastIndex } = core
-  return members.every(({ life, id }) => {
+  return members.every(({ life }) => {
     if (ofRunning && life === null) return true
     const own = life?.core
     if (own === undefined || own === null || life?.replica === null) return false
@@ -35,8 +35,7 @@ export function converged(world: World, ofRunning = false): boolean {
       own.leaderId === leader.id &&
       own.commitIndex === lastIndex &&
       own.lastIndex === lastIndex &&
-      own.inner.appliedIndex === lastIndex &&
-      id > 0
+      own.inner.appliedIndex === lastIndex
     )
   })
 }
