@@ -89,7 +89,7 @@ export class LocalBackend implements StoreBackend {
       },
       onError: (error) => {
         const cause = this.#fatal
-        // Report STOPPED only for a refused attempt: the error's family tells the caller whether the attempt may have taken effect.
+        // After a fatal error, report STOPPED only if the attempt was refused. Otherwise STOPPED would wrongly imply that it had no effect.
         const reported =
           cause !== null && error.family === 'refused' ? new BalsaError('STOPPED', cause.message, { cause }) : (cause ?? error)
         handlers.onError(reported, this.#retryAfterMs(reported))

@@ -175,8 +175,8 @@ export interface Backend extends TableReader, BackendDisk {
   /** The applied index that would survive a power loss now. Never above `appliedIndex`. */
   readonly durableIndex: number
   /**
-   * Runs one batch and returns the result of `run`. `appliedIndex` never decreases, but may repeat for maintenance outside the log. For a
-   * batch that can end early, `reached` is called after `run` and returns its actual index, at most `appliedIndex`.
+   * Runs one batch and returns the result of `run`. `appliedIndex` never decreases, but may repeat for maintenance outside the log. A batch
+   * that may stop before `appliedIndex` passes `reached`, which is called after `run` and returns the last log index applied.
    */
   write<Result>(appliedIndex: number, run: (batch: WriteBatch) => Result, reached?: () => number): Result
   /** Begins a batch that spans event-loop iterations. No other batch or replacement may commit before it does. */

@@ -520,7 +520,7 @@ const transferring: Readonly<Record<string, Check>> = {
     await backend.flush()
     const shared = await transfer.share()
     assert(shared.index === 6 && backend.durableIndex >= 6, 'the transfer includes every write, and is durable')
-    // Later batches must not become durable, because that would make the received state obsolete.
+    // Keep the writes below from becoming durable. The durable state would otherwise be newer than the one that is being transferred.
     backend.limitDurability(6)
     let index = 6
     const isWhole = await receive(transfer, shared, () => {

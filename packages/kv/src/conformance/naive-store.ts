@@ -158,7 +158,7 @@ export class NaiveStore {
     return this.leases.find((lease) => lease.id === id && this.timeMs <= lease.deadlineMs)
   }
 
-  /** Whether the record's TTL has run out. An old version of a key is not expired while the key still exists and has not expired itself. */
+  /** Whether this version is hidden as expired: its lease is gone, and the key has since been deleted or has expired too. */
   #hasExpired({ key, lease, createRevision }: NaiveRecord): boolean {
     const isOver = (id: bigint): boolean => this.epoch !== null && isKeyLease(id) && this.living(id) === undefined
     const current = this.records[key.join()]

@@ -19,7 +19,7 @@ export function admissionRefusal(command: Command, store: MvccStore, authorizer:
   const isLarge = payloadBytes(command) > MAX_REQUEST_BYTES || (type === 'txn' && operationsIn(command.txn) > MAX_TXN_OPERATIONS)
   const refusal = isLarge ? refusalOf(command) : null
   if (refusal !== null) return new BalsaError(refusal.code, `${refusal.message} at cluster version 1`)
-  // Check renewals here: cluster version 1 applies any user's renewal of any lease, and released apply rules cannot change.
+  // At cluster version 1, applying a renewal checks no permission, and that released rule cannot change. So check before the log instead.
   if (type === 'leaseKeepAlive' && authorizer.ofCommand(command, store.backend) === 'PERMISSION_DENIED')
     return new BalsaError('PERMISSION_DENIED', 'renewing a lease needs write permission on all its keys')
   return null

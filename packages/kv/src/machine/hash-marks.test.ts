@@ -26,7 +26,7 @@ describe('HashMarks', () => {
         const begin = Math.min(from, indexes.length - 1)
         const restored = marksOf(indexes.slice(begin + 1), indexes[begin])
         const whole = new Map(marksOf(indexes).all.map(({ index, hash }) => [index, hash]))
-        // A member that started later may keep old checkpoints longer, but each is at the first command at or past a multiple of 64.
+        // A restored member may keep different checkpoints, so check only that each is the first command at or past a multiple of 64.
         for (const { index } of restored.all) {
           const at = indexes.indexOf(index)
           expect(Math.floor(index / 64)).toBeGreaterThan(Math.floor((indexes[at - 1] ?? 0) / 64))

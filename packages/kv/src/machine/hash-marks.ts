@@ -6,7 +6,7 @@ export interface HashMark {
   readonly hash: string
 }
 
-/** The number of log entries between two hash checkpoints at the finest level. */
+/** The smallest spacing between hash checkpoints, in log entries. Each further level of checkpoints is spaced FACTOR times wider. */
 const FINEST_SPACING = 64
 /** The ratio between the spacings of consecutive levels. */
 const FACTOR = 16
@@ -15,8 +15,8 @@ const LEVELS = 5
 const KEPT = 8
 
 /**
- * Records the state hash after the first command at or past each multiple of a spacing, so that all members choose the same indexes. Each
- * level uses a wider spacing, so with a few dozen checkpoints two members share an index even if one lags far behind.
+ * Records checkpoints of the state hash at log indexes that all members agree on: the first command at or past each multiple of a spacing.
+ * It uses several spacings (levels), so a few dozen checkpoints give two members a common index even if one lags far behind.
  */
 export class HashMarks {
   readonly #levels: HashMark[][] = Array.from({ length: LEVELS }, () => [])

@@ -49,7 +49,7 @@ describe('cluster downtime', () => {
     expect(['code', 'rate', 'lock/7'].map((key) => machine.text(key))).toEqual([null, null, '1'])
   })
 
-  it('does not subtract downtime from a key written between the restart and the clock command', () => {
+  it('does not shorten the TTL of a key that is written after a restart but before the downtime is logged', () => {
     const machine = started(...Array.from({ length: 500 }, (_, at) => expiring(`old${at}`, 5000)))
     restart(machine, 60_000, expiring('new', 5000))
     expect([machine.keys, remainingMs(machine, 'new')]).toEqual([1, 5000])
@@ -57,7 +57,7 @@ describe('cluster downtime', () => {
     expect(remainingMs(machine, 'new')).toBe(3000)
   })
 
-  it('subtracts downtime from keys written at cluster version 2, but only downtime after the upgrade', () => {
+  it('shortens the TTL of a key from cluster version 2 only by the downtime that follows the upgrade', () => {
     const lease = keyLeaseId(5)
     const machine = machineAfter(epoch(1), { type: 'leaseGrant', stamp: null, lease, ttlMs: 5000 }, put('k', 'v', lease))
     machine.nowMs = 1000
@@ -72,7 +72,7 @@ describe('cluster downtime', () => {
     expect([remainingMs(machine, 'k'), machine.admit(clock(2, 0))?.code]).toEqual([4000, 'INVALID'])
   })
 
-  it('keeps downtime-adjusted TTLs through a salvage and an export to etcd', async () => {
+  it('keeps the TTLs that downtime has shortened, when the state is salvaged or exported to etcd', async () => {
     const persistent = () => Object.assign(new MemoryBackend(), { persistent: true })
     const backend = persistent()
     const machine = new DrivenMachine({ backend })
@@ -128,7 +128,7 @@ describe('key leases', () => {
 describe('commands of cluster version 3', () => {
   const commands = [expiring('k', 5000), txn(touch('k', 5000)), acquire('lock/', 7n), clock(1, 0)]
 
-  it.each(commands)('a $type command of cluster version 3 decodes only in format 11, and is refused at cluster version 2', (command) => {
+  it.each(commands)('encodes a version 3 $type command only in format 11, and refuses it at cluster version 2', (command) => {
     const encoded = encodeCommand(command)
     expect([encoded[0], decodeCommand(encoded)]).toEqual([11, command])
     for (const format of [9, 10]) expect(() => decodeCommand(Uint8Array.of(format, ...encoded.subarray(1)))).toThrow(/not supported/)
@@ -148,7 +148,7 @@ describe('commands of cluster version 3', () => {
     expect([machine.run(stamped), remainingMs(machine, 'k/7')]).toEqual([first, 4000])
   })
 
-  it('acquire queues behind a holder that took the lock with leaseGrant and put, and respects the quota', () => {
+  it('the `acquire` command queues behind a lock taken with `leaseGrant` and `put`, and is refused in a full store', () => {
     const machine = started({ type: 'leaseGrant', stamp: null, lease: 5n, ttlMs: 5000 }, put('a/5', '', 5n))
     expect(machine.run(acquire('a/', 6n))).toMatchObject({ succeeded: false, revision: 3 })
     expect(machine.run(acquire('b/', 7n))).toMatchObject({ succeeded: true, revision: 4 })

@@ -61,7 +61,8 @@ const LONG_COMMAND_SLICE_MS = 4
 const LONG_COMMAND_KEYS = 1024
 
 /**
- * The session counts and cluster time from before a long command. Readers see these until it commits, as the live values change earlier.
+ * The session counts and cluster time from before a long command. The command changes the live values as it runs, so readers get this copy
+ * until it commits.
  */
 interface Held {
   readonly timeMs: number
@@ -266,7 +267,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
   }
 
-  /** A cheap pre-check for `#isLong`. If it is true, the command must start a new backend batch, as `#isLong` reads committed tables. */
+  /** Whether `#isLong` could be true; cheap. If so, the backend batch must end before this command, as `#isLong` reads committed tables. */
   #mayBeLong({ entry, command }: DecodedEntry): boolean {
     if (this.#clock === null) return false
     if (command?.type === 'txn' && mayBeHeavy(command.txn)) return true
@@ -480,8 +481,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   /**
-   * Starts a new epoch on an epoch command or a new term. It runs before leases expire, so that no revision of a new leader belongs to the
-   * previous epoch. If the leader's epoch command comes late (it was replaying its log), an interim epoch gets an id derived from the log.
+   * Starts a new epoch on an epoch command or a new term. Call it before expiring leases, so that a new leader's revisions all fall in its
+   * own epoch. A leader that is replaying its log sends its epoch command late; until then, an epoch id derived from the log is used.
    */
   #enterEpoch(writes: StoreWrites, entry: AppliedCommand, command: Command | null): void {
     if (command?.type === 'epoch') return writes.beginEpoch(command, entry.term, entry.timeMs)

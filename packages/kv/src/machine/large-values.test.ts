@@ -140,7 +140,7 @@ class Member implements Clock {
   }
 }
 
-describe('one event-loop iteration reads only a few of many large values', () => {
+describe('work on many large values is spread over event-loop iterations', () => {
   const newest = { ...PLAIN_RANGE, ...ALL, sortTarget: 'modRevision', descending: true, limit: 1, keysOnly: true } as const
   const other = put(text.encode('other'), NO_END)
 
@@ -211,7 +211,7 @@ describe('one event-loop iteration reads only a few of many large values', () =>
     }
   })
 
-  it('bounds the bytes read per iteration when a watch filters out the deletions that end a revision', async () => {
+  it('bounds the bytes read per iteration when a puts-only watch skips many deletions in one transaction', async () => {
     const member = new Member()
     const before = member.machine.revision
     const deletion: TxnOperation = { type: 'delete', key: keyOf(1), rangeEnd: ALL.rangeEnd, previous: false }

@@ -29,7 +29,7 @@ it('raises the cluster version once every member announces support, and retries 
   expect(clock.pending).toBe(0)
 })
 
-it('raises the cluster version without waiting for disconnected members only in a new cluster', () => {
+it('waits for disconnected members before raising the cluster version, except in a new cluster', () => {
   expect(member([2, null]).duty.firstCommand({ index: 1 })).not.toBeNull()
   expect(member([2, null]).duty.firstCommand({ index: 9 })).toBeNull()
   expect(member([1, null]).duty.firstCommand({ index: 1 })).toBeNull()
@@ -47,7 +47,7 @@ it('begins one epoch each time it becomes leader, and flags only the first epoch
 it.each([
   [false, 400_000],
   [true, 0],
-])('keeps 15 minutes and 100,000 revisions of history, unless auto-compaction is set (set: %s)', (hasAutoCompaction, compacted) => {
+])('compacts history beyond 15 minutes and 100,000 revisions by default only (hasAutoCompaction: %s)', (hasAutoCompaction, compacted) => {
   const { clock, machine, duty, replica } = member([], { hasAutoCompaction })
   duty.start(replica)
   machine.run({ type: 'bumpRevision', stamp: null, by: 0, atLeast: 500_000, markCompacted: false })

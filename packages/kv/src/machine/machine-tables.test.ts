@@ -104,7 +104,7 @@ describe('a state machine on a persistent backend', () => {
     expect(again.apply(batch)).toEqual(source.apply(batch))
   })
 
-  it('accepts a snapshot that refers to the tables at or below their applied index, and rejects a later index', async () => {
+  it('restores a snapshot that only refers to the tables, unless its index is above their applied index', async () => {
     const backend = new MemoryBackend({ persistent: true })
     const machine = new KvStateMachine({ backend })
     machine.applyAtOnce(new Clients(3).batch())

@@ -122,7 +122,7 @@ describe('Upkeep', () => {
     expect(rounds).toEqual([1, 2, 4, 8, 16, 32, 32, 32])
   })
 
-  it('keeps batches of expensive expiry commands small, even if the first batch was slow', async () => {
+  it('keeps batches of expiry commands small if each command is slow, even after a very slow first batch', async () => {
     const rounds = await expiryRounds(21 * LEASES_ENDED_PER_COMMAND, (round) => (round === 1 ? 500 : 1), 6)
     expect(rounds).toEqual([1, 2, 4, 2, 4, 2, 4, 2])
   })

@@ -37,7 +37,7 @@ const SHORTEST_WAIT_MS = 5
 const TIMEOUT_MS = 2000
 /** The maximum number of `advance` commands that are proposed at once. */
 const MAX_COMMANDS = 32
-/** A batch grows only if it took at most this much longer than the fastest batch, because client writes queue behind it. */
+/** The batch size grows only if the last batch was at most this much slower than the fastest one, since client writes wait behind it. */
 const ROUND_GROWS_BY_MS = 10
 
 /** A batch of `advance` commands that are proposed together. */

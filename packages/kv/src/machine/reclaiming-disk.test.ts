@@ -7,7 +7,7 @@ it.each([
   ['is not running', () => null, 0],
   ['ends', (nowMs: number) => (nowMs < 3000 ? String(nowMs) : null), 3000],
   ['stalls', () => '', 2000],
-])('defragment first waits for compacted blocks to be removed, when their removal %s', async (_, position, expectedMs) => {
+])('delays `defragment` only while compacted blocks are being removed (the removal %s)', async (_, position, expectedMs) => {
   const clock = new ManualClock()
   const times: number[] = []
   const backend = Object.assign(new MemoryBackend(), { defragment: async () => void times.push(clock.now()) })

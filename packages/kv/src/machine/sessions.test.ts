@@ -141,7 +141,7 @@ describe('SessionTable', () => {
     expect(table.results).toBe(0)
   })
 
-  it('at the total result limit, evicts another session that holds many results, or else refuses the write', () => {
+  it('evicts a session with many stored results when all sessions together hold too many, or else refuses the write', () => {
     const table = opened({ sessions: 4, sessionResults: 10, results: 8 })
     const write = (session: number, ...sequences: readonly number[]) =>
       sequences.map((sequence) => {

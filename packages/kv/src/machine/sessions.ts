@@ -29,7 +29,7 @@ export interface PlacedSession extends SessionState {
 }
 
 interface OwnedSession extends PlacedSession {
-  /** The copy-on-write token of the table that may modify this object; see OrderedMap. */
+  /** Identifies the session table that may modify this object in place. Any other must copy it first, as in `OrderedMap`. */
   readonly owner: object
 }
 
@@ -65,8 +65,8 @@ export type WriteCheck = { readonly answer: CommandResult } | { readonly refused
 const isExpired = ({ lastActiveMs, ttlMs }: SessionState, timeMs: number): boolean => timeMs - lastActiveMs > ttlMs
 
 /**
- * The lookup key for reopening a session. It includes the user because users can choose the same nonce; a lookup would otherwise
- * depend on whether the member had restarted.
+ * The key under which `openSession` finds an existing session. It includes the user, because two users can choose the same nonce. Without
+ * the user, which of their sessions is found would depend on whether the member had restarted.
  */
 const nameOf = ({ nonce, user }: Pick<SessionState, 'nonce' | 'user'>): string => nonce + user
 
@@ -171,15 +171,15 @@ export class SessionTable {
     }
   }
 
-  /** Whether the user may use the session. True for an unknown session, which later fails with the same error as another user's session. */
+  /** Whether the user may use the session. True for an unknown id: a later check refuses that with the same error as a wrong user. */
   isOf(id: number, user: string): boolean {
     const session = this.#sessions.get(id)
     return session === undefined || session.user === user
   }
 
   /**
-   * Returns a session id that, unlike a log index, does not repeat in a re-created cluster. It is above every log index. The index is mixed
-   * in so that a delayed duplicate of `openSession` cannot revive an ended session without its results.
+   * Returns a session id above every log index. Unlike an index, it does not repeat in a re-created cluster. The id also depends on
+   * `index`, so a delayed duplicate of `openSession` gets a new id instead of reviving an ended session whose results are lost.
    */
   uniqueId(nonce: Uint8Array, epochId: number, index: number): number {
     const hash = new StateHash()
@@ -256,8 +256,8 @@ export class SessionTable {
   }
 
   /**
-   * Evicts the longest idle other session that holds at least an average share of the result limit, if any. Only a later write acknowledges
-   * results, so clients that go idle after a burst, or never acknowledge, would otherwise block all writers.
+   * Makes room for a result by evicting another session: the longest idle one that holds at least an average share of the result limit. A
+   * client acknowledges results only with its next write, so without eviction, idle clients could fill the limit and block all writers.
    */
   #evictForResults(requester: OwnedSession): boolean {
     const share = this.#limits.results / this.#limits.sessions

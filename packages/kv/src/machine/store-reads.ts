@@ -33,7 +33,7 @@ import type { KvStateMachineOptions } from './machine-options.js'
 
 /** The number of keys that a scan reads between checks of the clock. */
 const SCAN_STEP_KEYS = 512
-/** A read that holds less memory is never refused because of other reads. */
+/** A read that holds less memory than this is never refused, however much memory other reads hold. */
 const SMALL_READ_BYTES = 8 * 1024 * 1024
 
 /** Called with the heap bytes that a read now holds. Returns false if the read must fail, because all reads together hold too much. */
@@ -79,7 +79,7 @@ export class StoreReads {
       const stored = rangeEnd.length > 0 || keyRefusal(key) !== null ? undefined : backend.get('current', keyToString(key))
       return stored !== undefined && expiry.endsBy(decodeHead(stored).lease, time.startMs)
     }
-    // Look up only a single key. For several, use a conservative estimate, because this code cannot yield.
+    // Check exactly only if the read is for a single key. Otherwise use a conservative estimate, because this code cannot yield.
     const [only] = all
     const isUndecided = all.length === 1 && only?.rangeEnd.length === 0 ? expires(only) : expiry.expiresIn(all.map(boundsOf), time.startMs)
     return isUndecided ? decided(time) : timeMs
@@ -173,7 +173,7 @@ export class StoreReads {
   lease({ lease: id, withKeys, keysFrom, time }: LeaseQuery, timeMs: number, idleMs: number): LeaseAnswer {
     const { backend, revision, counters } = this.#store
     const found = leaseOf(backend, id)
-    // From cluster version 2, an overdue lease is reported until its keys are gone.
+    // An overdue lease counts as missing at cluster version 1. From version 2, it is reported as existing until its keys are deleted.
     if (found === undefined || (!hasRule(counters.cluster.version, 'atomicLeaseExpiry') && timeMs > found.deadlineMs))
       return { type: 'lease', revision, lease: null }
     const page = withKeys && !this.#hasExpired(id, timeMs, time) ? pageOfLeaseKeys(backend, id, keysFrom) : { keys: [], more: false }

@@ -9,7 +9,7 @@ const LAST_KEY_LEASE = FIRST_KEY_LEASE + 0xff_ffff_ffffn
 
 export const isKeyLease = (id: bigint): boolean => id >= FIRST_KEY_LEASE && id <= LAST_KEY_LEASE
 
-/** The distance between the ids of one command's leases. It is 2^40 divided by the golden ratio, whose multiples stay far apart. */
+/** The gap between the lease ids that one command creates: 2^40 over the golden ratio, so that its multiples modulo 2^40 stay far apart. */
 const STRIDE = 0x9e_3779_b97fn
 
 /** The id for the `nth` key lease of a command. Consecutive seeds give consecutive ids, which are cheap to insert into the tables. */

@@ -22,7 +22,7 @@ const value = (bytes: number): Command => ({ type: 'put', stamp: null, key: Uint
 it.each([
   ['TOO_LARGE', LARGE_REQUEST_BYTES, value],
   ['TOO_MANY_OPERATIONS', LARGE_TXN_OPERATIONS, (length: number) => txn(puts(length))],
-])('refuses with %s above a limit of %i at cluster version 2, and keeps the lower limit at version 1', async (code, max, make) => {
+])('raises the limit behind %s to %i at cluster version 2, but not at version 1', async (code, max, make) => {
   const machine = machineAfter({ type: 'advance' })
   expect([machine.admit(make(max))?.code, machine.run(make(max))]).toEqual([code, { type: 'refused', code }])
   expect(machine.run(epoch(1), make(max + 1))).toEqual({ type: 'refused', code })
@@ -50,7 +50,7 @@ it('one command may delete or overwrite at most 1 GiB from cluster version 2', (
   expect([isRefused(1, all), isRefused(2, all), isRefused(2, puts(1000)), isRefused(2, puts(1100))]).toEqual([false, true, false, true])
 })
 
-it('limits the transaction responses that sessions keep for retries, identically after a state transfer', async () => {
+it('drops responses kept for retries once they exceed the memory limit, also after a state transfer', async () => {
   const machine = machineAfter(epoch(1), txn(puts(1000)))
   const opened = machine.run({ type: 'openSession', ttlMs: 1000, clientNonce: new Uint8Array(16) })
   const session = 'session' in opened ? opened.session : 0

@@ -22,13 +22,13 @@ export const MAX_VALUE_BYTES = 1536 * 1024
 export const LARGE_REQUEST_BYTES: number = 10 * 1024 * 1024
 export const LARGE_TXN_OPERATIONS = 16_384
 /**
- * From cluster version 2, the response limit of a write that has no session, such as every write of an etcd client. Each returned entry
- * also counts ENTRY_HEAP_BYTES.
+ * From cluster version 2, the maximum response size of a write that has no session, such as every write of an etcd client. Each returned
+ * entry counts as its size plus ENTRY_HEAP_BYTES.
  */
 export const LARGE_TXN_ANSWER_BYTES: number = 20 * 1024 * 1024
 /** Roughly the heap that an entry or an operation's response takes besides its key. */
 export const ENTRY_HEAP_BYTES = 320
-/** From cluster version 2, the memory limits of a sorted range in a write, and of the transaction responses that all sessions keep. */
+/** Two memory limits from cluster version 2: for sorting a range in a write, and for all responses that sessions keep for retries. */
 export const MAX_WRITE_SORT_BYTES: number = 48 * 1024 * 1024
 export const MAX_KEPT_RESPONSE_BYTES: number = 48 * 1024 * 1024
 /** From cluster version 2, the maximum size of the keys and values that one revision deletes. They stay in memory until it is durable. */
@@ -98,7 +98,7 @@ export const LEASE_BYTES_ENDED_PER_COMMAND: number = 4 * 1024 * 1024
 export const MAX_GUARDED_LEASE_KEYS = 4096
 /** The maximum number of leases, or keys of a lease, in one response. */
 export const MAX_LEASE_PAGE = 4096
-/** How many compacted history blocks an ordinary command, and an `advance` command, remove at most. A block has up to 32 events. */
+/** The most compacted history blocks (up to 32 events each) that one command removes. `advance` commands have the higher limit below. */
 export const SWEPT_BLOCKS_PER_COMMAND = 16
 export const SWEPT_BLOCKS_PER_ADVANCE = 128
 /** A command also stops removing compacted blocks after this many bytes, because a block can hold a large value that must be read. */

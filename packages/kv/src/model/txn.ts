@@ -119,7 +119,7 @@ export function rangeRefusal({ key, rangeEnd }: KeyRange): Refusal | null {
   return rangeEnd.length > 0 && key.length === MAX_KEY_BYTES + 1 ? null : keyRefusal(key)
 }
 
-/** Refuses a transaction with a list longer than `allowed`. As in etcd, a nested one is allowed that minus its parent's longest list. */
+/** Refuses more than `allowed` compares, or operations per branch. As in etcd, nesting subtracts the parent's longest list from that. */
 export function listRefusal({ compares, success, failure }: Txn, allowed: number): Refusal | null {
   const largest = Math.max(compares.length, success.length, failure.length)
   if (largest > allowed)
@@ -144,7 +144,7 @@ function shapeRefusal(txn: Txn, depth: number): Refusal | null {
   return null
 }
 
-/** Whether cluster version 2 allows this transaction to be large: it is flat, with few or only reads. Other shapes cost quadratic time. */
+/** Whether the transaction may be large at cluster version 2: no nesting, and few reads or only reads. Others take quadratic time. */
 function isBulk({ success, failure }: Txn): boolean {
   const operations = [...success, ...failure]
   const reads = operations.filter(({ type }) => type === 'range').length
@@ -240,7 +240,7 @@ function union(parts: readonly Touched[]): Touched {
   return { puts, deletes: merged(parts.flatMap(({ deletes }) => deletes)) }
 }
 
-/** Returns the union, or null if one part puts a key that another puts or deletes. One part may do both, in different branches. */
+/** Merges the keys that the parts write. Null if one part puts a key that another part puts or deletes; overlap within a part is fine. */
 function disjointUnion(parts: readonly Touched[]): Touched | null {
   const all = union(parts)
   if (all.puts.size < parts.reduce((sum, { puts }) => sum + puts.size, 0)) return null

@@ -42,7 +42,7 @@ function addNames(
   if ((flags & EventFlag.inChains) !== 0 && superseded !== undefined) chains.push(pastKey(name, decodeHead(superseded).chain))
 }
 
-/** Collects the index keys of the block's remaining events, up to `revision`. */
+/** Collects the keys in the `past` and `chains` tables that index the block's events, from the cursor's position up to `revision`. */
 function namesIn(block: HistoryBlock, revision: number): BlockNames {
   const names: BlockNames = { past: [], chains: [] }
   while (block.next() && block.revision <= revision) {
@@ -116,7 +116,7 @@ export class BlockSummaries {
     const { key } = block
     const { past, chains } = block.names ?? namesIn(blockForNames(batch, key), Number.POSITIVE_INFINITY)
     for (const name of past) batch.delete('past', name)
-    // Deleting a chain's index entry is safe: the chain's other versions are older, so they are already deleted.
+    // No version in these append chains still needs the entry: all are older than this block's event, so they are already deleted.
     for (const name of chains) batch.delete('chains', name)
     batch.delete('history', key)
     if (key === this.#newestUnsummarized) this.#newestUnsummarized = ''
@@ -142,7 +142,7 @@ export class BlockSummaries {
   }
 }
 
-/** Reads a block to collect its index keys. It skips superseded values, unless an event that ends an append chain needs one. */
+/** Reads a block to collect its index keys. Old values are left out, unless an event is indexed in `chains`: that key needs the value. */
 function blockForNames(tables: TableReader & Partial<OutlineReader>, key: ByteString): HistoryBlock {
   const outline = tables.historyOutline?.(key)
   let needsRecords = false

@@ -27,7 +27,7 @@ export interface Epoch {
 export interface ClusterState {
   readonly version: number
   readonly maxHistoryBytes: number
-  /** Cluster time of the last restart of the whole cluster, from which leases get a grace period. */
+  /** The cluster time at which the whole cluster last restarted. The grace period of leases starts then. */
   readonly restartedAtMs: number | null
   /** The most recent epochs, oldest first. */
   readonly epochs: readonly Epoch[]
@@ -37,7 +37,7 @@ export interface ClusterState {
 
 export const downtimeOf = ({ keyClock }: ClusterState): number => keyClock?.downtimeMs ?? 0
 
-/** Whether the downtime before the current epoch has been added to the clock of expiring keys. Until then, that clock may jump forward. */
+/** Whether the clock for expiring keys already includes the downtime before the current epoch. If not, that clock may still jump ahead. */
 export const isKeyClockSet = ({ keyClock, epochs }: ClusterState): boolean =>
   keyClock !== undefined && keyClock.epoch === epochs.at(-1)?.number
 

@@ -35,8 +35,8 @@ export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd
 export const isOverrun = ({ cluster }: Counters, historyBytes: number): boolean => historyBytes > 1.25 * cluster.maxHistoryBytes
 
 /**
- * A command can add more history than the regular sweep removes. Once the history has overrun its limit, this sweeps compacted blocks until
- * it is back at `bytesBefore`, so writes slow down instead of filling the disk.
+ * Stops the history from growing once it is far above its size limit: removes compacted blocks until its size is back at `bytesBefore`. A
+ * command can add more than the regular sweep removes, so without this the disk could fill up. Writes slow down instead.
  */
 export function* keepUp(batch: WriteBatch, counters: Counters, history: HistoryEnd, bytesBefore: number): Steps<void> {
   if (!isOverrun(counters, bytesBefore)) return

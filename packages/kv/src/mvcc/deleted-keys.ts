@@ -5,7 +5,7 @@ import type { VersionReader } from './reader.js'
 import { pastFrom, u64At, versionOf } from './table-keys.js'
 
 const PAGE_ENTRIES = 128
-/** The number of history events searched per listed page of `past`. */
+/** How many history events are searched in each round. A round also lists one page of the `past` table. */
 const SEARCHED_EVENTS = 256
 /** The history search is abandoned above this many keys, which would take too long to sort in one step. */
 const MAX_SEARCHED_KEYS = 8192

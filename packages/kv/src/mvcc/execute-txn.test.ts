@@ -50,7 +50,7 @@ describe('a transaction', () => {
     expect(plan(2 * all, deletion(0, all / 2), deletion(all, 1.5 * all + 1))).toBe('TOO_LARGE')
   })
 
-  it('limits how many times one transaction may count all keys, and more strictly at an old revision', () => {
+  it('refuses a transaction that counts all keys too many times, with a lower limit at an old revision', () => {
     const keys = 10_000_000
     const counters = { ...newCounters(), keys, revision: 9 }
     const planned = (counts: number, revision: number): Path | RefusalCode => {
@@ -86,7 +86,7 @@ describe('a transaction', () => {
     expect(planOver(tables, 2 * large, [range(large)])).toBe('TOO_LARGE')
   })
 
-  it('a writing transaction may read the whole store once plus MAX_SEEN_BYTES, however little it returns', () => {
+  it("limits what a writing transaction reads to the store's size plus MAX_SEEN_BYTES, even if it returns little", () => {
     const [keys, valueBytes] = [8, 1024 * 1024 - SEEN_KEY_BYTES]
     const head = { createRevision: 1, modRevision: 1, version: 1, lease: 0n, chain: 0, place: 0 }
     const record = encodeRecord(head, new Uint8Array(valueBytes))

@@ -78,7 +78,7 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
   const readBudget: ReadBudget = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES, expiry }
   const path = yield* choosePath(reader, txn, context.stepKeys, readBudget)
   if (readBudget.bytes < 0) return 'TOO_LARGE'
-  // Deletions need counting only for range deletes in a store with more keys than the limit.
+  // Count the deleted keys only if they could exceed MAX_DELETED_KEYS, which takes a range and a store with more keys than that.
   const deletions = keys > MAX_DELETED_KEYS && isRanged(txn) ? MAX_DELETED_KEYS : Number.POSITIVE_INFINITY
   const isLarge = hasRule(cluster.version, 'largeRequests') && context.isUnstamped === true
   const budget = {
@@ -101,7 +101,7 @@ const mayDeleteRange = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_
 /** The remaining read budget. The transaction is refused if it falls below 0. */
 interface ReadBudget {
   bytes: number
-  /** While this allowance lasts, a range is charged as if it covered the whole store, which avoids counting its keys. */
+  /** A separate budget that saves counting keys: while it lasts, each range is charged to it as if the range covered the whole store. */
   spareBytes: number
   readonly expiry: Expiry | null
 }
@@ -248,7 +248,7 @@ function* checkRange(reader: VersionReader, context: TxnContext, request: RangeR
   return null
 }
 
-/** Charges the read budget for every key in the range, since a range is always counted in full. Old revisions cost a read per key. */
+/** Charges the read budget for every key in the range, since all are counted. At an old revision each key is read, which costs more. */
 function* chargeKeys(reader: VersionReader, context: TxnContext, request: RangeRequest, readBudget: ReadBudget): Steps<void> {
   if (request.rangeEnd.length === 0) return
   const keyBytes = request.revision === 0 ? COUNTED_KEY_BYTES : SEEN_KEY_BYTES

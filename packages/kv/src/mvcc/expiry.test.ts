@@ -14,7 +14,7 @@ const request = (parts: Partial<RangeRequest> = {}): RangeRequest => ({ ...PLAIN
 const txnOf = (success: TxnOperation[], compares: Compare[] = []) => ({ compares, success, failure: [] })
 const started = (clusterVersion = 4) => machineAfter(epoch(1, { clusterVersion }), { type: 'clock', term: 1, wallMs: 2 ** 40 })
 
-/** Builds a store with 300 expired keys that await deletion, those under `b/` last. Two live keys lie among the `b/` keys. */
+/** Builds a store with 300 expired but undeleted keys, and two live keys under `b/`. The keys under `a/` will be deleted first. */
 function withBacklog(clusterVersion = 4): DrivenMachine {
   const machine = started(clusterVersion)
   for (let at = 0; at < 100; at++) machine.run(expiring(`a/${at}`, 1000))
@@ -81,7 +81,7 @@ describe('an expired key that is not deleted yet', () => {
     })
   })
 
-  it("still shows an expired, undeleted key to the cross-member hash and to a client's history check", async () => {
+  it("includes expired, undeleted keys in the reads that compare members' hashes or check a client's history", async () => {
     const machine = withBacklog()
     expect([(await scanned(machine, {}, true)).count, (await scanned(machine, { countOnly: true })).count]).toEqual([202, 2])
     const check = { key: bytes('b/299'), rangeEnd: NONE, revision: 301 }
@@ -90,7 +90,7 @@ describe('an expired key that is not deleted yet', () => {
 })
 
 describe('an earlier revision', () => {
-  it("a read at an old revision shows a renewed or deleted key until the key's latest deadline has passed", async () => {
+  it('a read at an old revision hides a key once its TTL has run out, counting renewals after that revision', async () => {
     const machine = started()
     machine.run(expiring('b/renewed', 1000), expiring('b/deleted', 2000))
     const { revision } = machine

@@ -13,7 +13,7 @@ import { dueMs, hasKeyLeases, keysOfLease, leaseOf, leasesDue, livingLease } fro
 import { decodeHead } from './record.js'
 import type { KeyEntry } from '../model/key-record.js'
 
-/** How many leases, and keys of each, `expiresIn` checks before it assumes that one is in the range. */
+/** `expiresIn` checks at most this many leases, and this many keys per lease. Beyond that, it assumes that a key in the range expires. */
 const MAX_CHECKED = 16
 
 interface Bounds {
@@ -54,7 +54,7 @@ export class Expiry {
     return isKeyLease(lease) && livingLease(this.#tables, lease, this.#timeMs, this.#cluster) === undefined
   }
 
-  /** Like `hides`, for an old version. It stays visible while the key is live, since a rewrite removes the old lease without an expiry. */
+  /** Like `hides`, for an old version. Its lease may be gone only because the key was rewritten, so it is shown while the key lives. */
   hidesVersion({ key, lease, createRevision }: KeyEntry): boolean {
     if (!this.hides(lease)) return false
     const stored = this.#tables.get('current', key)

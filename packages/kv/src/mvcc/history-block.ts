@@ -73,7 +73,7 @@ export class HistoryBlock {
     return true
   }
 
-  /** The record that this event wrote, taken from the key's next event. Undefined if that event is not in this block. */
+  /** The record that this event wrote. The key's next event stores it as superseded, so this is undefined unless that is in this block. */
   get writtenHere(): Uint8Array | undefined {
     const name = this.name
     const ahead = new HistoryBlock(this.key, this.#bytes)

@@ -38,7 +38,7 @@ const REMEMBERED_BYTES = 512 * 1024
 
 interface Remembered {
   readonly block: HistoryBlock
-  /** The key of an event that a failed search has shown to lie after this block, or null. */
+  /** The position of an event that was searched for and found to lie after this block, as a history key. Null if none is known. */
   endsBefore: ByteString | null
 }
 

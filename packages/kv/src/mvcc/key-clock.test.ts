@@ -14,7 +14,7 @@ it.each([
   ['a clock that is set ahead under a leader', [1, 1, 2], [NOW, NOW + YEAR, NOW + YEAR + 8000], 8000],
   ['a clock that is set ahead, and right at the next start', [1, 1, 2], [NOW, NOW + YEAR, NOW + 8000], 8000],
   ['drift under a leader', [1, 1, 1, 2], [NOW, NOW - 1000, NOW - 2000, NOW + 6000], 8000],
-])('computes the downtime from wall-clock readings, given %s', (_, epochs, readings, downtimeMs) => {
+])('computes the downtime from wall-clock readings: %s', (_, epochs, readings, downtimeMs) => {
   let clock: KeyClock | undefined
   for (const [at, wallMs] of readings.entries()) clock = withReading(clock, epochs[at] ?? 0, wallMs, 100)
   expect(clock?.downtimeMs).toBe(downtimeMs)

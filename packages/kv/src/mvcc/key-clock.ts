@@ -14,7 +14,7 @@ export interface KeyClock {
   readonly downtimeMs: number
   /** Wall time minus key time. */
   readonly offsetMs: number
-  /** The offset before the wall clock was last changed. A jump back to it, as after a boot with the clock at 1970, is not downtime. */
+  /** The offset before the wall clock was last set. If the clock returns to it, say after a boot in 1970, that jump is not downtime. */
   readonly previousOffsetMs: number
 }
 

@@ -130,7 +130,7 @@ describe('a lease with very many keys', () => {
   it.each([
     ['a lock', 1, 2],
     ['another one with many', 2 * LIMIT + 1, 6],
-  ])('expiring a large lease does not delay the expiry of %s', (_, keys, commands) => {
+  ])('the expiry of a lease with many keys does not delay another expiry: %s', (_, keys, commands) => {
     const machine = machineWith(20 * LIMIT)
     machine.grant(LEASE + 1n, 1001, keys)
     machine.timeMs += 1001

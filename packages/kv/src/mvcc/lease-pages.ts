@@ -1,4 +1,4 @@
-/** Returns one page of lease ids. Lease queries are paged because a full list could exceed a frame or block the event loop. */
+/** Reads lease ids and a lease's keys in pages, because a full list could exceed a frame or block the event loop. */
 import type { TableReader } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { MAX_LEASE_PAGE, MAX_PAGE_BYTES } from '../model/limits.js'

@@ -32,7 +32,7 @@ it.each([
   expect(watcher.pull(1e6)).toHaveProperty('events.length', 1100)
 })
 
-it.each([renew(40n), put('other', '', 40n)])('$type on an overdue lease first deletes the lease with its keys', (command) => {
+it.each([renew(40n), put('other', '', 40n)])('a $type command first deletes an overdue lease that it names', (command) => {
   const machine = machineAfter(epoch(1), ...Array.from({ length: 40 }, (_, at) => grant(BigInt(at + 1))), put('lock', '', 40n))
   machine.nowMs = 1001
   machine.run(advance)

@@ -36,7 +36,7 @@ import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
 import { type ClusterState, downtimeOf, isKeyClockSet } from './cluster-state.js'
 import { decodeHead } from './record.js'
 
-/** A clock command converts at most this many leases to key time, and expires at most this many, because all other writes wait for it. */
+/** After downtime, one `clock` command adjusts at most this many lease deadlines, and expires at most this many, as other writes wait. */
 const LEASES_PER_CLOCK_COMMAND = 65_536
 
 const grantedTtlMs = (ttlMs: number): number => Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
@@ -106,7 +106,7 @@ export class LeaseWrites {
   readonly #counters: Readonly<Counters>
   readonly #clock: LeaseClock
   readonly #versions: VersionWriter
-  /** The key leases from which the current command has detached a key. `finishCommand` deletes those that are empty. */
+  /** The leases of expiring keys that lost a key in the current command. `finishCommand` deletes those that are now empty. */
   readonly #replaced: bigint[] = []
   /** How many key lease ids the current command has tried. */
   #drawn = 0
@@ -130,7 +130,7 @@ export class LeaseWrites {
     return this.#set(id, granted, timeMs + granted)
   }
 
-  /** The first id to try for a new lease. It includes the epoch's id, so that a client of an earlier cluster cannot hit another's lease. */
+  /** The first id to try for a new lease. It includes the epoch's id, so an id kept from an earlier cluster cannot name a new lease. */
   #firstId(index: number): bigint {
     const epoch = this.#counters.cluster.epochs.at(-1)
     return BigInt(index) + (epoch === undefined ? 0n : (1n << 62n) + (BigInt(epoch.id) << 8n))
@@ -166,7 +166,7 @@ export class LeaseWrites {
     }
   }
 
-  /** After a clock command: converts key leases to key time, and ends the leases that expired during the downtime. */
+  /** Runs after a `clock` command. Moves expiring keys to the clock that counts downtime (key-clock.ts), and ends overdue leases. */
   *catchUp(timeMs: number, stepKeys: number): Steps<void> {
     if (!hasKeyLeases(this.#batch)) return
     this.#clock.changed()
@@ -226,7 +226,7 @@ export class LeaseWrites {
     }
   }
 
-  /** Expires one overdue lease, or extends it if it has a grace period. Extending lazily saves a restart from rewriting all deadlines. */
+  /** Expires one overdue lease, or extends it if a restart gave it a grace period. A restart thus need not rewrite every deadline. */
   *#expire(id: bigint, timeMs: number, stepKeys: number): Steps<Deleted> {
     const lease = leaseOf(this.#batch, id)
     if (lease !== undefined) {
@@ -249,7 +249,7 @@ export class LeaseWrites {
     const deleted = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
       ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
       : endLease(this.#batch, this.#versions, lease, timeMs)
-    // If the deletion limit was reached, the lease may remain with a new, overdue deadline, so invalidate the cached earliest deadline.
+    // A lease with more keys than one command may delete is stored again with a new deadline, so the cached earliest deadline is invalid.
     if (isEnough(deleted)) this.#clock.changed()
     else this.#clock.removed()
     const { keys } = deleted

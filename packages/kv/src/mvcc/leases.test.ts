@@ -27,7 +27,7 @@ class Leases {
 }
 
 describe('LeaseClock', () => {
-  it('its cached earliest deadline matches the tables after any sequence of grants, renewals and expiries', () => {
+  it('caches an earliest deadline that matches the tables after any sequence of grants, renewals and expiries', () => {
     const step = fc.record({
       kind: fc.constantFrom('set', 'set', 'end', 'ask'),
       id: fc.bigInt(0n, 9n),
@@ -65,7 +65,7 @@ describe('LeaseClock', () => {
       leases.set(BigInt(timeMs % 100), 300, timeMs)
       expect(leases.clock.hasEnded(tables, timeMs)).toBe(false)
     }
-    // Each lookup makes two reads: one for deadlines in cluster time, and one for those in key time.
+    // Each lookup makes two reads, because the deadlines of expiring keys are indexed separately from those of other leases.
     expect(visited).toBeLessThan(2 * 100)
   })
 })

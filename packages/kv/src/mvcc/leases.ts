@@ -36,7 +36,7 @@ import { FIRST_KEY_LEASE, isKeyLease } from '../model/lease-ids.js'
 export interface Lease {
   readonly id: bigint
   readonly ttlMs: number
-  /** In cluster time, or KEY_TIME plus key time. The lease expires when the time is greater. */
+  /** The lease expires after this cluster time. An expiring key's lease may hold KEY_TIME plus a time that counts downtime instead. */
   readonly deadlineMs: number
 }
 
@@ -124,8 +124,8 @@ function earliestDeadlineMs(tables: TableReader, downtimeMs: number): number | n
 }
 
 /**
- * Caches the earliest lease deadline, so that most commands need not read the tables. Thousands of renewals per second can each move that
- * deadline, so after one the cached value is only a lower bound, and is looked up again once it has passed.
+ * Caches the earliest lease deadline, so that most commands need not read the tables. A renewal can move that deadline, but renewals are
+ * too frequent to look it up each time. The cached value then serves as a lower bound, and is refreshed once that time has passed.
  */
 export class LeaseClock {
   /** No lease expires before this time. Null if there are no leases, and undefined if unknown. */
@@ -138,7 +138,7 @@ export class LeaseClock {
     return this.#boundMs
   }
 
-  /** False only if no lease is overdue. Does not read the tables. */
+  /** A quick check that does not read the tables. False means that no lease is overdue; true means that one may be. */
   mayHaveEnded(timeMs: number): boolean {
     return this.#boundMs === undefined || (this.#boundMs !== null && timeMs > this.#boundMs)
   }
@@ -164,7 +164,7 @@ export class LeaseClock {
   }
 }
 
-/** Returns up to `limit` overdue leases, earliest first. Expiring keys come last, so that a lock does not wait for a million of them. */
+/** Returns up to `limit` overdue leases, earliest first. Those of expiring keys come last, so that a mass expiry cannot delay a lock's. */
 export const overdueLeases = (tables: TableReader, timeMs: number, limit: number, downtimeMs = 0): bigint[] =>
   leasesDue(tables, Number.NEGATIVE_INFINITY, timeMs, limit, downtimeMs)
 
@@ -228,7 +228,7 @@ export function deleteLease(batch: WriteBatch, lease: Lease): void {
 function close(batch: WriteBatch, lease: Lease, hasKeysLeft: boolean, timeMs: number): void {
   deleteLease(batch, lease)
   if (!hasKeysLeft) return
-  // Requeue it behind the other overdue leases, so that a lock does not wait for a million keys to be deleted.
+  // The lease still has keys. Put it behind the other overdue leases, so that an expired lock does not wait for a million deletions.
   const over = { ...lease, deadlineMs: Math.max(0, timeMs - 1) }
   batch.put('leases', leaseKey(lease.id), encodeLease(over))
   batch.put('leaseDeadlines', deadlineKey(over), EMPTY)

@@ -37,7 +37,7 @@ async function snapshotOf(machine: KvStateMachine): Promise<string> {
 const { request, command } = arbitrariesOf(120)
 const step = fc.record({ command, request, elapsedMs: fc.oneof({ weight: 9, arbitrary: fc.nat(60) }, fc.nat(2500)), event: fc.nat(80) })
 
-describe('the data model against the naive store', () => {
+describe('the store compared with the reference model (`NaiveStore`)', () => {
   it('matches the reference model on 100,000 random commands and queries, across restores, compactions and expiries', async () => {
     let done = 0
     await fc.assert(

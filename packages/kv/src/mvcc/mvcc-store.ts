@@ -45,7 +45,7 @@ import { behindPrefix } from './table-keys.js'
 /** The commands that a CORRUPT alarm blocks. Leases can still be renewed, and still expire. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
 
-/** While leases exist, an idle leader logs the time this often. Unlogged time is lost at a leader change, which extends every lease. */
+/** While leases exist, an idle leader logs cluster time this often. A new leader resumes from the logged time, so gaps extend leases. */
 const LEASE_CHECKPOINT_MS = 60_000
 
 const refused = (code: RefusalCode): CommandResult => ({ type: 'refused', code })
@@ -420,8 +420,8 @@ export class StoreWrites {
     const { revision, compactedRevision, historyBytes, sweepFrom, cluster } = this.#counters
     const limit =
       this.#maxHistoryRevisions ?? (hasRule(cluster.version, 'historyRetention') ? Number.POSITIVE_INFINITY : MAX_HISTORY_REVISIONS)
-    // If this command alone exceeds the size limit, compact exactly to its revision. Compacting by fractions could later pass that revision
-    // before watchers have read its events.
+    // If this command alone exceeds the size limit, compact exactly up to its revision, which keeps its events. Compacting a fraction at a
+    // time, as below, could later discard those events before watchers have read them.
     if (historyBytes - bytesBefore > cluster.maxHistoryBytes) {
       this.#cutTo(revision)
     } else if (revision - compactedRevision > limit + limit / 8) {

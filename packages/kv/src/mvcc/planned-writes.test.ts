@@ -46,7 +46,7 @@ describe('PlannedWrites', () => {
     maxModRevision: fc.constantFrom(0, 0, 4),
   })
 
-  it('gives an upper bound on the response size of a later range, which is exact without a limit or filter', () => {
+  it('bounds the response size of a range that follows writes, exactly if the range has no limit or filter', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(key, value), { maxLength: 12 }),

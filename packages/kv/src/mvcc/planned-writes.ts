@@ -6,7 +6,7 @@ import { DEFAULT_TXN_OPERATIONS, LARGE_TXN_OPERATIONS } from '../model/limits.js
 import { type Bounds, boundsOf, ENTRY_BYTES, isIn, type KeyRange, type RangeRequest } from '../model/key-range.js'
 import { VersionReader } from './reader.js'
 
-/** A transaction is refused if `overlaps` exceeds this. No transaction that is allowed below cluster version 3 can reach it. */
+/** Caps how many of a transaction's own writes its ranges may cover in total. Only the larger transactions of version 3 can reach it. */
 export const MAX_READ_WRITE_OVERLAPS: number = DEFAULT_TXN_OPERATIONS * LARGE_TXN_OPERATIONS
 
 interface Write extends Bounds {
@@ -111,7 +111,7 @@ class Untouched implements TableReader {
     return { keys: keys.length, rest: keys.length < limit ? null : `${keys.at(-1)}\0` }
   }
 
-  /** Returns the parts of the range between the gaps, in reading order. */
+  /** Splits the range into the parts that lie outside `#gaps`, in reading order. */
   #partsOf(range: TableRange): readonly TableRange[] {
     const parts = this.#ascendingParts(range)
     return range.reverse === true ? parts.reverse() : parts

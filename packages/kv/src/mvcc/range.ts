@@ -18,7 +18,7 @@ export interface ScanOptions {
   readonly knownCount?: number | null
   /** Which keys to leave out. Default: none. */
   readonly expiry?: Expiry | null
-  /** Ends pages at the same keys on all members, so that they agree on exceeding `maxHeldBytes`. The reader must have no timer. */
+  /** Ends pages at the same keys on all members, so that all agree whether `maxHeldBytes` is exceeded. The reader must have no timer. */
   readonly hasFixedPages?: boolean
 }
 
@@ -107,7 +107,7 @@ export class RangeScan {
 
   /** An estimate of the heap that the entries held now take. Their values are off the heap. */
   get heapBytes(): number {
-    // Double `heldBytes`, because it counts only half of ENTRY_HEAP_BYTES per entry. This overestimates the values.
+    // `heldBytes` counts only half of ENTRY_HEAP_BYTES per entry, so double it. That also doubles the values, which overestimates.
     const sorted = 2 * (this.#sorted?.heldBytes ?? 0)
     return Math.max(sorted, this.#entries.length * ENTRY_HEAP_BYTES + this.#keyBytes)
   }
@@ -253,8 +253,8 @@ export class RangeScan {
 }
 
 /**
- * Whether the request looks like a history check, which must see expired keys. A client without epochs reads one of its own writes, keys
- * only, at that write's revision, and treats an empty result as a different cluster.
+ * Whether the request looks like a client's check that the cluster was not replaced; such a read must see expired keys. A client without
+ * epochs reads a key that it wrote, keys only, at the write's revision. It takes an empty result to mean a different cluster.
  */
 function isHistoryCheck(reader: VersionReader, { key, rangeEnd, revision, keysOnly, countOnly }: RangeRequest): boolean {
   if (rangeEnd.length > 0 || revision === 0 || !keysOnly || countOnly) return false

@@ -29,7 +29,7 @@ class Applied {
     return result
   }
 
-  /** Skips the log index that a logged query would have used, because lease ids derive from indexes. */
+  /** Uses up a log index, to stay in step with the machine that logs its queries. Lease ids derive from indexes, and must match. */
   skip(): void {
     this.#index += 1
   }

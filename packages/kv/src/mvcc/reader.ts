@@ -11,7 +11,7 @@ import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32
 
 /** A step ends after reading this many bytes, however few keys that was. On disk it takes about a millisecond. */
 export const STEP_BYTES: number = 512 * 1024
-/** A key byte costs this many value bytes, because on disk a long key is stored in parts that are found by hash. */
+/** In a step's byte budget, each byte of a key counts this many times, because on disk a long key is split into parts found by hash. */
 const KEY_BYTE_WEIGHT = 16
 
 /** Reads versions of keys from the live tables, a batch or a snapshot. The caller must check that the revision is readable. */
@@ -72,8 +72,8 @@ export class VersionReader {
   }
 
   /**
-   * Follows superseded versions backwards, from the first event after `revision` that `past` indexes, or else from the current version.
-   * Every deletion is indexed, so a version created after `revision` proves that the key did not exist then, and the search can stop.
+   * Finds the key's version at `revision` by walking back through its versions, from the first later event that `past` indexes, or else
+   * from the current one. It stops at a version created after `revision`: `past` indexes every deletion, so the key did not exist.
    */
   #goBack(key: ByteString, revision: number, current: StoredRecord | undefined): StoredRecord | undefined {
     const [named] = this.tables.page('past', { from: pastKey(key, revision + 1), to: pastEnd(key) }, 1)
@@ -137,7 +137,7 @@ export class VersionReader {
     return this.#events.find(revisionOf(link), placeOf(link))?.superseded
   }
 
-  /** Returns the first key in `from` <= key < `to` that `past` indexes, or the last in reverse. That includes every deleted key. */
+  /** Returns the first key (the last, if `reverse`) in `from` <= key < `to` that the `past` table lists. It lists every deleted key. */
   nextPast(from: ByteString, to: ByteString | null, reverse: boolean): ByteString | undefined {
     const range = { from: from === '' ? '' : pastFrom(from), to: to === null ? null : pastFrom(to), reverse }
     const [key] = this.tables.keys('past', range, 1)

@@ -41,7 +41,7 @@ export class SortedEntries {
   #kept = 0
   #isFull = false
   #heldBytes = 0
-  /** The memory at which the buffer is full, and must be merged to drop surplus entries. */
+  /** When the buffer holds this many bytes, it is full and must be merged to drop surplus entries. */
   #fullBytes: number
   /** Entries that sort after this one are past the limit. */
   #bound: KeyEntry | null = null

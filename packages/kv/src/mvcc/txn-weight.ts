@@ -26,7 +26,7 @@ export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(t
  */
 export function isHeavy(tables: TableReader, txn: Txn, maxKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
-  // Validate last if there are no ranges, since the duplicate check is slow. Ranges must be validated before they are used in a query.
+  // Validation is slow (it looks for duplicate keys), so do it last if there are no ranges. With ranges, it must come before any read.
   if (!isRanged(txn)) return readsMore(tables, txn, maxKeys, timer) && txnRefusal(txn, clusterVersion) === null
   if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, maxKeys)
@@ -78,8 +78,8 @@ const readAtMost = (request: RangeRequest, limit: number): number =>
   request.limit > 0 && request.sortTarget === 'key' && !isFiltered(request) ? Math.min(limit, request.limit) : limit
 
 /**
- * Estimates how many keys the ranges of both branches read or change. It stops at `limit` + 1, which bounds the work. The estimate is too
- * high by the branch that is not taken, and is never much too low.
+ * Estimates how many keys the transaction's ranges read or change, counting up to `limit` + 1 to bound the work. It counts both branches,
+ * although only one runs, so the estimate can be too high. It is never much too low.
  */
 export const keysInRanges = (tables: TableReader, txn: Txn, limit: number): number => limit - leftOf(tables, txn, limit)
 

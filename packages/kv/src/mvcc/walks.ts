@@ -72,7 +72,7 @@ export class CurrentWalk implements Walk {
 
   next(): readonly KeyEntry[] | null {
     const page = this.#reader.page(this.#range(), this.#pageKeys)
-    // Use full pages from now on: a read with a small limit needs a second page only if it has expired keys to skip.
+    // Only the first page is small. A read with a small limit gets here again only if it is skipping expired keys, so use full pages.
     this.#pageKeys = PAGE_KEYS
     const last = page.at(-1)
     if (last === undefined) return null

@@ -11,9 +11,9 @@ import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
 import { type ChangedKeys, EventJournal } from './event-journal.js'
 
 const EMPTY = new Uint8Array(0)
-/** `past` indexes one in this many versions of a key, which bounds the search for an old version. */
+/** One in this many versions of a key gets an entry in the `past` table. That bounds the search for an old version. */
 const NAMED_VERSIONS = 16
-/** A buffer for `readHead`. It is padded with zeros, so that metadata longer than the copied bytes still decodes, and can be detected. */
+/** The buffer for `readHead`. If the metadata is longer than the copied bytes, decoding runs into zero padding, so the caller can tell. */
 const sharedHead = new Uint8Array(64)
 
 export interface Written {

@@ -20,7 +20,7 @@ test.each([
   ['different', 'same', false],
   ['ahead', 'same', true],
   ['ahead', 'ahead', false],
-] as const)('for the verdict %s, and %s after catching up, containsCheckpoint returns %s', async (before, after, contained) => {
+] as const)('`containsCheckpoint` given "%s" before catching up and "%s" after it returns %s', async (before, after, contained) => {
   let caughtUp = false
   const machine = { ...source(), checkHistory: () => (caughtUp ? after : before) }
   expect(await containsCheckpoint(machine, { epoch: EPOCH, revision: 9 }, async () => (caughtUp = true))).toBe(contained)

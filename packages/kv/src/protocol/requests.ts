@@ -31,7 +31,7 @@ export const CLIENT_PROTOCOL: VersionRange = { min: 1, max: 2 }
 /** The largest frame that a client sends. It is slightly above the request limit, so that an oversized request gets a precise error. */
 export const MAX_CLIENT_FRAME_BYTES: number = MAX_REQUEST_BYTES + 64 * 1024
 
-/** The largest frame that a member sends: a watch event with two maximum-size values. By default, frames stay below 0.1.0's 4 MiB limit. */
+/** The largest frame that a member sends: a watch event with two values of maximum size. Default limits keep frames under 0.1.0's 4 MiB. */
 export const MAX_MEMBER_FRAME_BYTES: number = 24 * 1024 * 1024
 
 export const RequestType = {

@@ -8,12 +8,12 @@ import { u32At, versionOf } from '../mvcc/table-keys.js'
 
 const DELETION = EventFlag.deletion | EventFlag.forgotten
 
-/** Rebuilds the events of the newest revision from the other tables. A watch may start there even when all history is compacted. */
+/** Rebuilds the newest revision's events from the other tables, because a watch may start at that revision even after a full compaction. */
 export class LastRevision {
   revision = 0
   readonly #events = new Map<number, { readonly key: ByteString; readonly flags: number }>()
 
-  /** Inspects one table entry. Pass the entries of `current` first, because `past` lists some puts as well as every deletion. */
+  /** Inspects one table entry. Pass the entries of `current` first: `past` also lists some puts, which would be taken for deletions. */
   see(table: Table, { key, value }: TableEntry): void {
     if (table === 'current') {
       const { modRevision, place, version } = decodeHead(value)

@@ -47,7 +47,7 @@ export class Salvage {
   readonly #last = new LastRevision()
   readonly #sessions = new Set<number>()
   readonly #live = { keys: 0, dataBytes: 0 }
-  /** The first block after the last lost one: '' if none is lost, null if no block is kept. */
+  /** The key of the first history block to keep, which follows the last lost block. '' if none is lost, and null if none can be kept. */
   #historyFrom: ByteString | null = ''
 
   private constructor(source: DamagedTables, pause: Pause) {

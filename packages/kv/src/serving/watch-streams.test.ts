@@ -60,7 +60,7 @@ beforeEach(() => {
   machine = new KvStateMachine()
 })
 
-it('hundreds of lagging clients share a few events per event-loop iteration, and each gets all events in order', async () => {
+it('sends many lagging clients only a few events in total per event-loop iteration, and all events in order', async () => {
   const clients = Array.from({ length: 100 }, () => new Client())
   for (const { streams } of clients) streams.open(1, { ...EVERYTHING, startRevision: 0 }, Number.MAX_SAFE_INTEGER)
   await microtasks()

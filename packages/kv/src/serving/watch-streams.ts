@@ -17,8 +17,8 @@ export interface WatchConnection {
 export interface WatchService {
   readonly watches: Watches
   /**
-   * Resolves when this member can be watched, and rejects on one that holds no data. With `fresh` it also waits until all acknowledged
-   * writes are applied, because a watch without a start revision begins there.
+   * Resolves when this member can serve watches; rejects if it holds no data. With `fresh`, it also waits until all acknowledged writes are
+   * applied, so that a watch without a start revision begins after them.
    */
   barrier(fresh: boolean): Promise<void>
 }

@@ -123,7 +123,7 @@ export class HistoryPass {
     state.phase = 'behind'
     this.#members.add(state)
     this.#index.add(state.bounds, state)
-    // Notify it later: its pending revisions are held back until the pass has moved past them, and no further event may wake it.
+    // Mark it for notification: its pending revisions are withheld until the pass is beyond them, and no new event may come to wake it.
     if (state.pending.length > 0) this.#touched.add(state)
   }
 

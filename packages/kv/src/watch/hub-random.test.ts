@@ -276,7 +276,7 @@ class World {
   }
 }
 
-describe('watchers against a list of all events', () => {
+describe('random watchers compared with a list of all events', () => {
   it('random watchers receive each matching event once and in order, or learn that it was compacted', async () => {
     await fc.assert(
       fc.asyncProperty(

@@ -250,7 +250,7 @@ describe('the history', () => {
     const read = countBlocksRead(backend)
     const open = Array.from({ length: 50 }, (_, at) => watch({ ...prefix(`k${at % 10}`), startRevision: 2 + at }))
     for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) turn()
-    // Each block is read once, and again by a slice that starts in it. The pass then stops, because no watcher has pulled.
+    // A block is read again if a slice starts inside it, hence the margin. No watcher pulls, so the pass is not repeated.
     expect(read.blocks).toBeLessThan(blocks + 12)
     expect(open.map(({ calls }) => calls())).toEqual(open.map(() => 1))
     expect(turns).toEqual([])
@@ -270,7 +270,7 @@ it('limits the number of open watchers', () => {
   expect(open).not.toThrow()
 })
 
-it('counts a watcher with long key bounds as several toward the limit, and releases that count only once', () => {
+it('counts a watcher with long keys as several toward `maxWatchers`, and frees them once if it is closed twice', () => {
   const { machine } = new Fixture(new KvStateMachine({ watch: { maxWatchers: 20 } }))
   const open = () => machine.watches.open({ ...PLAIN, ...EVERYTHING, key: new Uint8Array(8000) }, () => undefined)
   const first = open()
@@ -316,7 +316,7 @@ describe('a revision that is searched in several slices', () => {
     }
   }
 
-  it('does not deliver part of a revision that is compacted while the history pass is inside it', () => {
+  it('delivers no part of a revision that is compacted while it is being searched for a lagging watcher', () => {
     const { clock, watch, apply } = sliced()
     watch({})
     apply(all(writes('a', 10)))
@@ -328,7 +328,7 @@ describe('a revision that is searched in several slices', () => {
     expect(drain(watcher)).toEqual(['compacted 3'])
   })
 
-  it('notifies a watcher whose pending revision was held back when it joined the history pass', async () => {
+  it('notifies a watcher again if its undelivered revision was withheld while the history was searched', async () => {
     const { clock, watch, apply, applyLong } = sliced()
     const { watcher, calls } = watch(prefix('b'))
     apply(all([write('b'), ...writes('a', 10), write('c')]))

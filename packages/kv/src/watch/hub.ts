@@ -47,7 +47,7 @@ const DEFAULT_WATCHERS = 500_000
 
 /** A watcher with long bounds counts as several, because its bounds are stored more than once. */
 const weightOf = ({ key, rangeEnd }: WatchRequest): number => 1 + Math.floor((key.length + rangeEnd.length) / 512)
-/** Limits on the watchers, and the bytes of their events, notified per event-loop iteration. Each may write a whole value to its client. */
+/** The most watchers, and bytes of events, notified per event-loop iteration. Each watcher may then write a whole value to its client. */
 const MAX_NOTIFIED_WATCHERS = 16
 const MAX_NOTIFIED_BYTES = 256 * 1024
 /** A delivery of several revisions ends at this size, because this much is buffered for each slow client. */
@@ -412,7 +412,7 @@ export class WatchHub {
     return null
   }
 
-  /** Returns the next delivery or null, or 'later' if the revision has more events for the watcher but skipping others used up the step. */
+  /** Returns the next delivery, or null if there is none. 'later' means that the step was used up by skipping unwanted events. */
   #take(state: WatcherState, maxBytes: number): WatchDelivery | 'later' | null {
     if (state.pending.length === 0) return null
     this.#timer.start()
@@ -443,7 +443,7 @@ export class WatchHub {
       if (events.length > 0 && hasPassedMuch()) break
     }
     if (events.length === 0) return more ? 'later' : null
-    // The caller limits its time slice by bytes, so report a delivery that used all its time as a full step of bytes.
+    // The caller measures work in bytes, not time. So if the timer ran out, report at least STEP_BYTES.
     const passedBytes = Math.max(this.#events.passedBytes - passedBefore, this.#timer.isUp() ? STEP_BYTES : 0)
     return { type: 'events', revision: this.#revision, events, bytes, passedBytes, more }
   }

@@ -5,7 +5,7 @@ import { BalsaError } from '@balsa/raft'
  * stack lacks the caller, and one error may be shared by several calls.
  */
 export async function atCaller(error: BalsaError): Promise<never> {
-  // V8 can trace the awaiting function only after this promise has been chained to the caller's, which takes extra microtasks.
+  // Wait two microtasks, until this promise is chained to the caller's. Only then can V8 put the awaiting function in the stack.
   await Promise.resolve()
   await Promise.resolve()
   // A fatal error concerns the whole store, so it keeps the stack of the place that detected it.

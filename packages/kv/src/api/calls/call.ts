@@ -15,8 +15,8 @@ export interface CallEnvironment {
 
 export interface CallOwner {
   /**
-   * Called when the call has settled, which frees its slot. `unanswered` means that it ended without a result. A deadline or signal often
-   * ends many calls at once, so the owner must not start a queued call yet: that call's outcome would become unknown.
+   * Called when the call has settled, which frees its slot. If `unanswered`, it ended without a result, and the owner must not start a
+   * queued call yet. The same deadline or signal may end that call next, and its outcome would be unknown once it was sent.
    */
   finished(call: Call, unanswered: boolean): void
   /** Returns the error that has kept a call from making its first attempt. */

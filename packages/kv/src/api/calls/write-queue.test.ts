@@ -66,7 +66,7 @@ describe('at cluster version 4', () => {
     expect(script.sent).toEqual(['a', 'b', 'c'])
   })
 
-  it.each<Route>([50, 'refused', 'unknown'])('keeps the order of writes when the first is delayed (in ms) or fails: %s', async (route) => {
+  it.each<Route>([50, 'refused', 'unknown'])('keeps write order if the first is delayed (ms) or fails: %s', async (route) => {
     const { clock, store, script, value } = await setup(4)
     script.route = routes({ a: [route] })
     await clock.settled(Promise.all(['a', 'b', 'c'].map((part) => store.append('k', part))))

@@ -27,7 +27,7 @@ import type { Draft, Reservation } from './commands.js'
 import type { SessionKeeper } from './session-keeper.js'
 
 const RETRIES_PER_RESULT = 2
-/** How long NO_SPACE must persist before writes are failed. It exceeds a full leader's leadership transfer, and any retry delay. */
+/** How long NO_SPACE must persist before writes are failed. It outlasts any retry delay, and a handover by a leader whose disk is full. */
 const FULL_DISK_GRACE_MS = 2000
 
 interface Write {
@@ -35,7 +35,7 @@ interface Write {
   readonly bytes: number
   /** The write's position in call order. */
   readonly number: number
-  /** `failed`: waiting for its retry delay or, if oldest, for its retry's result. `held`: due for a retry, but behind older writes. */
+  /** `failed`: awaits its retry delay (the oldest write: also the retry's result). `held`: its retry is due, but waits for older writes. */
   stage: 'waiting' | 'sent' | 'failed' | 'held'
 }
 
@@ -50,14 +50,14 @@ export class WriteQueue {
   readonly #inFlight = new CallMap<Call, Write>()
   /** The number of in-flight writes whose stage is `failed` or `held`. */
   #retrying = 0
-  /** True while retries may merge with a member's pending proposals: the oldest write retried after a timeout at that member. */
+  /** Whether the oldest write is retrying after a member reported a timeout. That member may merge retries with its pending proposals. */
   #isRejoining = false
   #session: ClientSession | null = null
-  /** Whether writes request the order check. Changes only with no write in flight, as the check assumes the previous write had it too. */
+  /** Whether writes ask the cluster to check their order. The check needs the previous write to ask too, so it changes only when idle. */
   #isOrdered = false
   #isBatchClosed = false
   #nextNumber = 1
-  /** The write numbers of the unfilled reservations, lowest first. */
+  /** The positions in call order that are reserved for writes not yet submitted (see `Reservation`), lowest first. */
   readonly #reserved = new Set<number>()
   /** The number for the next write, while a reservation is being filled. */
   #filling: number | null = null
@@ -84,7 +84,7 @@ export class WriteQueue {
   }
 
   add(call: Call, draft: Draft, bytes: number): void {
-    // Grants of key leases go to the front: a reservation waits for them, so queueing them behind it would deadlock.
+    // A put with a TTL may have reserved a position and be waiting for this lease grant. The grant goes first, or the two would deadlock.
     const isPreparation = this.#reserved.size > 0 && draft.type === 'leaseGrant' && isKeyLease(draft.lease)
     const number = isPreparation ? 0 : (this.#filling ?? this.#nextNumber++)
     this.#needsSorting ||= isPreparation || this.#filling !== null
@@ -209,7 +209,7 @@ export class WriteQueue {
     for (const { key, value } of writes.sort((a, b) => a.value.number - b.value.number)) this.#waiting.add(key, value)
   }
 
-  /** Retries the oldest write if held, then up to `limit` other held writes in order. Stops at a `failed` write or if `mayRetry` fails. */
+  /** Retries `held` writes in order: the oldest, and up to `limit` others. Stops at a later write that is `failed`, or fails `mayRetry`. */
   #release(limit: number, mayRetry: (call: Call) => boolean = () => true): void {
     const oldest = this.#oldest
     let left = limit

@@ -12,7 +12,7 @@ import type { BytesLike, CallOptions, PutOptions, PutResult, TransactionResult, 
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import { writeWithGrantedLeases } from './granted-expiry.js'
 
-/** Puts a key with a TTL. The returned `lease` is 0n for a plain put, and the key's lease for a put that needs a transaction. */
+/** Puts a key with a TTL. Also returns the key's lease if the options required a transaction; otherwise `lease` is 0n. */
 export async function expiringPut(
   environment: ConvenienceEnvironment,
   givenKey: BytesLike,

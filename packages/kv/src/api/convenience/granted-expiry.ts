@@ -78,7 +78,7 @@ async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, b
       return (await store.grantLease(ttlMs, { ...budget.remaining(), id: keyLeaseId(bits() * 2 ** 20 + bits()) })).id
     } catch (error) {
       if (!hasCode(error, 'LEASE_EXISTS', 'OUTCOME_UNKNOWN')) throw error
-      // The key was not written, whether or not the grant was applied, so report the cause as a refusal.
+      // Only the grant's outcome is unknown: the key was certainly not written. So throw the underlying refusal instead of OUTCOME_UNKNOWN.
       const { cause } = error as BalsaError
       if (hasCode(cause, 'DEADLINE', 'ABORTED', 'NO_SPACE')) throw cause
       if (cause instanceof BalsaError && hasCode(cause.cause, 'NO_SPACE')) throw cause.cause

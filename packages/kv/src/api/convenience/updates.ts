@@ -62,7 +62,7 @@ export class Updates {
     const name = keyToString(update.key)
     const before = this.#queues.get(name)
     const result = update.budget.wait(() => before).then(() => this.#retry(update))
-    // The next update waits for `before` too, so that it cannot overtake a running update when this update gives up early.
+    // This update may time out while `before` still runs. The next update therefore waits for both, so that it cannot overtake `before`.
     const end: Promise<unknown> = Promise.allSettled([before, result]).then(
       () => this.#queues.get(name) === end && this.#queues.delete(name),
     )

@@ -176,7 +176,7 @@ class HeldPlace implements Leadership {
   async #watchOwnKey(): Promise<void> {
     const { signal } = this
     const waiting = new Waiting(this.#environment.clock, 'holding', { signal })
-    // After a long wait, the key's revision may be compacted. The watch then resumes from the revision that `checkKey` read.
+    // Watch from the key's creation. If that revision is compacted, `untilDeleted` returns, and the next watch starts at `checkKey`'s read.
     for (let revision = this.fencingToken; !signal.aborted; ) {
       try {
         await untilDeleted(this.#environment, this.fence, revision, signal)

@@ -30,7 +30,7 @@ export class KeptLease implements Lease {
   readonly ttlMs: number
   readonly #store: LeaseCalls
   readonly #clock: Clock
-  /** Created on first use of `signal`. A signal and its abort reason would be a tenth of the cost of a lock that never uses them. */
+  /** Created on first use of `signal`, because creating a signal and its abort reason takes a tenth of a lock's total cost. */
   #controller: AbortController | null = null
   /** Creates the signal's abort reason. Null until the lease has ended. */
   #reason: (() => BalsaError) | null = null

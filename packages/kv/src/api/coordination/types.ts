@@ -49,8 +49,8 @@ export interface Held extends AsyncDisposable {
   /** Pass this to writes. They reject with FENCED once the lock is lost. */
   readonly fence: Fence
   /**
-   * Aborts before the lock can expire: stop the protected work. See {@link Lease.signal}. A closing store gives the holder a tenth of
-   * the TTL to release it. If that exceeds two seconds, an unreleased lock is left to expire.
+   * Aborts before the lock can expire; the holder must then stop its work. See {@link Lease.signal}. A closing store waits a tenth of the
+   * TTL for the release. If that tenth exceeds two seconds, it waits only two, and leaves an unreleased lock to expire.
    */
   readonly signal: AbortSignal
   /** Whether the lock is still certain to be held. See {@link Lease.remainingMs}. */

@@ -9,7 +9,7 @@ export interface BatchItem {
   build(): Operation
   /** Items with the same group go in separate transactions, because their conditions would not see each other's writes. */
   readonly group?: string | undefined
-  /** Lets items of one group share a transaction if all of them set it. Items after the first use it instead of `build`. */
+  /** An alternative to `build`, used after the group's first item in a transaction. Items of a group share one only if all have this. */
   readonly follow?: (() => Operation) | undefined
   /** Whether the operation is a transaction whose conditions nearly always hold, so that the batcher may flatten it. */
   readonly isLikely?: boolean

@@ -3,7 +3,7 @@ import type { KeyValue, Operation } from '../store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { endOf, entriesIn, groupOf, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
 
-/** The result of looking up the first job for a claimed token. See layout.ts for tokens and lines. */
+/** The result of looking up which job a claimed token lets the worker run. layout.ts explains tokens. */
 export type Head =
   | { readonly type: 'job'; readonly entry: KeyValue; readonly isLast: boolean }
   | { readonly type: 'empty' }
@@ -21,7 +21,7 @@ interface Order {
 }
 
 const FIRST_PAGE = 100
-/** The maximum job positions that a worker caches, about 20 MB. Beyond that, each further group caches only MIN_KEPT. */
+/** How many jobs a worker keeps in its cached group orders (about 20 MB). Beyond that, it caches only MIN_KEPT jobs per further group. */
 const MAX_KEPT = 200_000
 const MIN_KEPT = 64
 const MAX_UNUSED_MS = 60_000
@@ -67,7 +67,7 @@ export class Heads {
       } else if (entry === undefined) return { type: 'empty' }
       else {
         await this.#scan(group, entriesIn(jobs), jobs?.type === 'range' && jobs.more, revision)
-        // Discard the token's position, because a restore or migration may have changed the revisions since it was written.
+        // Ignore `after`, the last finished job according to the token: a restore or migration may have changed the revisions since.
         after = undefined
       }
     }

@@ -14,7 +14,7 @@ import { checkRule, Schedule, type TickData } from './schedule.js'
 import type { AddedJob, CronOptions, Job, JobInfo, JobOptions, JobPorts, Jobs, Queue, QueueOptions, Tick, Worker } from './types.js'
 import { QueueWorker, type Reservation } from './worker.js'
 
-/** How long a closing store lets running jobs finish. It waits three times as long for unsent jobs to be added. */
+/** How long a closing store lets running jobs finish. For jobs whose `add` is not sent yet, it waits three times as long. */
 const STORE_GRACE_MS = 1000
 
 /** The queues and schedules of one store and its namespaces. */

@@ -36,7 +36,7 @@ export interface JobRecord {
   readonly data?: unknown
 }
 
-/** The value of a token key: the failure counts of a line's first job, and the worker that has claimed the line. */
+/** A token is the right to run the next job of a group, or one ungrouped job. It records that job's failures, and who has claimed it. */
 export interface Token {
   /** The id of the job that the counts belong to. Absent if unknown, because a worker claims a group before it reads the first job. */
   readonly job?: string | undefined
@@ -196,7 +196,7 @@ export const groupPrefix = (group: string): string =>
  */
 export function queueAt(key: Uint8Array | undefined): { readonly name: string | null; readonly next: string | null } {
   const [name = '', ...rest] = decoder.decode(key).slice(ROOT.length).split('/')
-  // Stop at a foreign key that is not valid UTF-8, because its decoded name cannot be used to seek past it.
+  // Another program may have written a key that is not UTF-8. End the listing there, because the decoded name cannot be used to skip it.
   if (key === undefined || name.includes('\ufffd')) return { name: null, next: null }
   return rest.length > 0 ? { name, next: endOf(`${ROOT}${name}/`) } : { name: null, next: `${ROOT}${name}\0` }
 }

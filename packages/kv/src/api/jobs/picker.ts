@@ -49,7 +49,7 @@ export function pick(input: PickInput): Pick {
     else if (!isSuspect(candidate)) (isOwn || ageMs >= OVERDUE_MS ? chosen : stealable).push(candidate)
     else if (input.hasSuspect) continue
     else if (input.isIdle && chosen.length === 0) return { chosen: [candidate], waitMs }
-    // The assigned worker stops claiming until it is idle and can run the suspect alone. Other workers skip the suspect.
+    // The job may have crashed a worker, so it must run alone. Its assigned worker claims nothing more until it is idle; others skip it.
     else if (isOwn) return { chosen, waitMs }
   }
   return { chosen: [...chosen, ...stealable].slice(0, free), waitMs }

@@ -27,7 +27,7 @@ const TEST_TTL_MS = 5 * 365 * 86_400_000
  * conditional on the lease therefore cannot take effect in a later session, even if their outcome was unknown.
  */
 export class Presence {
-  /** The lease of the instance's key, or null if the key may not exist. A session runs without a lease only in a full store. */
+  /** The lease of the instance's key, or null if the key may not exist. The instance works without a lease only while the store is full. */
   lease: Lease | null = null
   /** A transaction condition that holds while the instance's key is attached to `lease`. */
   isRegistered: Condition | null = null

@@ -111,7 +111,7 @@ export class Run {
     this.#job = job
     if (this.#cancelled?.includes(job.id) === true) return this.#finish(job)
     const stored = this.held.token
-    // The token's counts belong to a cancelled job. Requeue it without them, or a crash of this job would be counted for that job.
+    // The token's failure counts belong to a cancelled job. Requeue the token without them, or a crash now would count for that job.
     if (stored.job !== undefined && stored.job !== job.id) return this.#park({ after: stored.after }, null)
     const token: Token = { ...stored, job: job.id }
     if ((token.crashes ?? 0) >= policy.crashes)
@@ -281,7 +281,7 @@ export class Run {
     this.#context.keep({ ...this.held, token: { after: [job.createRevision, job.id], worker: this.held.token.worker } }, 0)
   }
 
-  /** Writes the run's outcome, retrying through outages. If the store is full, the worker keeps `kept` in memory as the token. */
+  /** Writes the run's outcome, retrying through outages. If the store is too full for that, the worker holds the token `kept` in memory. */
   async #settle(operations: readonly Operation[], kept: Token | null, dueMs = 0, payload = ''): Promise<'done' | 'full'> {
     const { environment, layout, reporter, halted } = this.#context
     const { held } = this

@@ -31,7 +31,7 @@ interface Session {
   timer: Timer | null
 }
 
-/** Used as the group of all tick jobs, and as the `coalesce` key of the tick job that has not started. */
+/** The group of all jobs that a schedule enqueues. It is also their `coalesce` key, which identifies the one that has not started. */
 const TICKS = 'ticks'
 /** If the schedule last had several instances, a lone instance waits this long for the others before it trusts its own clock. */
 const ALONE_MS = 5000

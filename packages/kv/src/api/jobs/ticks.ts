@@ -35,7 +35,7 @@ export type TickStep =
   | { readonly type: 'wait'; readonly untilMs: number }
 
 const DAY_MS = 86_400_000
-/** Missed ticks older than this are dropped. The state of a schedule without instances expires this long after its next tick. */
+/** Missed ticks older than this are dropped. If no process runs a schedule, its stored state expires this long after its next tick. */
 export const MEMORY_MS: number = 30 * DAY_MS
 /** With `missed: 'skip'`, a tick that is overdue by more than this is dropped. */
 export const LATE_MS = 60_000
@@ -53,7 +53,8 @@ export function nextStep(input: TickInput): TickStep {
   const newest = instances.reduce((a, b) => (a.createRevision > b.createRevision ? a : b))
   const freshRevision = Math.max(newest.createRevision, stateRevision)
   const isChanged = state === null || state.pattern !== newest.pattern || state.timeZone !== newest.timeZone
-  // A lone fast clock may have moved the schedule into the future. Rewinding repeats ticks, so after a tick allow a day of error.
+  // A fast clock may have moved the schedule into the future, and then it must be rewound. A rewind repeats ticks, so once a tick has been
+  // enqueued, rewind only if the schedule is more than a day ahead.
   const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
   const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
   const nextMs = state?.nextMs ?? Infinity
@@ -78,7 +79,7 @@ export function nextStep(input: TickInput): TickStep {
   }
   const fresh = instances.filter(({ modRevision }) => modRevision >= freshRevision)
   const freshMs = agreedMs(fresh, instances.length)
-  // Proceed only if all instances have published or a majority agrees. Otherwise the missing clocks could change the result.
+  // Change the schedule only once all instances have published their clocks, or a majority agrees: a missing clock could be decisive.
   const agreeing = fresh.filter(({ clockMs }) => Math.abs(clockMs - freshMs) <= AGREEMENT_MS).length
   if (isInDoubt && (fresh.length === instances.length || 2 * agreeing > instances.length)) {
     const referenceMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))

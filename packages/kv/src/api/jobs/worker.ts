@@ -46,14 +46,14 @@ export class QueueWorker implements Worker {
   readonly #halt = new AbortController()
   readonly #runs = new Set<Run>()
   readonly #claims = new Set<Promise<void>>()
-  /** Tokens held in memory, by path, because a full store could not requeue them or because their claim must be retried. */
+  /** Tokens to claim or run later, by path. Either the store was too full to requeue them, or their claim failed and must be retried. */
   readonly #kept = new Map<string, Candidate>()
   /** The current session's view of the queue. Null between sessions. */
   #view: QueueView | null = null
   /** Slots in use, by claims in flight and by running handlers. */
   #busy = 0
   #hasSuspect = false
-  /** If the queue has a `limit`: the revision at which the last claim counted running jobs. The next claim needs a newer view. */
+  /** If the queue has a `limit`: the view's revision at the last claim. The next claim waits for a newer view, to recount running jobs. */
   #countedRevision = 0
   #maxClaims = MAX_CLAIMS
   #pausedUntilMs = -Infinity
@@ -181,12 +181,12 @@ export class QueueWorker implements Worker {
       },
       signal,
     )
-    // Wait for claims in flight. Then each token that names this worker either has a run or was claimed with an unknown outcome.
+    // Wait for claims in flight. After that, a token that names this worker but has no run comes from a claim with an unknown outcome.
     await Promise.all(this.#claims)
     await view.load()
     if (this.#presence.lease !== null && !view.workers.includes(this.#id)) return this.#presence.lose()
     await this.#recover(view, true)
-    // Clear the view when its session ends. A worker with a view but no lease assumes a full store, and runs jobs without a claim.
+    // Drop the view when the session ends. If it outlived the lease, the worker would assume a full store and run unclaimed jobs.
     if (signal.aborted) return
     signal.addEventListener('abort', () => (this.#view = null))
     this.#view = view
@@ -325,7 +325,7 @@ export class QueueWorker implements Worker {
     if (this.#context.policy.limit === Infinity) {
       for (const candidate of candidates) {
         const { moves, settle } = claimOf(candidate)
-        // A lost lease fails this condition just as a lost race does. The watch reports the loss, and the next session rereads tokens.
+        // A lost lease looks like a lost race for the token. That is safe: the watch reports it, and the next session rereads the tokens.
         const build = (): Operation => when([isRegistered, layout.unchanged(candidate.path, candidate.revision)], moves)
         const sent = writes
           .send({ build, isLikely: view.workers.length === 1 })
@@ -334,7 +334,7 @@ export class QueueWorker implements Worker {
       }
       return
     }
-    // With a limit, claim only if no token was claimed since the view counted the running jobs. That check cannot be batched.
+    // The queue limits its running jobs, so claim only if no token was claimed since the view counted them. This cannot be batched.
     const claims = candidates.map(claimOf)
     const isCounted: Condition = { key: layout.under('working/'), is: '<', modRevision: view.revision + 1 }
     this.#countedRevision = view.revision

@@ -45,7 +45,7 @@ export class Follower {
   error: BalsaError | null = null
   /** The contents hold every write that was acknowledged before this time. */
   currentAtMs = Number.NEGATIVE_INFINITY
-  /** The revision of this store's last write that resolved before the mirror had it. Reads throw until the mirror reaches it. */
+  /** Reads throw until the mirror reaches this revision. It is set when a write of this store resolves before the mirror shows it. */
   requiredRevision = 0
   readonly #environment: MirrorEnvironment
   readonly #catchUp: CatchUp
@@ -114,7 +114,7 @@ export class Follower {
     }
   }
 
-  /** Hides keys that arrive on a lease which this store has revoked. The event for another client's put may still be in flight. */
+  /** Records that this store revoked `lease`. Put events for that lease may still arrive from before `revision`; their keys are hidden. */
   hideLease(lease: bigint, revision: number): void {
     this.#revoked.set(lease, revision)
   }

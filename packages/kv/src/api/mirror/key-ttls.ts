@@ -10,7 +10,7 @@ import type { MirrorEnvironment } from './environment.js'
 
 /** The maximum concurrent lease lookups, so that they do not use up the store's limit on pending calls. */
 const MAX_LOOKUPS_IN_FLIGHT = 64
-/** A key lease can be renewed without an event, so it is looked up again this long before it expires. */
+/** How long before a key's expected expiry its lease is looked up again. The lease may have been renewed, which sends no event. */
 const RECHECK_BEFORE_MS = 300
 /** How often the lease of a hidden key is looked up until the key's deletion arrives. */
 const RECHECK_HIDDEN_MS = 1000
@@ -123,14 +123,14 @@ export class KeyTtls {
         ttl.latestMs = Math.min(ttl.latestMs, clock.now() + SUCCESSOR_MS)
         return
       }
-      // Allow for etcd's rounding at cluster version 1, because etcd counts as version 1.
+      // etcd rounds the remaining time down, so add a margin. etcd counts as cluster version 1, so every cluster at that version gets it.
       const roundingMs = hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, 'epochs') ? 0 : ETCD_ROUNDING_MS
       const latestMs = clock.now() + info.remainingMs + roundingMs
       ttl.earliestMs = sentMs + info.remainingMs
       const isRenewed = info.remainingMs > 0 && ttl.earliestMs > ttl.latestMs
       ttl.latestMs = isRenewed ? latestMs : Math.min(ttl.latestMs, latestMs)
     } catch (error) {
-      // Ignore a denial, which means that the user may not read another key on the lease. The key stays until its deletion arrives.
+      // The lookup is denied if the user may not read another key on this lease. Ignore that; the key shows until its deletion arrives.
       if (!hasCode(error, 'PERMISSION_DENIED')) throw error
     } finally {
       const [next] = this.#waiting
