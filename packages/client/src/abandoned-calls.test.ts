@@ -13,7 +13,7 @@ async function failures(call: () => Promise<unknown>): Promise<number> {
   return count
 }
 
-it('does not count overlapping waits, idle time or waits before a response toward the silence limit', () => {
+it('counts overlapping waits once, ignores idle time, and starts again after a response', () => {
   const calls = new AbandonedCalls(500)
   expect([calls.add('a', 0, 300), calls.add('a', 0, 300), calls.add('a', 9000, 9100), calls.add('b', 9000, 9100)]).not.toContain(true)
   calls.answered('a')

@@ -129,7 +129,7 @@ describe('sessions', () => {
     expect(stats(cluster).sessionResults).toBe(1)
   })
 
-  it("holds back new writes when one stuck write would overflow the session's result table", async () => {
+  it('holds back new writes if one unanswered write makes the session keep too many results', async () => {
     const cluster = new ScriptedCluster()
     cluster.raiseVersion(4)
     const client = cluster.client({ attemptTimeoutMs: 50_000, maxInFlight: 100 })

@@ -188,7 +188,7 @@ describe('finding the leader', () => {
     expect(cluster.clock.now() - before).toBeLessThan(1100)
   })
 
-  it('does not retry requests that are queued at a responsive member until the lost-request timeout', async () => {
+  it('waits much longer before a retry if the member is answering other requests', async () => {
     const cluster = new ScriptedCluster(['a:1'])
     const client = cluster.client()
     await cluster.settle(client.put('first', 'v'))
@@ -205,7 +205,7 @@ describe('finding the leader', () => {
     await lost
   })
 
-  it('detects a silent member even if the clock advances between readings', async () => {
+  it('detects a silent member even if every call of `clock.now()` returns a later time', async () => {
     const cluster = new ScriptedCluster()
     let readings = 0
     const { clock } = cluster

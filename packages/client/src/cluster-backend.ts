@@ -66,7 +66,7 @@ const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 const NO_RETRY_MS = 24 * 3_600_000
 /** A connection with pending requests is closed after this many attempt timeouts without progress. */
 const DEAD_AFTER_TIMEOUTS = 3
-/** A request counts as lost after this many attempt timeouts: by default just over the five seconds within which a member must respond. */
+/** How many attempt timeouts a request may wait at a live member. By default, a little over the five seconds that a member may take. */
 const LOST_AFTER_TIMEOUTS = 12
 const MIN_WRITE_WAIT_MS = 6000
 /** How often an active client refreshes its member list. */
@@ -151,7 +151,7 @@ export class ClusterBackend implements StoreBackend {
       onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, pinned !== null, isChange)),
     })
     if (request.type === 'write') pinger.writeSent()
-    // Read the clock after sending, because the first request on an idle connection counts as progress.
+    // Sending on an idle connection updates `lastProgressMs`. Read the clock afterwards, so that this does not look like a response.
     const beganMs = this.#options.clock.now()
     const leaving = { own: commandBytes(request), all: connection.commandBytes }
     let hasTimedOut = false
@@ -276,8 +276,8 @@ export class ClusterBackend implements StoreBackend {
   }
 
   #foreign(endpoint: string, memberId: number, error: BalsaError): void {
-    // Decide whether this server was a member. A learned address proves nothing: 127.0.0.1:2379 may be another cluster on the client's
-    // machine. The id of a single member proves nothing either, because it is the same in all clusters with default flags.
+    // Decide whether this server used to be a member. Its address counts only if configured: a learned 127.0.0.1:2379 may be another local
+    // cluster. Nothing counts if the cluster had one member, because that member's id is the same in all clusters with default flags.
     const isConfigured = this.#options.endpoints.includes(endpoint)
     const wasMember = this.#members.some(({ id, clientAddress }) => id === memberId || (isConfigured && clientAddress === endpoint))
     this.#detector.foreign(endpoint, error, wasMember && this.#members.length > 1)

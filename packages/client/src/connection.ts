@@ -101,7 +101,7 @@ const LAST_ID = 0xffff_fff0
 /** An output buffer larger than this is handed to the socket instead of being copied and reused. */
 const KEPT_BUFFER_BYTES = 64 * 1024
 
-/** The time allowed for a partly received response: this long, plus the time that its bytes so far would take at 64 kbit/s. */
+/** The base time allowed for receiving one response. The allowance grows by the time that the received bytes would take at 64 kbit/s. */
 const PARTIAL_RESPONSE_GRACE_MS = 5000
 const MIN_RECEIVED_BYTES_PER_MS = 8
 /** The timeout of a password login. It is long because the server checks passwords slowly, one at a time, and a retry queues again. */
@@ -223,7 +223,7 @@ export class ServerConnection {
     return this.#watches.size + this.#waitingWatches.size > 0
   }
 
-  /** Requests the member's status (null on refusal), without counting as progress. Returns false if not yet logged in. */
+  /** Requests the member's status, or null if it refuses. Does not update `lastProgressMs`. Returns false if no ping can be sent yet. */
   ping(onResponse: (status: MemberStatus | null) => void): boolean {
     if (this.#welcome === null || this.#loginId !== 0 || this.#nextId >= LAST_ID) return false
     if (this.#ping !== null) return true
@@ -329,7 +329,7 @@ export class ServerConnection {
     this.#flush()
   }
 
-  /** Whether the request can skip `#waiting`. Passing every request through that Set makes V8 promote them (see NumberMap). */
+  /** Whether the request can skip `#waiting`. Avoiding that Set keeps V8 from moving requests to its old generation (see NumberMap). */
   #mayBypassQueue(request: Unnumbered): boolean {
     if (this.#welcome === null || this.#loginId !== 0 || this.#waiting.size > 0) return false
     return this.#pending.size < this.#welcome.maxInFlight && (this.#options.filter?.admit(request) ?? true) === true
@@ -342,7 +342,7 @@ export class ServerConnection {
     for (const pending of this.#waiting) {
       if (this.#pending.size >= welcome.maxInFlight || this.#nextId >= LAST_ID) break
       const verdict = filter?.admit(pending.request) ?? true
-      // Skip the request if it has already been sent: the filter may have sent its own request, which re-enters this method.
+      // Skip a request that has left the queue: the filter may send its own request, which re-enters this method and sends this one.
       if (verdict === false || !this.#waiting.delete(pending)) continue
       if (verdict === true) this.#send(pending)
       else clock.defer(() => this.#answer(pending, verdict))

@@ -8,10 +8,10 @@ import type { ServerConnection } from './connection.js'
 
 /** The assumed minimum link speed, 4 Mbit/s. A command does not time out while it could still be in transit at this speed. */
 export const MIN_BYTES_PER_MS = 512
-/** Pings per attempt timeout. The reply must arrive before the attempt times out, so that pinging does not delay a failover. */
+/** Pings per attempt timeout. With several, a reply can arrive before the attempt times out, so pinging does not delay a failover. */
 const PINGS_PER_TIMEOUT = 3
 const MIN_WATCH_CHECK_MS = 1000
-/** The unanswered watch checks after which the connection closes. A count, unlike a time, tolerates a blocked event loop. */
+/** A connection with watches closes after this many checks without a ping reply. Unlike a time, a count tolerates a blocked event loop. */
 const MAX_UNANSWERED_CHECKS = 2
 
 export class MemberPinger {

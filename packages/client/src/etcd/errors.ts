@@ -73,7 +73,7 @@ export function errorOfStatus(status: GrpcStatus, endpoint: string, changes: boo
   // Strip a trailing "(...)" before the lookup: a Balsa server appends its limit there if the limit differs from etcd's.
   const named = TEXTS.get(message.replace(/ \(.*\)$/, ''))
   if (named !== undefined) return refusalError(named, text)
-  // A write's outcome is unknown: a member that exceeds its quota while applying a write reports NO_SPACE but still applies it.
+  // etcd may apply a write and still report NO_SPACE, if that write exceeds the quota. So a write's outcome is unknown.
   if (message === NO_SPACE) return changes ? unknown(text, new BalsaError('NO_SPACE', text)) : new BalsaError('NO_SPACE', text)
   const refusal = REFUSALS.get(code)
   if (refusal !== undefined) return new BalsaError(refusal, text)

@@ -112,7 +112,7 @@ export class EtcdWatch implements WatchAttempt {
     this.#deliver(revision, [], false)
   }
 
-  /** Handles the create response. A watch without a start revision reports `revision` as its position, so that it can resume there. */
+  /** Handles the create response. A watch without a start revision begins at `revision`, and reports that so a retry can resume there. */
   #created(revision: number): void {
     this.#channel.succeeded(this.#sent.endpoint)
     if (this.#startRevision !== 0) return

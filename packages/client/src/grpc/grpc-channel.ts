@@ -23,7 +23,7 @@ export interface GrpcChannelOptions {
 
 /** The client keeps waiting for a partly received response as long as data arrives at least this often. */
 const MAX_RECEIVE_GAP_MS = 1000
-/** The channel fails over once abandoned calls have waited this long in total for a server. */
+/** The channel tries another server once calls that their callers gave up on have waited this long in total for the current one. */
 const ABANDONED_MS = 1000
 const DEFAULT_MAX_MESSAGE_BYTES = 64 * 1024 * 1024
 
@@ -93,7 +93,7 @@ export class GrpcChannel {
         handlers.onEnd(status)
       },
     })
-    // Read the clock after starting the call, because the first call on an idle connection counts as progress.
+    // Starting a call on an idle connection updates `lastProgressMs`. Read the clock afterwards, so this does not look like a response.
     const beganMs = this.#options.clock.now()
     const silent = (): number | null => this.#silent(connection, call, beganMs)
     const abandoned = (): void => {

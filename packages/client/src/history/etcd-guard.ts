@@ -88,7 +88,7 @@ export class EtcdGuard {
   async #check(connection: GrpcConnection): Promise<boolean> {
     try {
       return await this.#seen.isContainedIn({
-        // Use an empty transaction, which needs no key permission. etcd serves it from local state, so a fresh read needs a range.
+        // An empty transaction needs no key permission. But etcd serves it from local state, so a linearizable read uses a range.
         revision: async (fresh) => revisionOf(await (fresh ? this.#count(connection, PROBE) : this.#call(connection, Txn, {}, PROBE))),
         modRevisionAt: async (key, revision, fresh) => {
           const request = { key, revision, keysOnly: true, serializable: !fresh }
@@ -96,7 +96,7 @@ export class EtcdGuard {
         },
       })
     } catch (error) {
-      // Let the check pass: the server will refuse the held calls too, and their callers should see that UNAUTHENTICATED error.
+      // On UNAUTHENTICATED, let the check pass. The calls that wait for it then reach the server, and their callers get that error too.
       if (error instanceof BalsaError && error.code === 'UNAUTHENTICATED' && connection.usable) return true
       throw error
     }
@@ -107,7 +107,7 @@ export class EtcdGuard {
       // Copy the options, so that the filter does not recognize this call and holds it until the history check passes.
       await this.#count(connection, { ...PROBE })
     } catch (error) {
-      // PERMISSION_DENIED counts as success: a member without a leader would have refused the call before checking permissions.
+      // PERMISSION_DENIED also proves that there is a leader: without one, the member would have refused before checking permissions.
       if (!(error instanceof BalsaError && error.code === 'PERMISSION_DENIED')) throw error
     }
   }

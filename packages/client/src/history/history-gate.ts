@@ -3,7 +3,7 @@ import { BalsaError, type Clock, messageOf, type Timer } from '@balsa/raft'
 export interface HistoryGateOptions {
   readonly endpoint: string
   readonly clock: Clock
-  /** Checks that the server has the history that the client has seen. Rejects if unknown yet. Returns null if nothing needs checking. */
+  /** Whether the server has the history that the client has seen. Rejects if it cannot tell yet. Null if there is nothing to check. */
   readonly check: () => Promise<boolean> | null
   readonly onVerified: () => void
   /** Called when the server has a different history. The callee must close the connection. */

@@ -29,7 +29,7 @@ interface LegacySession {
 export interface ClientHistory {
   readonly seen: SeenHistory
   legacySession: LegacySession | null
-  /** The ids of this client's version 1 sessions that the cluster no longer has, or has given to another client. */
+  /** The ids of sessions that this client opened at cluster version 1, and that the cluster has since lost or given to another client. */
   readonly lostSessions: Set<number>
 }
 
@@ -123,7 +123,7 @@ export class NativeGuard implements RequestFilter {
         modRevisionAt: (key, revision, fresh) => this.#modRevisionAt(key, revision, fresh),
       })
     if (this.#connection.cluster === null) {
-      // A 0.1.0 member that reaches a quorum is foreign, because the client's own cluster has had an epoch, which 0.1.0 lacks.
+      // The client's cluster has had an epoch, and this 0.1.0 member has none. If it reaches a quorum, it must be in another cluster.
       await this.#query(REVISION_QUERY, true)
       return false
     }

@@ -9,7 +9,7 @@ test.each([
   { name: 'a majority is foreign and the rest is down', foreign: 'bc', alive: '', expected: [5000] },
   { name: 'a former member is foreign and the cluster is up', foreign: 'a', alive: 'c', expected: [] },
   { name: 'a stray is foreign and the cluster is down', foreign: 'b', alive: '', expected: [] },
-])('decides whether the cluster was replaced when $name (expected at $expected ms)', async ({ foreign, alive, expected }) => {
+])('decides whether the cluster was replaced if $name (times of replacement: $expected)', async ({ foreign, alive, expected }) => {
   const clock = new ManualClock()
   const replacedAt: number[] = []
   const detector = new ReplacementDetector({
@@ -19,7 +19,7 @@ test.each([
     onReplaced: () => replacedAt.push(clock.now()),
   })
   detector.verified('a')
-  // The cluster is down in the second iteration. An endpoint that was found to be a stray must not trigger a replacement then.
+  // The cluster is down in the second iteration. An endpoint already known to be misdirected must not then count as a replacement.
   for (let time = 0; time < 2; time++) {
     for (const endpoint of foreign) detector.foreign(endpoint, foreignEndpoint(endpoint))
     await clock.advanceAsync(10_000)

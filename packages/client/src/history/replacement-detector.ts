@@ -9,9 +9,9 @@ export interface ReplacementDetectorOptions {
   readonly onReplaced: (error: BalsaError) => void
 }
 
-// The interval between probe rounds. The detector counts rounds, not time, so that a paused process first reads its sockets.
+// The interval between probe rounds. Waits are counted in rounds, not time, so after a pause the process reads responses before deciding.
 const ROUND_MS = 250
-/** The rounds to wait if every endpoint is foreign. One is not enough: an endpoint may be a load balancer with one stray backend. */
+/** The rounds to wait if every endpoint serves another cluster. One is too few: a load balancer may have just one wrong backend. */
 const ROUNDS_IF_UNANIMOUS = 4
 /** The rounds to wait if some endpoints are down or have no leader. It allows for an election in the client's own cluster. */
 const ROUNDS_OTHERWISE = 20
@@ -80,7 +80,7 @@ export class ReplacementDetector {
       this.#timer?.cancel()
       this.#timer = null
     } catch {
-      // The endpoint is down, has no leader, or was reported through `foreign`. The next round tries again.
+      // The endpoint is down, has no leader, or serves another cluster (already reported to `foreign`). The next round tries again.
     } finally {
       this.#probing.delete(endpoint)
     }

@@ -17,7 +17,7 @@ export interface HistoryProbes {
   modRevisionAt(key: Uint8Array, revision: number, fresh: boolean): Promise<number>
 }
 
-/** A write that the server's history must contain. Its key is computed lazily, because most anchors are replaced before use. */
+/** A write that the server's history must contain. Its key is computed lazily, because a newer write usually replaces it unused. */
 interface Anchor {
   readonly revision: number
   readonly key: () => Uint8Array | null
@@ -50,7 +50,7 @@ export class SeenHistory {
   /** Records a verified member's epoch. Returns false if the member lags behind the newest epoch, so its revisions must be ignored. */
   recordEpoch(epoch: EpochId | null): boolean {
     if (epoch !== null && (this.#epoch === null || epoch.number > this.#epoch.number)) {
-      // Forget the earlier revision and anchor: a history that contains the new epoch also contains everything before it.
+      // Forget the revision and the write seen so far: a history that contains the new epoch also contains everything before it.
       this.#epoch = epoch
       this.#revision = 0
       this.#anchor = null
@@ -83,7 +83,7 @@ export class SeenHistory {
     if (last?.type === 'put') this.#recordKey(last.revision, last.key)
   }
 
-  /** Whether a server without epochs has the seen history. Linearizable reads confirm a mismatch, so a lagging member passes. */
+  /** Checks a server without epochs for the seen history. A mismatch is rechecked linearizably, so that a lagging member passes. */
   async isContainedIn(probes: HistoryProbes): Promise<boolean> {
     const [revision, anchor, key] = [this.#revision, this.#anchor, this.anchorKey]
     const matches = async (fresh: boolean): Promise<boolean> => {

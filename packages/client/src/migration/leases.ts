@@ -12,7 +12,7 @@ const { LeaseGrant, LeaseKeepAlive, LeaseTimeToLive } = LeaseService.methods
 const POLL_MS = 500
 /** A lease is renewed after this fraction of its TTL. */
 const RENEWED_AFTER = 1 / 3
-/** The TTL in seconds below which TTLs compare as equal, because etcd raises short TTLs to a minimum of a few seconds. */
+/** When TTLs are compared, any below this many seconds counts as this many, because etcd raises short TTLs to a minimum of its own. */
 const MIN_TTL = 5
 
 export interface MappedLeasesOptions {
@@ -91,7 +91,7 @@ export class MappedLeases {
     return { source, target, ttlMs: grantedTTL * 1000, renewAtMs: this.#clock.now() }
   }
 
-  /** Grants a lease in the target. Returns false if an unrelated lease has the id, which is likely between two Balsa clusters. */
+  /** Grants a lease in the target. Returns false if an unrelated lease has the id, which is likely if both clusters are Balsa. */
   async #grant(ID: bigint, TTL: number): Promise<boolean> {
     try {
       await this.#to.call(LeaseGrant, { ID, TTL }, { repeatable: true })
@@ -104,7 +104,7 @@ export class MappedLeases {
     if (Math.max(MIN_TTL, grantedTTL) !== Math.max(MIN_TTL, TTL)) return false
     const outside = keys.filter((key) => !this.#moves(key))
     if (outside.length === 0) return true
-    // A lease with other keys may come from migrating another prefix. In that case it shares a key with the source lease.
+    // The lease has keys outside this migration, perhaps from migrating another prefix. Reuse it if the source lease has one of them too.
     const ofSource = new Set((await this.#from.call(LeaseTimeToLive, { ID, keys: true })).keys.map(keyToString))
     return outside.some((key) => ofSource.has(keyToString(key)))
   }

@@ -332,8 +332,8 @@ export class Migration {
   }
 
   /**
-   * Confirms a comparison before the cutover. Reports a difference if the source was written after the compared revision. Deleted keys that
-   * had a lease are ignored, because their holders have been stopped.
+   * Rechecks a comparison just before clients switch to the target: reports a difference if the source has been written since. Deletions of
+   * leased keys are ignored: their holders have been stopped, so those leases are expected to expire.
    */
   async confirm(comparison: Comparison): Promise<Comparison> {
     const { from, to } = this.#options

@@ -9,9 +9,9 @@ import type { EtcdClient } from '../etcd/etcd-client.js'
 import { summarize } from './key-space.js'
 import { PROGRESS_KEY } from './progress-record.js'
 
-/** Extra revisions added with each bump, so that following the source does not cost a round trip per change. */
+/** Each raise of the target's revision adds this many extra, so that following the source does not need a raise for every change. */
 const HEADROOM = 128
-/** The largest revision gap that is closed by padding (one write per revision) if the target cannot bump its revision. */
+/** A target that cannot bump its revision is raised by one dummy write per revision. This is the largest gap that is closed that way. */
 const MAX_PADDING = 1_000_000
 /** Errors which mean that BumpRevision is unavailable: the target is etcd or at cluster version 1, or the user is not root. */
 const CANNOT_BUMP: ReadonlySet<string> = new Set(['UNSUPPORTED', 'INVALID', 'FEATURE_UNAVAILABLE', 'PERMISSION_DENIED'])
@@ -48,7 +48,7 @@ export class RevisionFloor {
     }
   }
 
-  /** Raises the revision by rewriting the progress key with its own value, which does not disturb transactions that compare it. */
+  /** Raises the revision by rewriting the progress record unchanged. Pending transactions compare its value, so they still succeed. */
   async #pad(revision: number, signal?: AbortSignal): Promise<void> {
     await this.#ensureRecord()
     const touch = () => this.#to.call(KVService.methods.Put, { key: PROGRESS_KEY, ignoreValue: true }, { repeatable: true })
