@@ -5,7 +5,7 @@ import { open } from './engine.test-support.js'
 
 const KEYS = 300
 const READ_MS = 8
-/** The most disk reads allowed in one event-loop iteration: a tree descent and a value, for each of a time slice's first two steps. */
+/** The most disk reads allowed per event-loop iteration. It covers two steps, each of which descends the tree and reads one value. */
 const FEW_READS = 10
 const ALL = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l') }
 const keyOf = (at: number): Uint8Array => bytes(`k${at}`)

@@ -70,7 +70,7 @@ export const hasCode = (error: unknown, ...codes: readonly string[]): error is B
 export const asDamage = (error: unknown): unknown =>
   hasCode(error, 'IO_ERROR') ? new BalsaError('CORRUPT', `a data file is damaged: ${error.message}`, { cause: error }) : error
 
-/** The ports and limits that all parts of one engine share, and its one condition variable. */
+/** The ports and limits that all parts of one engine share. Those parts also wait for each other here, through `until` and `notify`. */
 export class Context {
   readonly fileSystem: FileSystem
   readonly directory: string

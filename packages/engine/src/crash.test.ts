@@ -56,7 +56,7 @@ class Scenario {
   }
 }
 
-test('a power loss at every file call leaves a complete checkpoint, no older than the last durable one', () =>
+test('a power loss at any file call leaves a complete checkpoint, no older than the last durable one', () =>
   forSeeds(1, async (random) => {
     const scenario = new Scenario()
     const moments: [MemoryFileSystem, Scenario['promise']][] = []
@@ -83,7 +83,7 @@ test('a power loss at every file call leaves a complete checkpoint, no older tha
     }
   }))
 
-test('an I/O error at every file call loses nothing that was durable', () =>
+test('an I/O error at any file call loses nothing that was durable', () =>
   forSeeds(1, async (random) => {
     const [seed, clean] = [random.int(1e9), new Scenario()]
     await clean.run(seed, 10)

@@ -55,7 +55,7 @@ test('a change becomes durable after maxDelayMs, and an idle engine has no timer
   expect([engine.durableIndex, clock.pending]).toEqual([1, 0])
 })
 
-test('a flush completes even if the durability limit always lags behind the applied index', async () => {
+test('a flush completes even if `limitDurability` always stays behind the applied index', async () => {
   const engine = await open(new MemoryFileSystem())
   const random = new SeededRandom(1)
   for (let index = 1; index <= 20; index++) {

@@ -50,7 +50,7 @@ interface Live {
   readonly reclaimer: Reclaimer
 }
 
-/** How long back-pressure delays a batch at most while the disk makes progress, so that the member does not count as stalled. */
+/** The longest that back-pressure delays a batch while the disk makes progress. A longer wait could make the member count as stalled. */
 const MAX_WAIT_MS = 500
 
 export class Engine extends ReadThrough implements Backend {
@@ -65,7 +65,7 @@ export class Engine extends ReadThrough implements Backend {
   readonly #options: EngineOptions
   readonly #context: Context
   #live: Live
-  /** States that were received from a peer but not adopted yet. The Raft log may need one until a checkpoint reaches its index. */
+  /** States that were received from a peer but not adopted yet. Each is kept until a checkpoint reaches its index, as Raft may need it. */
   #staged: readonly Manifest[]
   /** The files of replaced states that snapshots may still read. */
   #replaced: readonly SegmentSet[] = []
@@ -270,7 +270,7 @@ export class Engine extends ReadThrough implements Backend {
   }
 
   async #share(): Promise<SharedState> {
-    // Scrub first: corrupt garbage would fail the transfer. If the disk is too full to scrub, the transfer reports the corruption.
+    // Verify and repair the files first: even corrupt garbage fails a transfer. If a full disk prevents that, the transfer reports it.
     await this.verify().catch((error: unknown) => {
       if (!hasCode(error, 'UNAVAILABLE')) throw error
     })
@@ -301,7 +301,7 @@ export class Engine extends ReadThrough implements Backend {
     return true
   }
 
-  /** Switches to another generation. `activate` makes its manifest the current one. */
+  /** Replaces the whole state with the one that `open` returns. `activate` makes the new state's manifest the current one. */
   #install(open: () => Promise<State>, activate: () => Promise<void>): Promise<void> {
     const installed = this.#switching.then(async () => {
       const state = await open()

@@ -11,7 +11,7 @@ export interface ReplacementHooks {
   install(activate: () => Promise<void>): Promise<void>
 }
 
-/** Nodes are written at this fraction of `dirtyBytes`. Entries arrive in key order, so a written node rarely changes again. */
+/** Changed nodes are written early, at this fraction of `dirtyBytes`. Entries arrive in key order, so a written node rarely changes. */
 const DIRTY_SHARE = 1 / 8
 
 /** Builds a new generation of the state from individual entries, and then replaces the current state with it. */

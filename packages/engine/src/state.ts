@@ -12,13 +12,13 @@ export interface Cut {
   readonly appliedIndex: number
   readonly usedBytes: number
   readonly roots: Roots
-  /** The changes since the previous cut. */
+  /** The changes since the tables were last frozen. */
   readonly changes: Changes
-  /** The cut accounts for every value that was appended before this logical time. */
+  /** Every value that was appended before this logical time (see `SegmentSet`) is counted in this or an earlier frozen version. */
   readonly time: number
 }
 
-/** One generation: the tables, with the files and the cache under them. */
+/** The tables, with their files and cache. A restore or state transfer replaces all of it with a new `State`, the next generation. */
 export class State {
   readonly context: Context
   readonly segments: SegmentSet

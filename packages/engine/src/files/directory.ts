@@ -83,6 +83,6 @@ export async function removeLeftovers(context: Context, current: Manifest): Prom
 export async function quarantineFiles({ fileSystem, directory }: EngineFiles): Promise<void> {
   if (!(await fileSystem.exists(directory))) return
   await quarantine(fileSystem, directory, (name) => GENERATION_FILE.test(name))
-  // Move the manifest last, because segments without a manifest would hide how old the state is.
+  // Move the manifest last. After a crash in between, it is the only record of how old the remaining segments are.
   await quarantine(fileSystem, directory, (name) => name === MANIFEST)
 }

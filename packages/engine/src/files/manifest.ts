@@ -125,8 +125,8 @@ export async function readManifest(context: Context, name: string): Promise<Mani
 }
 
 /**
- * Returns the newest copy that belongs to these segment files (a stale sector may come from another store). One intact root is enough
- * proof. Other damage is left to repair, because falling back to the older copy would delete the newer copy's segments.
+ * Chooses between two differing manifest copies: the newest with an intact tree root in these files (a copy may be from another store).
+ * Further damage is left to repair, because choosing the older copy would delete the newer copy's segments.
  */
 async function chooseCopy(context: Context, copies: readonly Manifest[]): Promise<Manifest | undefined> {
   const candidates: { readonly manifest: Manifest; readonly missingFiles: number }[] = []
@@ -136,7 +136,7 @@ async function chooseCopy(context: Context, copies: readonly Manifest[]): Promis
     const found = await Promise.all(paths.map((path) => context.fileSystem.exists(path)))
     candidates.push({ manifest, missingFiles: found.filter((exists) => !exists).length })
   }
-  // Break ties by missing files: reclamation checkpoints the same index again, and then deletes files of the earlier manifest.
+  // Reclaiming space writes a second manifest at the same index, then deletes files of the first. So on a tie, prefer fewer missing files.
   return candidates.sort((a, b) => byAge(b.manifest, a.manifest) || a.missingFiles - b.missingFiles)[0]?.manifest
 }
 

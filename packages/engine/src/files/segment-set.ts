@@ -115,7 +115,7 @@ export class SegmentSet {
       try {
         this.#readVerified(pointer, pointer.offset + spacing, into)
       } catch (cause) {
-        // Report a bad sector as corruption, which triggers a repair. If no file is readable, the device has failed: keep the I/O error.
+        // If any file is still readable, this is a bad sector: report corruption, which triggers a repair. Otherwise the device has failed.
         const error = hasCode(cause, 'IO_ERROR') && this.live.some((segment) => segment.responds) ? asDamage(cause) : cause
         if (!this.#isDiscarded) this.context.fail(error)
         throw error
@@ -145,7 +145,7 @@ export class SegmentSet {
     return this.#activate(stream, this.#add({ id: this.#lastId + 1, holdsNodes: stream === 'nodes', length: 0, crc: 0, liveBytes: 0 }))
   }
 
-  /** Appends to the newest unfilled segments again, so that short-lived processes leave no small files. Call it before opening them. */
+  /** Continues the newest unfilled segments, so that short-lived processes leave no small files. Call it before they are opened. */
   resume(): void {
     const unfilled = this.live.filter(({ length }) => length < this.#fullBytes && length % this.context.limits.sectorBytes === 0)
     for (const stream of STREAMS) {
@@ -188,7 +188,7 @@ export class SegmentSet {
     return infos
   }
 
-  /** Writes a durable manifest and the buffered branches to the spare files. With null, it writes only if the buffer has grown large. */
+  /** Copies `manifest`, which must be durable, and the buffered branches to the spare files. With null, writes only a large buffer. */
   async writeSpares(manifest: Manifest | null): Promise<void> {
     if (manifest === null && this.#spares.pendingBytes < this.context.limits.segmentBytes / 4) return
     const newest = manifest?.segments.findLast(({ holdsNodes }) => holdsNodes)

@@ -110,7 +110,7 @@ export class Segment implements SegmentInfo {
     if (this.length % sectorBytes !== 0) this.append(new Uint8Array(sectorBytes - (this.length % sectorBytes)))
   }
 
-  /** Resolves when all appended bytes are durable. `length` and `crc` cover those bytes as soon as the call returns. */
+  /** Resolves when all appended bytes are durable. `length` and `crc` are up to date at once, before the promise resolves. */
   sync(): Promise<void> {
     if (this.#isAppendable) this.padToSector()
     if (this.length > this.#syncedLength) this.#startSync()
@@ -176,7 +176,7 @@ export class Segment implements SegmentInfo {
     if (handle.readSync(offset, into) < into.length) throw corrupt(this.path, `it ends before offset ${offset + into.length}`)
   }
 
-  /** Whether the disk returns the first or the last byte of the file. */
+  /** Whether the disk can still read the file's first or last byte. This distinguishes a bad sector from a failed device. */
   get responds(): boolean {
     return [0, this.#writtenLength - 1].some((offset) => {
       try {

@@ -1,8 +1,8 @@
 /**
  * Decides when the tables become durable. It freezes them (a "cut") and writes that version as a checkpoint.
  *
- * Safety: the Raft log is the only write-ahead log, and the state must never be ahead of it. A cut is therefore written only once the
- * durability limit has reached its applied index. Values may reach the disk earlier, but no manifest refers to them.
+ * Safety: the Raft log is the only write-ahead log, and the state must never be ahead of it. So a cut is written only once `limit()`, the
+ * highest index that may become durable, has reached it. Values may reach the disk earlier, but no manifest refers to them.
  */
 import type { Timer } from '@balsa/raft'
 import { MANIFEST, writeManifest } from '../files/manifest.js'
@@ -37,12 +37,12 @@ export class Checkpointer {
     this.#hooks = hooks
   }
 
-  /** Whether the next checkpoint is due before the previous one has ended. */
+  /** Whether the changed nodes that await a checkpoint have reached `dirtyBytes`, so that writers should wait. */
   get isBehind(): boolean {
     return this.#state.tables.changes.nodeBytes >= this.#state.context.limits.dirtyBytes
   }
 
-  /** Freezes the tables before a batch takes them past the durability limit, so that a shutdown has a version that it may write. */
+  /** Freezes the tables before a batch takes them past `limit()`. Otherwise a shutdown would have no version that may become durable. */
   beforeBatch(appliedIndex: number): void {
     const limit = this.#hooks.limit()
     if (appliedIndex > limit && this.#state.appliedIndex <= limit && this.#cuts.length === 0) this.#cut()
@@ -69,10 +69,10 @@ export class Checkpointer {
     return () => this.#durableChange >= change
   }
 
-  /** Starts the requested checkpoint, if the durability limit allows it. */
+  /** Starts the requested checkpoint, if `limit()` allows its index to become durable. */
   advance(): void {
     if (this.#running !== null || this.#isStopped || this.#wantedChange <= this.#durableChange) return
-    // Do not freeze a newer version while one waits for the durability limit, or the checkpoint might be postponed forever.
+    // While a frozen version waits for `limit()` to reach it, freeze no newer one. Otherwise the checkpoint might be postponed forever.
     if ((this.#cuts.at(-1)?.appliedIndex ?? 0) <= this.#hooks.limit() && this.#cutChange < this.#wantedChange) this.#cut()
     const cut = this.#takeAllowed()
     if (cut === null) return
@@ -89,7 +89,7 @@ export class Checkpointer {
     this.#cuts.push({ ...this.#state.cut(), change: this.#lastChange })
   }
 
-  /** Dequeues the frozen versions within the durability limit. Returns the newest, merged with the changes of the older ones. */
+  /** Dequeues the frozen versions that may become durable. Returns the newest, merged with the changes of the older ones. */
   #takeAllowed(): NumberedCut | null {
     const allowed = this.#cuts.splice(0, this.#cuts.findLastIndex(({ appliedIndex }) => appliedIndex <= this.#hooks.limit()) + 1)
     const newest = allowed.pop() ?? null
@@ -122,7 +122,7 @@ export class Checkpointer {
     await this.#running
   }
 
-  /** Writes a final checkpoint of the newest version within the durability limit. Call it after `stop`. */
+  /** Writes a final checkpoint of the newest version that may become durable. Call it after `stop`. */
   async writeLast(): Promise<void> {
     this.#cut()
     const cut = this.#takeAllowed()

@@ -25,11 +25,11 @@ export async function listCheckpoints(files: EngineFiles): Promise<Manifest[]> {
   for (const name of names.filter(isSpareName).sort((a, b) => a.length - b.length || (a < b ? -1 : 1)))
     for (const { bytes } of recordsIn(context, await readSpare(context, name))) found.push(...[decodeManifest(context, bytes) ?? []].flat())
   const current = names.includes(MANIFEST) ? await readManifest(context, MANIFEST).catch(nullIfUnreadable) : null
-  // Reclamation checkpoints the same index several times. The stable sort preserves the order of those manifests.
+  // Reclaiming space can write several manifests at one index. The sort is stable, so it keeps them in order.
   return [...(current === null ? [] : [current]), ...found].sort(byAge).reverse()
 }
 
-/** Returns an intact checkpoint from early in the list, or null. It tries only a sample, as each attempt may read the whole state. */
+/** Returns the first intact checkpoint among a sample of the list, or null. It tries only a sample, as each may read the whole state. */
 export async function firstIntact(files: EngineFiles, checkpoints: readonly Manifest[]): Promise<Manifest | null> {
   const sizes = await segmentSizes(new Context(files))
   const complete = checkpoints.filter(({ generation, segments }) =>

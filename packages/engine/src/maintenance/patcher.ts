@@ -180,7 +180,7 @@ function valuePlaces(state: State, table: Table, key: ByteString, cell: Uint8Arr
   return places
 }
 
-/** Describes how to rebuild a corrupt leaf. Only value bytes can be restored: one value, or several if the peer has changed none. */
+/** Describes how to rebuild a corrupt leaf from peers' values. That works if one value is damaged, or if no value differs on the peer. */
 function leafPlaces(state: State, table: Table, link: Link): DamagedPlace[] {
   const { path, bytes } = readUnverified(state, link)
   const leaf = unverifiedLeaf(state, link)

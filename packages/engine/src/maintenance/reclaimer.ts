@@ -52,7 +52,7 @@ export class Reclaimer {
   #retry: Timer | null = null
   /** The garbage that is tolerated, as a share of the live bytes. */
   #startShare = START_SHARE
-  /** The garbage at which that share was raised. A store that grows afterwards does not get the raised share for its new data. */
+  /** The garbage bytes when `#startShare` was raised. They cap the raised tolerance, so that it does not grow with the store. */
   #futileBytes = 0
   /** The bytes that writers have added since the latest pass began. */
   #writtenBytes = 0
@@ -67,7 +67,7 @@ export class Reclaimer {
     this.#hooks = hooks
   }
 
-  /** Whether writers must wait for the pass to advance. Half of their byte allowance is reserved for the pass's final checkpoint. */
+  /** Whether writers are ahead of the pass and must wait. They get half their allowance while it copies, and the rest afterwards. */
   get isBehind(): boolean {
     const pass = this.#pass
     if (pass === null || !this.#isLate) return false
@@ -143,9 +143,9 @@ export class Reclaimer {
     if (victims.length === 0) return
     const { segments, manifest } = this.#state
     const [size, garbage, freed] = [sizeOf(segments.live), garbageOf(this.#settled), garbageOf(victims)]
-    // Only a pass over node segments with excess garbage must shrink the files. Moving values leaves old leaves for a later pass.
+    // Expect the files to shrink only after a pass over node segments with too much garbage. Moving values turns leaves into new garbage.
     const mustShrink = garbage > this.#toleratedBytes && victims.every(({ holdsNodes }) => holdsNodes)
-    // Count the earlier writes too, because the checkpoint that ends this pass may include them.
+    // Remember the writes since the previous pass began: this pass's final checkpoint may include them, and they grow the files too.
     const writtenBefore = this.#writtenBytes
     this.#writtenBytes = 0
     await this.#empty(victims)

@@ -79,7 +79,7 @@ export class Relocation {
     return parts
   }
 
-  /** Copies the values at `parts` to a new segment. Returns false if it stopped early because the step's byte budget ran out. */
+  /** Copies the values that the leaf points to at offsets `parts` to a new segment. Returns false if the step's byte budget ran out. */
   #move({ bytes }: Leaf, parts: readonly number[]): boolean {
     const { changes, nodes } = this.#tables
     const until = changes.valueBytes + nodes.limits.chunkBytes

@@ -9,7 +9,7 @@ export class Changes {
   valueBytes = 0
   /** The change in live value bytes, by segment id. */
   readonly #liveValues = new Map<number, number>()
-  /** Nodes that were replaced by copies. An earlier checkpoint may still write them, so only `settle` looks up their segments. */
+  /** Nodes that were replaced by copies. An earlier checkpoint may not have written them yet, so their bytes are released in `settle`. */
   #replaced: Link[] = []
 
   get bytes(): number {

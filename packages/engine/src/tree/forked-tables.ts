@@ -5,8 +5,8 @@ import { memoryOf } from './node-store.js'
 import { Tables } from './tables.js'
 
 /**
- * The private tables of an open batch. One command can change a million leaves before a checkpoint may include any, so the oldest changed
- * leaves are written to disk early. Like the batch's values, those leaves count as live only once the batch is committed.
+ * The private tables of a batch that spans event-loop iterations. It can change a million leaves, which no checkpoint may write yet, so to
+ * save memory it writes the oldest itself. Like the batch's values, they count as live only once the batch is committed.
  */
 export class ForkedTables extends Tables {
   readonly #leaves = new Fifo<Link>()

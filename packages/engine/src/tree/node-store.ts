@@ -96,7 +96,7 @@ export class NodeStore {
     this.#freeLeaves.push(leaf)
   }
 
-  /** Returns a node that the caller may change. A written node is moved out of the cache, since other versions can reread it. */
+  /** Returns a copy that the caller may change. A node that is on disk is taken from the cache instead: other versions can reread it. */
   copyOf(link: Link): Leaf | Branch {
     const { node } = link
     if (node === null) return this.read(link)

@@ -22,7 +22,7 @@ import type { NodeStore } from './node-store.js'
 import { TABLE_INDEX, TablesReader } from './tables-reader.js'
 import { TreeEditor, type Version } from './tree-editor.js'
 
-/** Multiplies `inlineBytes` for tables other than `current`, whose values are rewritten often and never move to the history. */
+/** Other tables inline values this many times longer than `current` does: theirs are rewritten often, and never move to the history. */
 const OTHER_INLINE_FACTOR = 8
 const MAX_SCRATCH_BYTES = 2 * 1024 * 1024
 

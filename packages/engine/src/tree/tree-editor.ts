@@ -181,5 +181,5 @@ export class TreeEditor {
   }
 }
 
-/** Where to split a node: in the middle, or before the changed entry if it is the last, so that ascending inserts leave full nodes. */
+/** Where to split a node. Normally in the middle; if the last entry changed, just before it, so that ascending inserts fill nodes. */
 const splitIndex = (count: number, changed: number): number => (changed === count - 1 ? changed : count >>> 1)
