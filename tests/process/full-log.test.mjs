@@ -161,6 +161,21 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
   })
 }
 
+test('replicate resumes after a command whose changes have filled the disk halfway through', OPTIONS, async (context) => {
+  const app = await replicate({
+    dataDir: newDisk(),
+    logger,
+    timeoutMs: 60_000,
+    initial: { text: '' },
+    commands: { grow: (state, /** @type {number} */ length) => void (state.text += 'x'.repeat(length)) },
+  })
+  context.after(() => app.close())
+  await assert.rejects(app.commands.grow(50_000_000), FULL)
+  await until(() => app.commands.grow(1).then(() => true, ignore), { what: 'writes to resume', timeoutMs: 20_000 })
+  await until(() => app.commands.grow(1).then(() => true, ignore), { what: 'a further write', timeoutMs: 20_000 })
+  assert.equal(await app.read(({ text }) => text), 'xx')
+})
+
 /** @type {Record<string, (dataDir: string, context: import('node:test').TestContext) => Promise<import('balsa').KeyValueStore>>} */
 const STORES = {
   'a single store': (dataDir) => openStore({ dataDir, logger }),

@@ -203,7 +203,8 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     // Admit a batch for an earlier state version: it has no effect, and its commands are run again.
     if (base !== this.#data.version) return base < this.#data.version
     if (parts > 1) return false
-    let growth = 0
+    // The batch also discards the staged parts of one that was refused halfway, which may be all that fills the disk.
+    let growth = -(this.#data.staged?.parts ?? []).reduce((sum, { length }) => sum + length, 0)
     this.withDraft((draft, state) => {
       const editor = measuring(draft, (bytes) => (growth += bytes))
       for (const { changes } of readRecords(payload)) applyChanges(state, changes, editor)
