@@ -32,8 +32,8 @@ export interface ClusterOptions {
   /**
    * The initial members, as a map from name to peer `host:port`. It must be the same on every member, even after membership changes.
    *
-   * If the only initial member loses its disk after others have joined, add it again under a new name. If it were restarted while the
-   * others are down, or on a loopback address, it would bootstrap a new cluster, and the writes that it acknowledged there would be lost.
+   * If a cluster grew from one initial member and that member loses its disk, add it again under a new name. Under its old name, it would
+   * bootstrap a new cluster if the others are down or its address is loopback. Writes that it acknowledged there would be lost.
    */
   readonly members: Readonly<Record<string, string>>
   /**

@@ -90,7 +90,7 @@ export class KeyvBalsa extends EventEmitter {
     this.#opts = opts
   }
 
-  /** Read by Keyv 6. `expires` is false for every instance except the first, which makes them add their namespace to each key. */
+  /** Read by Keyv 6. Only the first instance gets `expires: true`. Given false, the others add their namespace to each key. */
   get capabilities(): { readonly expires: boolean } {
     this.#recordAttachStep('probed')
     return { expires: this.#major === null }
@@ -155,7 +155,7 @@ export class KeyvBalsa extends EventEmitter {
     return new Entries(this.#root, areasOf(namespace, this.#major ?? 5))
   }
 
-  /** Marks a namespace whose keys lack Keyv 5's prefix, so they are not moved to another namespace. Call it before writing `key`. */
+  /** Records that a namespace's keys lack Keyv 5's `NS:` prefix, so that they are not moved as misplaced. Call it before writing `key`. */
   async #mark(namespace: string, key: string): Promise<void> {
     if (namespace === '' || this.#shared.size > 0) return
     if (this.#major === 6) await once(this.#marked, namespace, () => markIfUnprefixed(this.#root, namespace))
@@ -221,7 +221,10 @@ export class KeyvBalsa extends EventEmitter {
     return namespace ? this.#listBridged(namespace) : this.#list('', '')
   }
 
-  /** Lists a bridged namespace, split like its keys. The bridge itself filters out keys that do not start with the whole namespace. */
+  /**
+   * Lists a namespace for Keyv 6's bridge. `whole` is split at `::` as a key would be, so the list may include other namespaces' keys. The
+   * bridge drops the keys that do not start with `whole`.
+   */
   #listBridged(whole: string): AsyncGenerator<[string, string], void> {
     const { namespace } = this.#locate(`${whole}::`, true)
     return this.#list(namespace, `${namespace}::`)

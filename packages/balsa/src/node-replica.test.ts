@@ -134,7 +134,7 @@ describe('Replica.open', () => {
     await Promise.all(initial.map((replica) => replica.close()))
   })
 
-  it('switches to the new file extensions once the cluster version excludes earlier releases', async () => {
+  it('uses the extensions .log and .snapshot once the cluster version excludes earlier releases', async () => {
     const first = await Replica.open({ ...alone(), maxClusterVersion: 3 })
     await first.waitFor('is-leader')
     await first.propose(Uint8Array.of(5))

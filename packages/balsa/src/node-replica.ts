@@ -29,7 +29,7 @@ export interface OpenReplicaOptions<Result, Query, Answer> extends ClusterOption
 }
 
 interface WithFactory<Result, Query, Answer> extends Omit<OpenReplicaOptions<Result, Query, Answer>, 'stateMachine'> {
-  /** The state machine to replicate, or a function that returns a new one. With a function, the member repairs corrupt storage. */
+  /** The state machine to replicate, or a function that returns a new one. Only with a function can the member repair corrupt storage. */
   readonly stateMachine: StateMachine<Result, Query, Answer> | (() => StateMachine<Result, Query, Answer>)
 }
 
@@ -88,7 +88,7 @@ export const Replica = {
       call,
       cluster,
       kind: isStoreMachine(first) ? 'store' : 'replica',
-      // Only repair a machine without durable state: a repair would have to discard that state's files, which only the machine knows.
+      // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
       reopens: typeof stateMachine === 'function' && (first.durable ?? null) === null,
       deadlineMs: MEMBERSHIP_DEADLINE_MS,
       settings: () => ({

@@ -7,6 +7,6 @@ it.each([
   [30_000, 5000, 10_000],
   [6000, 1000, 2000],
   [Infinity, 1000, Infinity],
-])('waiting for peers leaves time for an election (timeouts: %d, %s ms)', (openTimeoutMs, electionTimeoutMs, expected) =>
+])('the wait for peers leaves time for an election (open %d, election %s ms)', (openTimeoutMs, electionTimeoutMs, expected) =>
   expect(maxWaitForAllMs(openTimeoutMs, electionTimeoutMs)).toBe(expected),
 )

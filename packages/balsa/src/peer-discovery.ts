@@ -29,7 +29,10 @@ const WAIT_FOR_ALL_MS = 20_000
 const WAIT_SHARE = 2 / 3
 /** Election timeouts to reserve for the first election. It takes up to two, and a split vote causes a second election. */
 const ELECTION_TIMEOUTS = 4
-/** How long to wait for the lock before serving probes. By then, a clustered process that holds the lock also holds the peer port. */
+/**
+ * How long to wait for the directory's lock before opening the peer port to serve probes. If a cluster member holds the lock, it has opened
+ * that port by then, so this process cannot take the port from it.
+ */
 const LOCKED_FOR_MS = 1000
 
 export interface Search extends Pick<BootstrapOptions, 'kind' | 'directory' | 'aloneAfterMs' | 'warn'> {
@@ -37,7 +40,7 @@ export interface Search extends Pick<BootstrapOptions, 'kind' | 'directory' | 'a
   readonly logger: Logger | undefined
   /** Whether the caller can reopen the member with another cluster id. */
   readonly mayRejoin?: boolean
-  /** Set if the first election must also fit into `openTimeoutMs`. */
+  /** The election timeout. Set it only if the first election must also finish within `openTimeoutMs`. */
   readonly electionTimeoutMs?: number | undefined
 }
 
@@ -59,7 +62,7 @@ const announceData = (cluster: Cluster): Promise<() => Promise<void>> =>
     [cluster.listen],
   )
 
-/** Locks the directory. While a single node's previous process still holds it, tells probing peers that this member has data. */
+/** Locks the directory. If an earlier single-node process still holds the lock, meanwhile tells probing peers that there is data here. */
 export async function lockAndAnnounce(
   cluster: Cluster | null,
   options: Parameters<typeof whenUnlocked>[0] & { readonly dataDir: string },
@@ -81,7 +84,7 @@ export async function lockAndAnnounce(
 export const maxWaitForAllMs = (openTimeoutMs: number, electionTimeoutMs = 0): number =>
   Math.min(WAIT_SHARE * openTimeoutMs, openTimeoutMs - ELECTION_TIMEOUTS * electionTimeoutMs)
 
-/** The bootstrap wait times. `waitForAllMembersMs` also delays a solo bootstrap, or two minorities could form separate clusters. */
+/** The waits before a bootstrap. `waitForAllMembersMs` applies even if no peer is found, or two minorities could each form a cluster. */
 function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs, opening, electionTimeoutMs }: Search) {
   if (given === undefined || joins)
     return { waitForAllMs: WAIT_FOR_ALL_MS, maxWaitForAllMs: maxWaitForAllMs(opening.timeoutMs, electionTimeoutMs) }

@@ -12,7 +12,7 @@ describe('the URL fragment', () => {
     expect(addressOf('keys', '')).toBe('#keys')
   })
 
-  it('opens the start of a screen if the URL fragment is empty or malformed', () => {
+  it('readAddress selects no folder or key if the URL fragment is empty or malformed', () => {
     expect(readAddress('')).toEqual({ screen: '', place: '', key: '' })
     expect(readAddress('#keys/%E0%A4%A')).toEqual({ screen: 'keys', place: '', key: '' })
   })

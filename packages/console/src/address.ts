@@ -2,7 +2,7 @@
 
 const encode = (text: string): string => encodeURIComponent(text).replaceAll('%2F', '/')
 
-/** Builds a fragment. `place` is a folder or namespace, or empty for the screen's start. An empty `key` selects no key. */
+/** Builds a fragment. `place` is a folder or namespace, and `key` is the selected key. Either may be empty. */
 export const addressOf = (screen: string, place: string, key = ''): string =>
   `#${screen}${place === '' ? '' : `/${encode(place)}`}${key === '' ? '' : `?key=${encode(key)}`}`
 

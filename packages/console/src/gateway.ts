@@ -5,7 +5,7 @@ export class Refused extends Error {
   readonly status: number
   /** Logging in, possibly as another user, may resolve the error. */
   readonly wantsLogin: boolean
-  /** The request certainly had no effect. */
+  /** Whether it is certain that the request had no effect. */
   readonly isCertain: boolean
 
   constructor(status: number, text: string) {
@@ -16,8 +16,8 @@ export class Refused extends Error {
     this.name = 'Refused'
     this.status = status
     this.isCertain = status < 500
-    // Check the message too: as in etcd, a missing login gets status 400, and a denied watch is reported inside its stream. Status 403 does
-    // not imply a missing login, because a page from a disallowed origin gets it too.
+    // Check the message too: as in etcd, a missing login gets status 400, and a denied watch is reported inside its stream. Do not rely on
+    // status 403, which a page from a disallowed origin also gets.
     this.wantsLogin = status === 401 || /user name is empty|permission denied|invalid auth token/.test(message)
   }
 }

@@ -86,7 +86,7 @@ function outcomeOf({ succeeded = false, responses = [] }: TxnResponse): Transact
     if (range !== undefined)
       return { type: 'range', entries: (range.kvs ?? []).map(entryOf), more: range.more ?? false, count: Number(range.count ?? 0) }
     if (deletion !== undefined) return { type: 'delete', count: Number(deletion.deleted ?? 0), entries: [] }
-    // A put is also reported as a nested transaction, which is harmless because the job library never reads a put's result.
+    // Puts also end up here, and are reported as empty transactions. That is harmless: the job library never reads a put's result.
     return { type: 'transaction', ...outcomeOf(nested ?? {}) }
   })
   return { succeeded, results }

@@ -38,7 +38,7 @@ async function readLease(gateway: Gateway, ID: string): Promise<Lease | null> {
     readonly keys?: readonly string[]
   }
   const ask = (keys: boolean): Promise<TimeToLive> => gateway.call('v3/lease/timetolive', { ID, keys })
-  // Treat "forbidden" as hidden keys, so that one such lease does not fail the whole list.
+  // If the user may not read a lease's keys, show the lease without them instead of failing the whole list.
   const hidden = (error: unknown): null => {
     if (error instanceof Refused && error.status === FORBIDDEN) return null
     throw error

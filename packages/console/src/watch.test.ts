@@ -37,7 +37,7 @@ describe('an interrupted watch', () => {
 
   const event = (revision: number) => ({ kv: { key: 'aw==', mod_revision: String(revision) } })
 
-  /** Follows scripted streams, and returns the start revision that each one was requested with. */
+  /** Runs `follow` against scripted streams. Returns the start revision of each request, and the reported errors and gaps. */
   async function run(streams: readonly (readonly object[])[], place = new Place(fromText('k'))) {
     const asked: (string | undefined)[] = []
     const errors: (string | null)[] = []

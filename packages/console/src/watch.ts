@@ -30,7 +30,7 @@ interface WireWatch {
 
 const PAUSE_MS = 1000
 
-/** A watched prefix and the position reached. */
+/** The prefix that a watch follows, and the revision that it has reached. */
 export class Place {
   readonly prefix: Uint8Array
   /** The next revision to read. 0 starts at the current revision. */
@@ -58,7 +58,7 @@ export async function follow(gateway: Pick<Gateway, 'stream'>, place: Place, sig
         if (message.canceled === true) throw new Refused(0, message.cancel_reason ?? 'the watch was ended')
         if (message.created === true) follower.onError(null)
         const events = (message.events ?? []).map(eventOf)
-        // Resume after the last event. Use the header's revision only for a new watch, because it is ahead of a lagging watch.
+        // Resume after the last event. Use the header's revision only for a new watch: a lagging watch would skip events by resuming there.
         const last = events.at(-1)?.entry.modRevision ?? (place.from === 0 ? Number(message.header?.revision ?? 0) : 0)
         place.from = Math.max(place.from, last + 1)
         if (events.length > 0) follower.onEvents(events)
@@ -135,7 +135,7 @@ export class Tail<Line> {
     return this.#shown !== null
   }
 
-  /** Appends lines. `events` is how many of them count as events, which a gap line does not. */
+  /** Appends lines, and adds `events` to the total. Pass a lower number if a line only marks a gap. */
   add(lines: readonly Line[], events = lines.length): void {
     this.total += events
     this.#lines = [...this.#lines, ...lines].slice(-this.#limit)

@@ -107,13 +107,13 @@ export interface Finding {
 export interface GuideView {
   /** The index of the scenario's current stage. Stage 0 is the introduction. */
   readonly stage: number
-  /** `waiting`: the stage has just ended, and the next tick starts another. `left`: the user acted, or the run deviated from the script. */
+  /** `waiting`: between two stages, until the next tick. `left`: the script was abandoned after a user action or a deviation. */
   readonly state: 'running' | 'waiting' | 'finished' | 'left'
 }
 
 export interface PageData {
   readonly worker: string
-  /** For each mutant ID: the text replacement that turns `worker` into the mutant's build, and the source patches to display. */
+  /** For each mutant (a build that breaks a Raft rule): the text replacement that creates it from `worker`, and the patches to display. */
   readonly variants: Readonly<
     Record<
       string,

@@ -83,7 +83,7 @@ export function runGuarded({
 }: GuardedOptions): Promise<number> {
   const [program, ...args] = command
   return new Promise((resolve) => {
-    // Undo Ctrl-Z: a stopped balsactl would lose the lock, and a stopped command would hold it idle. Listen before spawning the command.
+    // Undo Ctrl-Z: a suspended balsactl would lose the lock, and a suspended command would keep it unused. Register before spawning.
     const resume = (): void => tree.send('SIGCONT')
     if (program !== undefined) process.on('SIGTSTP', resume)
     const options = { stdio: 'inherit', detached: !atTerminal && !IS_WINDOWS, env: { ...environment } } as const

@@ -13,7 +13,7 @@ const namesKeyLease = (exported: string): boolean => /^[0-9a-f]{16}$/.test(expor
 export class ImportLeases {
   readonly #store: Pick<KeyValueStore, 'grantLease'>
   readonly #leases = new Map<string, Promise<bigint>>()
-  /** Per-key leases have their own cache: every key with a TTL has one, so they would evict the shared leases. */
+  /** The cache for per-key leases, which each hold one key's TTL. In the same cache, their number would evict the shared leases. */
   readonly #keyLeases = new Map<string, Promise<bigint>>()
 
   constructor(store: Pick<KeyValueStore, 'grantLease'>) {

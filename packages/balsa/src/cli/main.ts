@@ -323,7 +323,7 @@ const commandNamed = (program: Command, args: readonly string[]): string =>
 const namesBelow = (program: Command, args: readonly string[]): readonly string[] =>
   (commandsNamed(program, args).at(-1) ?? program).commands.map((command) => command.name())
 
-/** Commands that do not use --endpoints, so their errors name none. */
+/** Commands that do not use --endpoints. Their error messages therefore list no endpoints. */
 const OFFLINE: ReadonlySet<string> = new Set([
   'dev',
   'playground',
@@ -387,7 +387,7 @@ const ETCDCTL_NAMES: ReadonlyMap<string, string> = new Map([
   ['passwd', 'user password'],
   ['grant-permission', 'role grant'],
   ['revoke-permission', 'role revoke'],
-  // Matches only `endpoint status`, because the top-level `status` is a known command.
+  // This entry is for etcdctl's `endpoint status`. A top-level `status` is a known command, so it is never looked up here.
   ['status', 'balsactl status'],
   ['-w', '-o'],
   ['--write-out', '--output'],

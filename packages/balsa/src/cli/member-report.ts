@@ -99,8 +99,8 @@ export async function fetchCluster(
 }
 
 /**
- * Adds a row for each member whose client address is unknown, unless the unreachable endpoints without a name could account for all of
- * those members. If there is exactly one such member and one such endpoint, the endpoint gets the member's name.
+ * Adds a row for each member whose client address is unknown. Adds none if there are at least as many unnamed, unreachable endpoints,
+ * because those may be the same members. If there is exactly one of each, the endpoint's row gets the member's name.
  */
 function withUnlocated(reports: readonly EndpointReport[], unlocated: MemberReport['members']): readonly EndpointReport[] {
   const unnamed = reports.filter(({ status, name }) => status === null && name === '')

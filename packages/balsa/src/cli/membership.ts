@@ -107,7 +107,7 @@ export function startCommand(
   ].join(' ')
 }
 
-/** Returns a warning if `command` uses --insecure. The cluster may use a peer secret, which neither a backup nor the member list shows. */
+/** Returns a warning if `command` uses --insecure. That flag may be wrong: no backup or member list shows if a peer secret is used. */
 export const insecureWarning = (command: string): string | null =>
   command.endsWith(' --insecure')
     ? '--insecure opens both ports without authentication. If the cluster uses --peer-secret-file or TLS, pass those flags instead.'

@@ -8,9 +8,9 @@ interface Running {
 }
 
 /**
- * A command and its descendants. The command normally has its own process group. In a terminal it does not, because it would lose the
- * terminal and could not prompt for a password. So descendants are also tracked by polling, which misses a process whose parent exited
- * between two polls.
+ * A command and its descendants. The command normally gets its own process group. In a terminal it does not, because it could then not
+ * prompt for a password. Descendants are therefore also tracked by polling. Polling misses a new process if its parent exits before the
+ * next poll.
  */
 export class ProcessTree {
   readonly #group: number | null

@@ -43,7 +43,10 @@ export function nameOf(configuration: Configuration, id: MemberId): string {
 /** Orders logs by how up to date they are (Raft paper, section 5.4.1): first by last term, then by last index. */
 const compare = (a: StoreSurvey, b: StoreSurvey): number => a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex
 
-/** Whether the member may vote for `candidate`. A rolled-back member never votes; a reset one needs a log that reaches its vote floor. */
+/**
+ * Whether the member may vote for `candidate`. A rolled-back member never votes. A member that is catching up after a repair votes only if
+ * the candidate's last log term is at least the term recorded in that repair.
+ */
 const mayVoteFor = ({ identity: { repair } }: StoreSurvey, candidate: StoreSurvey): boolean =>
   repair === undefined || repair.stage === 'restored' || (repair.stage === 'catchUp' && candidate.lastTerm >= repair.term)
 

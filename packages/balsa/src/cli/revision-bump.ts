@@ -11,7 +11,7 @@ export interface BumpFlags {
   readonly markCompacted?: boolean
 }
 
-/** The largest bump. It is well below the largest revision, because `recover` does not know the revision that it adds the bump to. */
+/** The largest --bump-revision. It leaves ample room below the largest revision, because `recover` cannot know the current revision. */
 const MAX_BUMP = MAX_BUMPED_REVISION / 4
 
 export function readBump(flags: BumpFlags): { readonly bumpRevision: number; readonly markCompacted: boolean } {

@@ -9,7 +9,7 @@ import { run } from './cli.test-support.js'
 it.each([
   ['192.0.2.1', true],
   ['127.0.0.1', false],
-])('restore and recover warn about --insecure only beyond loopback (host %s, warning: %s)', async (host, warns) => {
+])('restore and recover warn about --insecure only for a non-loopback host (host %s, warning: %s)', async (host, warns) => {
   const directory = await temporaryDirectory()
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   const [file, target] = [join(directory, 'backup'), `--data-dir=${join(directory, 'n1')}`]

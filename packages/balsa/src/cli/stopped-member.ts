@@ -14,7 +14,7 @@ export async function verifyState(directory: string, referredIndex: number, opti
   // A replica with its own state machine has no data file.
   if (!(await fileSystem.exists(`${directory}/tables`))) return null
   const applied = (await verifyTables(directory, options))?.appliedIndex ?? 0
-  // A staged state from the leader also counts, because the member installs it on its next startup.
+  // Accept an outdated data file if a newer state from the leader is staged: the member installs that state on its next startup.
   if (applied >= referredIndex || (await fileSystem.list(`${directory}/tables`)).some((name) => /^(STAGED|\d+\.staged)$/.test(name)))
     return applied
   throw new BalsaError('CORRUPT', `${directory}: the data file ends at index ${applied}, but the snapshot needs index ${referredIndex}`)

@@ -9,7 +9,7 @@ export class WindowsProcessTree {
     this.#root = root
   }
 
-  /** Always returns no processes: Windows finds descendants only through a running root, so none can be awaited after it has exited. */
+  /** Always returns an empty list. Windows can find descendants only while the command runs, so none can be awaited after it exits. */
   poll(): readonly never[] {
     return []
   }

@@ -29,8 +29,8 @@ const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
 const SAME_SIGNAL_MS = 500
 const EXIT_GRACE_MS = 2000
 /**
- * The signals that stop the member. SIGHUP is one of them only if a standard stream is a terminal. That check detects `nohup`, which
- * redirects the streams; Node.js resets the signal handler that `nohup` sets.
+ * The signals that stop the member. SIGHUP is included only if a standard stream is a terminal, so that the member survives it under
+ * `nohup`. `nohup` redirects the streams and also ignores SIGHUP, but Node.js undoes the latter.
  */
 const STOP_SIGNALS: readonly NodeJS.Signals[] = [0, 1, 2].some(isatty) ? ['SIGTERM', 'SIGINT', 'SIGHUP'] : ['SIGTERM', 'SIGINT']
 

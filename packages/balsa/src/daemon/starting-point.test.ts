@@ -117,7 +117,7 @@ describe('startingPoint', () => {
     expect(await begin(joining, [{ clusterId: 'ab', members }])).toMatchObject({ memberId: 0xc5 })
   })
 
-  it('a joining member waits briefly for a replacement entry if only a voter has its name, then takes that ID', async () => {
+  it('if a voter has its name, a joining member waits briefly to be listed as its replacement, or else takes its ID', async () => {
     const old = row('1', 'n2', 'b:2380', 'voter')
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
     const pages = [
@@ -128,7 +128,7 @@ describe('startingPoint', () => {
     expect(await begin(joining, pages.slice(0, 1))).toMatchObject({ memberId: 1 })
   })
 
-  it('a joining member tries the port below each peer port when only peer addresses are given', async () => {
+  it('a joining member that is given only peer addresses looks for client ports at each peer port minus one', async () => {
     const asked: string[] = []
     const member = (id: number, name: string, address: string) => ({ id, name, address, clientAddress: '' })
     const joining = {

@@ -34,7 +34,7 @@ export interface StartingPointOptions {
 /** How many times to try a DNS lookup, once a second. The DNS record of a new pod appears some time after the pod starts. */
 const DNS_ATTEMPTS = 30
 const PROBE_TIMEOUT_MS = 2000
-/** How long a joining member waits to be listed. A membership change takes a moment to reach every member. */
+/** How long a joining member waits to appear in the member list. A membership change takes a moment to reach every member. */
 const JOIN_TIMEOUT_MS = 6000
 const WAIT_LOG_MS = 5000
 

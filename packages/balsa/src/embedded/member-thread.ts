@@ -96,7 +96,7 @@ export class MemberThread implements MemberHandle {
       dialer: { dial: (_endpoint, handlers) => this.#dial(handlers) },
       clock: this.#clock,
       crc32: noChecksum,
-      // No limits are needed: the port reports a dead thread, and the store limits its calls in flight.
+      // Disable both limits: the message port already reports a dead thread, and the store already limits its calls in flight.
       connectTimeoutMs: Number.POSITIVE_INFINITY,
       maxBufferedBytes: Number.POSITIVE_INFINITY,
       onWelcome: () => undefined,

@@ -65,7 +65,7 @@ function commonOptions({ dataDir, cluster, client, tuning }: StoreSettings, { si
   }
 }
 
-/** Waits until the member is ready and, if it is joining, promoted. The cluster then tolerates a failure once all instances are open. */
+/** Waits until the member is ready and, if it is joining, promoted. So once all instances are open, the cluster can survive a failure. */
 async function untilReady(member: Member, opening: Opening): Promise<void> {
   let hasStopped = false
   void member.stopped.then(() => (hasStopped = true))

@@ -90,7 +90,7 @@ const OPTIONS: OptionKinds<OpenStoreOptions> = {
 
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 const HEARTBEATS_PER_TIMEOUT = 5
-/** A single node cannot lose an election, so a short timeout only makes it open sooner. */
+/** A single node uses a short election timeout, so that it opens sooner. It has no competing candidates, so that is safe. */
 const SINGLE_NODE_TIMING = { electionTimeoutMs: 50, heartbeatIntervalMs: 25 }
 
 const MIN_HISTORY_BYTES = 1024 * 1024

@@ -75,7 +75,7 @@ describe('a schedule', () => {
   it.each([
     ['latest', [1, 4, 5]],
     ['all', [1, 2, 3, 4, 5]],
-  ] as const)('a schedule holds ticks while a run is retried, then catches up (missed: %s)', async (missed, expected) => {
+  ] as const)('a schedule postpones its ticks while a failed run is retried, then catches up (missed: %s)', async (missed, expected) => {
     const minutes: number[] = []
     store.cron('tick', '* * * * *', { missed, backoffMs: 200_000, ...QUIET }, ({ scheduledAt, attempt }) => {
       if (scheduledAt.getUTCMinutes() === 1 && attempt === 1) throw new Error('not yet')
@@ -205,7 +205,7 @@ describe('cancel', () => {
     expect([await queue.cancel(id), await queue.cancel(id), await queue.get(id), await keys()]).toEqual([true, false, null, []])
   })
 
-  it.each([{}, { group: 'g' }])('cancel aborts a running job that was added with %j, and fences its commit', async (options) => {
+  it.each([{}, { group: 'g' }])('cancel aborts a running job that was added with %j, and its commit fails with FENCED', async (options) => {
     const queue = store.queue('q')
     const { id } = await queue.add(1, options)
     const job = await nextRun(queue)
@@ -290,14 +290,14 @@ describe('transactions', () => {
   })
 })
 
-it('runs a job only once if other workers move its token and fill the concurrency limit during a claim', async () => {
+it('a job runs only once if, during a claim, other workers mark it as due and reach the concurrency limit', async () => {
   const queue = store.queue('q', { limit: 2 })
   const seen: unknown[] = []
   queue.work((job) => seen.push(job.data), { concurrency: 2, onError: (error) => seen.push(error) })
   await store.advance()
   const { id } = await queue.add('job', { delayMs: 1000 })
   const transaction = store.transaction.bind(store)
-  // Just before the claim, simulate other workers that move the job's token and fill the concurrency limit.
+  // Just before the claim, act as other workers: move the job from the delayed to the due jobs, and reach the concurrency limit.
   store.transaction = async (claim) => {
     store.transaction = transaction
     const puts = [`todo/now/1/${id}`, 'working/a', 'working/b'].map(
@@ -332,7 +332,7 @@ it('claims the next job after another worker has won the first, if the concurren
   expect(seen).toEqual(['next'])
 })
 
-it('runs a job that is added through an empty namespace while the last job of its group is finishing', async () => {
+it("a job that is added through namespace('') runs although its group's last job is just finishing", async () => {
   const done: unknown[] = []
   const handler = ({ data }: Job<unknown>): void => {
     if (done.push(data) === 1) void store.namespace('').queue('q').add(2, { group: 'g' })

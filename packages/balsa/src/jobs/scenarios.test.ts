@@ -275,7 +275,7 @@ describe('a deploy', () => {
   })
 })
 
-it('retries a job that crashes its process in isolation, makes it a dead letter, and completes the other jobs', async () => {
+it('a job that crashes its process is retried alone and then becomes a dead letter, while the other jobs complete', async () => {
   const site = new Deployment()
   const { world } = site
   const crashes: string[][] = []
@@ -310,7 +310,7 @@ it('retries a job that crashes its process in isolation, makes it a dead letter,
   expect(site.warnings).toEqual([expect.stringContaining('the worker died')])
 })
 
-it('counts the crashes of a job that follows a cancelled one in its group', async () => {
+it("a job's crashes are counted even if the previous job of its group was cancelled", async () => {
   const site = new Deployment(undefined, 1)
   const queue = site.start().store.queue<string>('q')
   const [first, poison] = await site.done(Promise.all(['first', 'poison'].map((name) => queue.add(name, { group: 'g' }))))
@@ -336,7 +336,7 @@ it.each([
   { cancelled: 1, when: 'after', crashes: 1 },
   { cancelled: 0, when: 'before', crashes: 0 },
 ])(
-  'counts a crash against the job that ran, if job $cancelled of its group is cancelled $when recovery',
+  'a crash counts only against the job that ran (job $cancelled of the group is cancelled $when recovery)',
   async ({ cancelled, when, crashes }) => {
     const site = new Deployment(undefined, 1)
     const queue = site.start().store.queue<number>('q')

@@ -41,7 +41,10 @@ export function areasOf(namespace: string, major: 5 | 6): readonly Area[] {
   ]
 }
 
-/** Returns the areas of Keyv 5 instances that share an adapter. An entry may be in any of their folders, as each may have attached last. */
+/**
+ * Returns the areas for Keyv 5 instances that share an adapter. Entries are written to the folder of the instance that attached last. That
+ * may have been any of them in an earlier run, so all their folders are included.
+ */
 export const sharedAreasOf = (last: string, all: Iterable<string>): readonly Area[] => [
   ...areasOf(last, 5),
   ...[...all].filter((other) => other !== last).flatMap((other) => areasOf(other, 5).map((area) => ({ ...area, isAmbiguous: true }))),

@@ -54,7 +54,10 @@ export async function markUnprefixed(store: Namespace, namespace: string): Promi
   await store.put(markOf(folderOf(namespace)), '').catch(ignoreDenied)
 }
 
-/** Marks the folder if it holds only unprefixed keys (Keyv 5, `useKeyPrefix: false`). A Keyv 6 write would make them look misplaced. */
+/**
+ * Calls `markUnprefixed` if no key in the folder has the `NS:` prefix (Keyv 5, `useKeyPrefix: false`). Keyv 6 writes prefixed keys, after
+ * which the unprefixed ones would look misplaced.
+ */
 export async function markIfUnprefixed(store: Namespace, namespace: string): Promise<void> {
   const folder = folderOf(namespace)
   const mark = async (): Promise<void> => {

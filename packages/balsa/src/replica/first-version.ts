@@ -1,6 +1,7 @@
 /**
- * Raises a new cluster's version to the highest that all its members support, as a store does: a new cluster has no release to roll back
- * to. An existing cluster keeps its version until the program raises it, because a custom state machine has no replicated version.
+ * Raises a new cluster's version to the highest that all its members support, as a store does. That is safe because a new cluster has no
+ * earlier release to roll back to. An existing cluster keeps its version until the application raises it, because a custom state machine
+ * does not replicate a version.
  */
 import type { Replica } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
@@ -9,7 +10,7 @@ export function raiseVersionWhenSupported(replica: Pick<Replica, 'on' | 'support
   const check = (): void => {
     const version = replica.supportedClusterVersion()
     if (version === null) return
-    // Decide only once. If members of an earlier release took part in the bootstrap, raising the version is left to the program.
+    // Decide only once. If the bootstrap included members of an earlier release, the application must raise the version later.
     for (const subscription of subscriptions) subscription[Symbol.dispose]()
     if (hasRule(version, 'logExtension')) replica.setMinClusterVersion(version)
   }

@@ -65,7 +65,7 @@ async function placeOf(options: AnyOptions, directory: string, warn: (text: stri
   // Warn only through a logger: the first member of every new cluster bootstraps alone, which is not worth a process warning.
   const search = { kind, directory, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS, mayRejoin: true }
   const place = await findPlace(cluster && { ...cluster, joins: cluster.joins || join }, search)
-  // Do not grow a cluster after `balsactl recover`: `members` still lists the lost members, and the program adds their replacements.
+  // After `balsactl recover`, do not add the missing `members` automatically: they are the lost ones, which the application replaces.
   const stored = await findIdentity(nodePorts(directory).fileSystem, directory, crc32)
   const isRecovered = stored !== null && stored.home > 0 && stored.memberId === cluster?.own.id
   return isRecovered ? { ...place, growth: undefined } : place
@@ -129,8 +129,8 @@ function networkOf(
   ports: Pick<MemberPorts, 'identity' | 'clock' | 'random'> & { readonly logger: Logger },
 ): MemberNetwork {
   const { own, listen, founding, token } = cluster
-  // Do not advertise the address in `members` if it may be stale. Up to 0.2.0, `members` could not change, so programs moved a member with
-  // `listen` and a membership update, which advertising would undo.
+  // Do not advertise the address from `members` if it may be stale. Up to release 0.2.0, `members` could not change, so applications moved
+  // a member with `listen` and a membership update. Advertising the old address would undo that move.
   const mayBeStale = !cluster.joins && ports.identity.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
   return {
     advertise: mayBeStale ? undefined : { peer: own.address },
@@ -150,7 +150,7 @@ function networkOf(
   }
 }
 
-/** Throws unless some member ID was derived from `token`. The check is skipped after a removal or restore, when no such ID may remain. */
+/** Throws unless some member's ID was derived from `token`. Skipped after a removal or restore, which may have replaced all such IDs. */
 function requireToken(directory: string, token: string, { members, removed }: Configuration, { home }: StoredIdentity): void {
   if (home > 0 || removed.length > 0 || members.length === 0) return
   if (members.some(({ id, name }) => id === memberIdOf(token, name) || id === soleMember().memberId)) return

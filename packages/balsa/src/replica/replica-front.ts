@@ -50,7 +50,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     const untilMs = this.#ports.clock.now() + timeoutMs
     await replica.waitFor('caught-up', { untilMs })
     const identified = changes.map((change) => this.#withId(change))
-    // Do not retry UNAVAILABLE for a promotion: it also means that the learner lags, which can last a long time.
+    // Do not retry a promotion after UNAVAILABLE. That code can also mean that the learner lags, which can last a long time.
     const promotes = changes.some(({ type }) => type === 'promote')
     const shouldRetry = ({ code }: BalsaError): boolean => TRANSIENT.has(code) && !(promotes && code === 'UNAVAILABLE')
     const leaves = changes.some((change) => change.type === 'remove' && change.id === replica.id)
@@ -74,8 +74,8 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
   }
 
   /**
-   * Whether this member learns by `untilMs` that it was removed. The leader disconnects a removed member before responding to it. Peers
-   * report only a committed removal, so their report proves that the change succeeded.
+   * Resolves to whether this member learns of its own removal by `untilMs`. The leader disconnects a removed member before responding, so
+   * the request's outcome is unknown. But peers report only committed removals, so their report proves that the request succeeded.
    */
   #isRemovedBy(untilMs: number): Promise<boolean> {
     const { clock } = this.#ports
@@ -88,7 +88,7 @@ export class ReplicaFront implements MemberFront, MembershipAdmin {
     })
   }
 
-  /** Assigns an added member's ID: from `Replica.idOf` for a new name, or at random for a returning name, as IDs are never reused. */
+  /** Assigns the ID of a member to add. A new name gets `Replica.idOf(name)`. A name used before gets a random ID: IDs are never reused. */
   #withId(change: MembershipChange): MembershipChange {
     if ((change.type !== 'add' && change.type !== 'replace') || change.member.id !== 0) return change
     const derived = memberIdOf(this.#ports.token, change.member.name)

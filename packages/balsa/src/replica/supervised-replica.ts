@@ -97,7 +97,7 @@ export class SupervisedReplica {
   }
 
   async #close(options?: CloseOptions): Promise<void> {
-    // Close the replica directly too: it then rejects new calls at once, and transfers leadership itself.
+    // Close the replica as well as the lifecycle, so that the replica rejects new calls at once and transfers leadership itself.
     try {
       await Promise.all([this.#current.close(options), this.#parts.lifecycle.close({})])
     } finally {

@@ -18,7 +18,7 @@ async function diverged(stepOf: (member: number, leader: number) => number, seed
 }
 
 describe('the switch to replicating changes', () => {
-  it("the switch to replicating changes adopts the majority's state, and sets the leader's differing state aside", async () => {
+  it("the switch to replicating changes adopts the majority's state, and the leader backs up its differing state", async () => {
     const { switched, states, keptAside, errors, leader } = await diverged((member, leading) => (member === leading ? 7 : 1))
     await switched()
     expect(await states()).toEqual([{ n: 1 }, { n: 1 }, { n: 1 }])

@@ -25,7 +25,7 @@ const IDLE_MS = 250
 const CALL_TIMEOUT_MS = 1000
 /** How long the leader waits for the members' hashes, in addition to twice the time that computing its own hash took. */
 const VOTE_TIMEOUT_MS = 10_000
-/** The longer wait for hashes that applies while there is no majority yet and a connected voter has not responded. */
+/** Replaces VOTE_TIMEOUT_MS during a freeze, as long as no hash has a majority and a connected voter has not responded. */
 const OPEN_VOTE_TIMEOUT_MS = 120_000
 const CHECK_INTERVAL_MS = 60_000
 /** The interval between periodic checks is at least this multiple of the time that hashing takes. */
@@ -124,7 +124,7 @@ export class Auditor {
     return votes.find((hash) => 2 * votes.filter((other) => other === hash).length > dataVoters.length)
   }
 
-  /** Appends a `check` or `freeze` entry and collects the hashes at it. A freeze blocks commands, so it waits only for a majority. */
+  /** Appends a `check` or `freeze` entry and collects the state hashes there. A freeze blocks commands, so a majority is enough. */
   async #poll(type: 'check' | 'freeze'): Promise<Poll> {
     const context = this.#context
     const { replica, ports } = context

@@ -16,7 +16,7 @@ export function backUpApplied({ replica, machine }: MemberContext): Backup | nul
   return { index: appliedIndex, state: machine().backup(), omittedEntries: lastIndex - appliedIndex }
 }
 
-/** Backs up a copy of the state with all unapplied log entries applied. Throws UNAVAILABLE if the log is truncated meanwhile. */
+/** Applies the rest of the log to a copy of the state, and backs up that copy. Throws UNAVAILABLE if the log is truncated meanwhile. */
 export async function backUpWholeLog({ replica, machine }: MemberContext): Promise<Backup | null> {
   const { appliedIndex, lastIndex } = replica.status()
   let isTruncated = false

@@ -52,7 +52,7 @@ function machineWith(commands: Commands<{ n: number }> = { next }) {
 }
 
 describe('CommandMachine', () => {
-  it('uses the first announced initial state, and refuses a command until the member that lacks it is removed', async () => {
+  it('uses the first announced initial state, and refuses a command as long as any member lacks it', async () => {
     const [first, restored] = [machineWith({ other: next }), machineWith()]
     await first.announce(1, [])
     await first.announce(2, ['next'])
@@ -113,7 +113,7 @@ describe('CommandMachine', () => {
     ])
   })
 
-  it.each([1, 2])('saves a frozen state aside only if a restored snapshot has a different state (member %i)', async (id) => {
+  it.each([1, 2])('a frozen member that restores a snapshot backs up its own state only if the two differ (member %i)', async (id) => {
     const [winner, lagging] = [machineWith(), machineWith()]
     await winner.announce(1, ['next'])
     await winner.switch()

@@ -1,6 +1,7 @@
 /**
- * Sends this member's calls to an executor, normally the leader's (routing.ts). An attempt succeeds once this member has applied its
- * outcome, so the caller's next stale read sees it. If in doubt, the attempt fails with an unknown outcome, and `SessionProposer` retries.
+ * Sends this member's calls to the runner: the member that executes them, normally the leader (routing.ts). An attempt succeeds once this
+ * member has applied its outcome, so the caller's next stale read sees it. If in doubt, the attempt fails with an unknown outcome, and
+ * `SessionProposer` retries.
  *
  *   peer call  [encoded session commands, the `Precaution` of each, `ProgramId`, whether to run them even on a follower]
  *   response   for each call, null once the runner has applied it, or [code, message, `Verdict`]
@@ -50,7 +51,7 @@ const APPLY_WAIT_MS = 50
 const MAX_IN_FLIGHT = 8
 const MESSAGE_BYTES = 256 * 1024
 const MAX_SENT_BYTES = MAX_CALL_BYTES - 2 * MESSAGE_BYTES
-/** The timeout before a peer call is resent, plus an allowance for its size on a slow link. It doubles with each consecutive timeout. */
+/** The first timeout before a peer call is resent. It doubles after each consecutive timeout. Large calls get extra time on top. */
 const RESEND_MS = 500
 const MAX_RESEND_MS = 4000
 const SLOW_BYTES_PER_MS = 100
@@ -68,7 +69,7 @@ export class Dispatcher {
   readonly #queue = new Fifo<Attempt>()
   /** The messages that the current runner (the member that executes the calls) has not responded to. */
   readonly #inFlight = new Map<Attempt[], Delivery>()
-  /** Messages that the runner has responded to, but whose outcomes this member may not have applied yet. */
+  /** The calls, grouped by message, that the executing member has responded to but this member may not have applied yet. */
   readonly #unapplied: Attempt[][] = []
   #resendMs = RESEND_MS
   #isScheduled = false
@@ -138,8 +139,8 @@ export class Dispatcher {
     if (attempt?.call.session !== session) return
     const machine = this.#context.machine()
     if (outcome !== 'forgotten' && 'result' in outcome && !outcome.result.ok && machine.data.mode === 'changes') {
-      // An error's class cannot be replicated, so run the command again locally, without effect, to get an error of the right class. Do so
-      // even on a member that lacks a migration: its callers' error handlers must keep working during a deploy.
+      // The log cannot carry an error's class. To get an error of the right class, run the command again locally and discard its changes.
+      // Do so even if this member lacks a migration, because its callers' error handlers must keep working during a deploy.
       adoptError(outcome.result, attempt.failure ?? machine.withDraft((draft) => machine.run(attempt.call, draft).result))
     }
     attempt.end({ index, term, result: outcome })
@@ -154,7 +155,7 @@ export class Dispatcher {
   #lose(attempts: readonly Attempt[], delivery: Delivery, error: BalsaError): void {
     for (const attempt of attempts) {
       if (attempt.isAbandoned === true) continue
-      // Suspect the call of crashing the runner, unless it was only a result lookup, which does not run the command.
+      // The call may have crashed the member that received it, so mark it as a suspect. A `lookup` cannot have, as it runs no command.
       if (attempt.precaution !== 'lookup' && !this.#routing.isLegacy(delivery.member)) this.#suspects.lost(attempt.call.sequence, delivery)
       attempt.end(error)
     }
@@ -259,7 +260,7 @@ export class Dispatcher {
     if (this.#unapplied.push(attempts) === 1) void this.#retryUnapplied()
   }
 
-  /** Retries calls that are still pending after this member has caught up, because a snapshot skipped their applied entries. */
+  /** Catches up, then retries the calls that are still pending. A snapshot replaced their log entries, so no outcome was seen here. */
   async #retryUnapplied(): Promise<void> {
     await this.#context.sleep(APPLY_WAIT_MS)
     const attempts = this.#unapplied

@@ -35,7 +35,7 @@ export interface KnownMember {
 
 export interface Announcement extends KnownMember {
   readonly id: number
-  /** The IDs of removed members, whose announcements are discarded. */
+  /** The IDs of removed members. Applying this entry discards what those members announced earlier. */
   readonly removed: readonly number[]
   /** The encoded initial state. */
   readonly initial: Uint8Array
@@ -60,7 +60,7 @@ export interface SharedState {
   migrated: readonly string[]
 }
 
-/** The replicated record of the migrations and `initial` fields of the programs that have run on the state. */
+/** The replicated record of which migrations the state requires, and which fields of `initial` it has already been given. */
 export interface Schema {
   /** The migrations that a program must have to run commands. */
   readonly required: readonly string[]

@@ -5,10 +5,13 @@
  * Safety does not depend on which member runs a batch, or on how stale its state is. The entry names the state version that it was computed
  * on, and has no effect at any other version. Errors and read-only results go through the log too, so they are linearizable.
  *
- * Normally the leader runs everything. But a command that blocks for an election timeout would depose each leader in turn, and the next
- * leader's batches would outdate its batch. So a member whose slow batch was outdated reserves the next version, runs the batch again and
- * forwards the entry. Other members wait for it, up to the reserved time. Migrations always reserve a version, because the leader may lack
- * them. So do calls that the leader's program may not run (routing.ts).
+ * Normally the leader runs everything. A member can also *reserve* the next state version with a `reserve` entry. The other members then
+ * run no batch until that member's batch is applied or the reserved time is over. A member reserves a version for:
+ *
+ * - A slow batch that another batch has outdated. A command that blocks for an election timeout deposes the leader that runs it, and the
+ *   next leader's batches outdate its batch. Without a reservation, this would repeat with every leader.
+ * - A migration, because the leader may lack it.
+ * - A call that the leader's program may not run (routing.ts).
  */
 import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@balsa/raft'
 import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
@@ -22,7 +25,12 @@ import type { Draft } from './state/draft.js'
 import type { Precaution } from './suspects.js'
 import { decodeValue } from './values.js'
 
-/** Why a call was not run. `unfit`: the runner's program does not fit. `interrupted`: it timed out. `withheld`: lookup only. */
+/**
+ * Why a member did not run a call:
+ * - `unfit`: its program is incompatible with the state or with the caller's program.
+ * - `interrupted`: the command exceeded its time limit there.
+ * - `withheld`: the caller asked only for a stored result (`lookup` in suspects.ts), and there is none.
+ */
 export type Verdict = 'unfit' | 'interrupted' | 'withheld'
 
 export interface Request {
@@ -36,7 +44,7 @@ export interface Request {
   verdict?: Verdict
   /** Whether the call must run on this member, even if it is not the leader. */
   isPinned?: boolean
-  /** Set for calls from release 0.3.0, whose retries do not arrive in order. */
+  /** True for a call from a member of release 0.3.0. That release does not retry in order, so its calls skip the order check. */
   readonly isUnordered?: boolean
   /** Whether the call was in a batch that may have been applied. */
   wasProposed?: boolean
@@ -50,7 +58,7 @@ export interface Request {
 
 const MAX_BATCH_MS = 10
 const MIN_RESERVATION_MS = 1000
-/** A reservation lasts this multiple of the time spent on the outdated batch, on top of the minimum. */
+/** A member that reruns an outdated batch holds off the others for MIN_RESERVATION_MS plus this multiple of the time it wasted. */
 const RESERVATION_FACTOR = 3
 const SLOW_MS = 50
 const POLL_MS = 5
@@ -69,14 +77,14 @@ export class Executor {
   /** The calls that this member has interrupted. It refuses their retries, so that they cannot block it again. */
   readonly #interrupted = new Set<string>()
   #current: Request | undefined
-  /** The calls that ran in this event-loop iteration. If one leaves an unhandled rejection, the process exits before the next iteration. */
+  /** The calls that ran in this event-loop iteration. They are the suspects if an unhandled rejection now ends the process. */
   #recent: readonly Request[] = []
   #isRunning = false
   #mayMigrate = false
   #leaderFirstUntilMs: number | undefined
   #lostMs = 0
   #caughtUpTerm = 0
-  /** The latest reservation of a state version that this member has seen, and the time when it expires here. */
+  /** The state version of the last `reserve` entry seen, and the local time until which that entry holds back this member's batches. */
   #reservation = { version: 0, untilMs: 0 }
 
   constructor(context: MemberContext, migrator: Migrator) {
@@ -134,7 +142,7 @@ export class Executor {
     const needsReservation = this.#isMigrationDue || this.#queue.some(({ isPinned }) => isPinned === true)
     if (!needsReservation && !context.isLeader) throw new BalsaError('NO_LEADER', 'the leader changed before the command ran')
     if (replica.term !== this.#caughtUpTerm) {
-      // Catch up once per term: a batch computed on an old state would be wasted, and might ignore a reservation.
+      // Catch up once per term. On an old state, a batch would have no effect, and this member could miss a `reserve` entry.
       const { term } = replica
       await retryCall(context.ports.clock, {}, () => replica.readIndex())
       this.#caughtUpTerm = term
@@ -153,8 +161,8 @@ export class Executor {
   }
 
   /**
-   * Whether a follower should briefly wait for the leader to write the first schema. Otherwise all members would notice at the same time
-   * that it is due, and each would reserve a version.
+   * Whether this follower should wait briefly, so that the leader writes the first `Schema`. All members notice at the same time that the
+   * schema is due. Without the wait, each would append a `reserve` entry in order to write it.
    */
   #leavesStepToLeader(): boolean {
     if (this.#queue.length > 0 || this.#context.isLeader || !this.#migrator.isFirstSchemaNext) return false
@@ -162,7 +170,7 @@ export class Executor {
     return nowMs < (this.#leaderFirstUntilMs ??= nowMs + LEADER_FIRST_MS)
   }
 
-  /** Refuses the queued calls that this member may not run. The current state must be the state that they would run on. */
+  /** Refuses the queued calls that this member may not run. Call it only when the state is the one that the calls would run on. */
   #refuseUnrunnable(): void {
     const { lacking } = this.#migrator
     if (lacking === undefined && this.#queue.every(({ precaution }) => precaution === undefined)) return
@@ -177,7 +185,7 @@ export class Executor {
     }
   }
 
-  /** Refuses calls that would overtake an earlier call of their session. The caller's member retries in order, skipping abandoned calls. */
+  /** Refuses calls that would overtake an earlier call of their session. The sender then retries those still awaited, in order. */
   #refuseEarly(): void {
     const machine = this.#context.machine()
     const lastQueued = new Map<number, number>()
@@ -231,7 +239,7 @@ export class Executor {
     }
     if (applied !== null) step?.report()
     const parts = Math.floor(payload.length / context.partBytes)
-    // Add up the time spent on outdated slow batches. The append time is estimated, because a measurement could include a partition.
+    // Add up the time wasted on slow batches that had no effect. Estimate the append time: a measured one could include a partition.
     this.#lostMs = applied === null && (runMs >= SLOW_MS || parts > 0) ? this.#lostMs + runMs + parts * SLOW_MS : 0
     const lost = requests.splice(applied ?? 0)
     for (const request of requests) request.done(null)

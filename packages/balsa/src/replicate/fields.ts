@@ -36,7 +36,7 @@ function objectAt(root: unknown, path: readonly string[]): Fields | null {
   return isRecord(value) ? value : null
 }
 
-/** Returns the field's parent object in `state` if it lacks the field. Null if it has the field, or a command removed the parent. */
+/** Returns the object in `state` to add the field to. Returns null if the field is already there, or a command removed that object. */
 function objectLacking({ parent, key }: Field, state: unknown): Fields | null {
   const object = objectAt(state, parent)
   return object === null || Object.hasOwn(object, key) ? null : object
@@ -53,7 +53,10 @@ export function addFields(fields: readonly Field[], initial: unknown, state: obj
   }
 }
 
-/** Restores the Buffers of `initial` in `state`. A new cluster starts below version 4, which stores each Buffer as a Uint8Array. */
+/**
+ * Turns Uint8Arrays in `state` back into Buffers wherever `initial` has a Buffer. A new cluster starts below cluster version 4, so it first
+ * stores each Buffer as a Uint8Array.
+ */
 export function restoreBuffers(initial: object, state: object): void {
   // A work queue: the loop also visits entries that it adds, and each object only once.
   const pending = new Map<object, object>([[initial, state]])

@@ -37,10 +37,10 @@ export type CommandCalls<Defined> = {
 
 const MAX_PENDING = 100_000
 const POLL_MS = 5
-/** A command result above these sizes is logged. The limit for a Map or Set is lower, because those are usually returned by accident. */
+/** Result sizes above which a command is reported in the log. A Map or Set has a lower limit, as it is usually returned by accident. */
 const LARGE_COLLECTION_BYTES = 16 * 1024
 const LARGE_RESULT_BYTES = 1024 * 1024
-/** How long the first member of a new cluster waits for peers that have a state, before a stale read returns `initial`. */
+/** How long a member with an empty log waits to hear from a leader. After that, its stale reads see `initial`. */
 const ALONE_MS = 1000
 const CALL_OPTIONS: OptionKinds<CallOptions> = { signal: 'signal', timeoutMs: 'number', untilMs: 'number' }
 
@@ -85,7 +85,7 @@ export class Instance {
   readonly #executor: Executor
   readonly #auditor: Auditor
   readonly #proposer: SessionProposer<CommandResult>
-  /** The calls that wait for this member's announcement and migrations, oldest first. Null once the member is ready. */
+  /** Calls held until this member has announced its commands and run its migrations, oldest first. Null once the member is ready. */
   #waiting: Set<() => void> | null = new Set()
   /** The commands whose large result has been reported. */
   readonly #warned = new Set<string>()
@@ -167,7 +167,7 @@ export class Instance {
     return backup
   }
 
-  /** Throws unless a read may return `initial`, which requires that no reachable member has a state. NO_LEADER makes the caller retry. */
+  /** Throws unless the cluster appears to be new, so that a read may return `initial`. The code NO_LEADER makes the caller retry. */
   #requireNewCluster({ untilMs = Infinity, signal }: CallOptions): void {
     const { lastIndex, leaderId, configuration } = this.#replica.status()
     const nowMs = this.#clock.now()
@@ -211,7 +211,7 @@ export class Instance {
     this.#isAnnounced = true
     this.onApplied()
     void this.#auditor.tick()
-    // Wait for migrations, unless the cluster cannot switch to replicating changes yet. Waiting then would stall a rolling upgrade.
+    // Wait for the migrations, unless an older member keeps the cluster in the mode `calls`. That wait would stall a rolling upgrade.
     while (!context.isClosed && !context.isHeldBack && this.#migrator.hasStep) await context.sleep(POLL_MS)
     if (this.machine.data.schema === undefined && this.#replica.status().state === 'running') this.#migrator.warnOfMissingFields()
     const { lacking } = this.#migrator

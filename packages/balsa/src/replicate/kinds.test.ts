@@ -8,7 +8,7 @@ const commands = { put: (state: State, value: unknown) => (state.value = value),
 const initial = { value: null, key: Buffer.from('ab12', 'hex'), nested: new Map([[1, [Buffer.of(1)]]]) }
 
 describe('kindOf', () => {
-  it('kindOf accepts an object whose prototypes have no properties, which release 0.2.0 refused', () => {
+  it('kindOf accepts an object with only empty prototypes, although release 0.2.0 refused it', () => {
     const query = Object.assign(Object.create(Object.create(null) as object) as object, { q: '1' })
     expect([kindOf(query), kindOf(Object.create({}) as object)]).toEqual(['bareObject', 'object'])
     expect(() => legacyKindOf(query)).toThrow('an unnamed class')
@@ -52,7 +52,7 @@ describe('in a cluster', () => {
     ['the getter or setter "port"', Object.defineProperty({}, 'port', { get: () => 80, enumerable: true }), { port: 80 }],
     ['the non-enumerable property "__esModule"', Object.defineProperty({ port: 80 }, '__esModule', { value: true }), { port: 80 }],
     ['a property on a Map', Object.assign(new Map([[1, 2]]), { id: 1 }), new Map([[1, 2]])],
-  ])('%s is accepted in initial with a warning, as in earlier releases, but a command cannot store it', async (what, value, copy) => {
+  ])('`initial` may contain %s, with a warning, but a command cannot store it', async (what, value, copy) => {
     const program = { initial: { ...initial, value }, commands: { store: (state: State) => void (state.value = value) } }
     const { call, errors, states } = await simulate<State>(() => program, { size: 1 })
     await expect(call(1, 'store')).rejects.toThrow(what)

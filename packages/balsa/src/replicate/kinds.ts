@@ -51,7 +51,7 @@ export function kindOf(value: object): Kind {
 }
 
 const SHOWN = { maxArrayLength: 0, customInspect: false, depth: 0 }
-/** Above this length, `hasProperties` inspects a Uint8Array instead of listing its keys, which would include every index. */
+/** Above this length, `hasProperties` examines a Uint8Array with `util.inspect`. Listing its keys would list every index too. */
 const MAX_LISTED_BYTES = 256
 
 /** Whether a Map, Set, Date or Uint8Array has been given a property. */
@@ -89,7 +89,7 @@ export function requirePassable(object: object, kind: Kind): void {
   if (hasContentsOnly(kind) && hasProperties(object, false)) throw refuseProperty(object)
 }
 
-/** Checks an object that is stored in the state, where later commands must find it unchanged. Throws INVALID. */
+/** Checks that an object can be stored in the state without losing anything that a later command could observe. Throws INVALID. */
 export function requireStorable(object: object, kind: Kind): void {
   requireGenuine(object, kind)
   if (hasContentsOnly(kind)) {

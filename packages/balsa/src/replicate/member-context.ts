@@ -62,7 +62,7 @@ export class MemberContext {
     return !this.isClosed && this.replica.role === 'leader'
   }
 
-  /** Whether this member has a state that is at least as new as any state that it has returned to the application before. */
+  /** Whether the application may read the state. It may once the state is at least as new as any that this member has shown before. */
   get mayShowState(): boolean {
     return this.machine().data.state !== null && this.replica[RECOVERY].isComplete
   }
@@ -73,8 +73,8 @@ export class MemberContext {
   }
 
   /**
-   * Whether all members support the feature `rule`. For a disconnected member, its last announced version counts, so a new cluster does not
-   * wait for members that never started.
+   * Whether all members support the feature `rule`. A disconnected member is judged by the version that it last announced. A member that
+   * never announced one is ignored, so a new cluster does not wait for members that never started.
    */
   allMembersHave(rule: 'replicatedChanges' | 'guardedCommands'): boolean {
     const { replica, ownVersion } = this
@@ -99,7 +99,8 @@ export class MemberContext {
   }
 
   /**
-   * Appends a payload in parts through the leader, and returns the last part's result. Retries are safe: it applies only at version `base`.
+   * Appends a payload in parts through the leader, and returns the last part's result. Retries are safe, because the payload takes effect
+   * only at the state version `base`.
    * @throws An error of the family `refused` only if the payload can never take effect.
    */
   async append(

@@ -50,7 +50,7 @@ describe('a new field of initial', () => {
     expect(await deploy({ initial: { name: '', first: true }, migrations })).toEqual({ name: 'ann', first: true })
   })
 
-  it('a missing field of initial is logged once, and not added, in a state from before cluster version 4', async () => {
+  it('a state from before cluster version 4 does not get a field of `initial` that it lacks, and this is logged once', async () => {
     const { deploy, errors } = await deployed({ initial: { n: 0 }, maxClusterVersion: 3 })
     for (let starts = 0; starts < 2; starts++) expect(await deploy({ initial: { n: 0, visits: 0 } })).toEqual({ n: 0 })
     expect(errors).toEqual([expect.stringContaining('state.visits')])

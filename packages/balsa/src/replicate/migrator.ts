@@ -1,8 +1,9 @@
 /**
- * Migrates the state to this member's program: first runs its migrations, then adds the new fields of its `initial`. Each step is a batch.
+ * Migrates the state to this member's program in steps: first the program's migrations, then the new fields of its `initial`.
  *
- * From cluster version 4 the state has a `Schema`, and writing the first schema raises the cluster to that version. A step computes the
- * whole next schema. Like any batch, it takes effect only at the state version that it was computed on, so a field is added only once.
+ * From cluster version 4, the state has a `Schema`, which records its migrations and fields. Writing the first schema raises the cluster to
+ * that version. Each step is a batch that includes the whole next schema. A batch takes effect only at the state version that it was
+ * computed on, so a field is added only once.
  */
 import { BalsaError, messageOf } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
@@ -24,7 +25,7 @@ const union = (a: readonly string[], b: readonly string[]): string[] => [...new 
 export class Migrator {
   readonly #context: MemberContext
   readonly #fields: readonly Field[]
-  /** The last schema found to include all of this program's migrations and fields, cached to skip that check. */
+  /** The last schema that had all of this program's migrations and fields. It need not be checked again. */
   #covering: Schema | undefined
 
   constructor(context: MemberContext) {
@@ -32,7 +33,7 @@ export class Migrator {
     this.#fields = fieldsOf(context.machine().initial)
   }
 
-  /** A migration that the state requires and this program lacks. The member then runs neither commands nor migrations. */
+  /** The name of a migration that the state requires and this program lacks, if any. If so, the member runs no commands or migrations. */
   get lacking(): string | undefined {
     const { machine, program } = this.#context
     return machine().data.schema?.required.find((name) => !program.migrations.has(name))
@@ -114,7 +115,7 @@ export class Migrator {
     const records: BatchRecord[] = [{ migration, changes: this.#runMigration(migration) }]
     if (schema !== undefined || context.allMembersHave('guardedCommands')) {
       const own = new Set(this.#fields.map(({ id }) => id))
-      // Older programs cannot run after an incompatible migration, so drop their fields. A later program may then reuse those names.
+      // After an incompatible migration, older programs cannot run. So forget the fields that only they had: the names become reusable.
       const isKept = (id: string): boolean => own.has(id) || context.program.migrations.get(migration)?.compatible === true
       const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
       records.push({ schema: next, changes: NO_CHANGES })

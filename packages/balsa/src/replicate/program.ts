@@ -42,7 +42,7 @@ export interface Program {
   readonly initial: Uint8Array
   /** The encoded initial state with Buffers preserved. */
   readonly exactInitial: Uint8Array
-  /** Describes the first part of `initial` that serializing loses, such as a getter. It is only logged, as earlier releases accepted it. */
+  /** Describes the first part of `initial` that serializing drops, such as a getter. Earlier releases allowed it, so it is only logged. */
   readonly initialFlaw: string | undefined
   readonly commands: Commands<never>
   readonly migrations: ReadonlyMap<string, Migration>

@@ -186,7 +186,7 @@ describe('self-repair', { timeout: 60_000 }, () => {
     await (await start('c')).close()
     await cp(dataDir, `${dataDir}.copy`, { recursive: true })
     const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
-    // Stop b, so that the next write needs c, and a is sure to record the length of c's log.
+    // Stop b, so that the next write needs c's acknowledgement. Member a is then sure to have recorded how long c's log is.
     await b.close()
     await c.commands.add(1)
     await c.close()

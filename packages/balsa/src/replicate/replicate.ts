@@ -40,7 +40,7 @@ interface BackupOptions extends ManagementOptions {
 }
 
 interface ReplicatedBackup extends BackupInfo {
-  /** With `stale`: how many entries of this member's log the backup lacks. */
+  /** Set with the option `stale`: the number of entries at the end of this member's log that the backup does not include. */
   readonly omittedEntries?: number
 }
 
@@ -56,7 +56,7 @@ export interface Replicated<State, Defined>
    * member lacks the command), OVERLOADED, DEADLINE, ABORTED, STOPPED. OUTCOME_UNKNOWN when the call ends after the command was sent.
    */
   readonly commands: CommandCalls<Defined>
-  /** Returns `commands` with a given abort signal or timeout. */
+  /** Like `commands`, but every call uses the given abort signal or timeout. */
   commandsWith(options: CallOptions): CommandCalls<Defined>
   /**
    * Returns a copy of what `reader` selects from the state. Linearizable, unless `options.consistency` says otherwise.
@@ -105,7 +105,7 @@ const EVENTS: Record<ReplicaEventType, true> = {
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000
-/** The default log size that triggers a snapshot. It is low because entries are small, and a restart replays all of them. */
+/** The default log size that triggers a snapshot. It is low because even a small log holds many entries, all replayed on a restart. */
 const MAX_LOG_BYTES = 8 * 1024 * 1024
 
 /**

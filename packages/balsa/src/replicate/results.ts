@@ -20,7 +20,10 @@ const BUILT_IN_ERRORS = [TypeError, RangeError, SyntaxError, ReferenceError, URI
 /** The key that stores an error's class name. `name` is not enough, because many error classes do not set it. */
 const CLASS_KEY = '\0class'
 
-/** Encodes a thrown value as a result. `namesClass` is false if release 0.2.0 may read it, which would expose the class name property. */
+/**
+ * Encodes a thrown value as a result. Pass `namesClass: false` to omit the error's class name if release 0.2.0 may read the result. That
+ * release would show the name as an extra property of the error.
+ */
 export function failure(error: unknown, namesClass = true): CommandResult {
   const result = { ok: false, value: encodeError(error, namesClass) }
   thrown.set(result, error)
@@ -43,7 +46,7 @@ function decodeError({ value }: CommandResult): { className: unknown; fields: Er
   return { className, fields }
 }
 
-/** Makes the `logged` result throw the error object from a `local` run of the same command, if both errors have the same class. */
+/** Makes `settle(logged)` throw the error object of `local`, a run of the same command on this member, if the error classes match. */
 export function adoptError(logged: CommandResult, local: CommandResult): void {
   const error = thrown.get(local)
   if (local.ok) return

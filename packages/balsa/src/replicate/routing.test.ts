@@ -37,7 +37,7 @@ describe('during a deploy', () => {
     expect([await deposit(first), await deposit(second), await deposit(leader)]).toEqual([510, 515, 520])
   })
 
-  it('below cluster version 4, new code runs its own calls, and warns that old code still runs commands', async () => {
+  it('below cluster version 4, a migrated member runs its own calls, and warns that older members still run commands', async () => {
     const releases = new Map<number, Release>()
     const held = { ...DOLLARS, maxClusterVersion: 3 }
     const { call, follower, restart, errors } = await simulate<State>((member) => releases.get(member) ?? held)
@@ -60,7 +60,7 @@ describe('during a deploy', () => {
 })
 
 describe('a rollback', () => {
-  it('after a rollback past a migration, calls fail with its name until code that has it is deployed', async () => {
+  it('after a rollback to code that lacks an applied migration, calls fail and name it until it is deployed again', async () => {
     const { cluster, deploy, deposit, errors } = await bank()
     for (const release of [CENTS, DOLLARS]) for (const member of cluster.members) await deploy(member, release)
     const named = expect.stringContaining('migration "toCents", which this program lacks')
@@ -78,7 +78,7 @@ describe('a rollback', () => {
     expect([await deposit(1), errors]).toEqual([16, []])
   })
 
-  it('a migration from before cluster version 4 blocks a rollback, unless it was dropped before the upgrade', async () => {
+  it('a migration that ran below cluster version 4 becomes required only if the program still has it at the upgrade', async () => {
     for (const [upgraded, outcome] of [
       [CENTS, 'FEATURE_UNAVAILABLE'],
       [DOLLARS, 5],

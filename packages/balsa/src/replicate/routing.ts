@@ -1,6 +1,7 @@
 /**
- * Chooses the runner: the member that executes this member's calls. This matters while members run different programs. A runner needs every
- * migration that the state requires, and must accept the caller's program. The runner checks both, so a wrong choice costs only a retry.
+ * Chooses the runner: the member that executes this member's calls. The choice matters while members run different programs, as in a
+ * deploy. A runner needs every migration that the state requires, and must accept the caller's program. The runner itself checks both, so a
+ * wrong choice costs only a retry.
  */
 import { createHash } from 'node:crypto'
 import { BalsaError, type MemberId } from '@balsa/raft'
@@ -15,7 +16,7 @@ export class Routing {
   readonly programId: ProgramId
   readonly #context: MemberContext
   readonly #migrator: Migrator
-  /** The members that refuse this program (`unfit`) or run release 0.3.0 (`legacy`). A member is removed when it reconnects. */
+  /** The members that refuse this program (`unfit`) or run release 0.3.0 (`legacy`). An entry is forgotten when its member reconnects. */
   readonly #known = new Map<MemberId, 'unfit' | 'legacy'>()
 
   constructor(context: MemberContext, migrator: Migrator) {
@@ -25,7 +26,10 @@ export class Routing {
     context.replica.on('peer', ({ id }) => this.#known.delete(id))
   }
 
-  /** Whether this member can serve that program: it has its migrations, and the same commands or a newer incompatible migration. */
+  /**
+   * Whether this member may run calls from the given program. It needs all of that program's migrations. It also needs either the same
+   * commands, or an incompatible migration that the caller lacks.
+   */
   accepts([hash, migrations]: ProgramId): boolean {
     const own = this.#context.program.migrations
     if (!migrations.every((name) => own.has(name))) return false
@@ -36,7 +40,7 @@ export class Routing {
     this.#known.set(member, 'unfit')
   }
 
-  /** Records that a member runs release 0.3.0. That release runs any call unchecked, so a program with migrations treats it as unfit. */
+  /** Records that a member runs release 0.3.0. That release ignores required migrations, so a program with any sends it no calls. */
   markLegacy(member: MemberId): void {
     this.#known.set(member, this.#context.program.migrations.size > 0 ? 'unfit' : 'legacy')
   }
@@ -45,7 +49,7 @@ export class Routing {
     return this.#known.get(member) === 'legacy'
   }
 
-  /** Picks the runner: the leader, else this member, else any other connected member. Returns an error if none is suitable. */
+  /** Picks the member to execute calls. It prefers the leader, then this member, then any connected one. Returns an error if none can. */
   runner(leader: MemberId): MemberId | BalsaError {
     const { replica } = this.#context
     const { lacking } = this.#migrator

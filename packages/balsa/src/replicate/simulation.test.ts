@@ -7,7 +7,7 @@ import { simulate } from './simulation/simulate.js'
 type State = { chain: [call: number, token: number][]; ballast: Map<number, string> }
 type Input = { readonly type: 'append' | 'fail' | 'peek' | 'read'; readonly id: number }
 
-/** Every operation reports the last call that was appended before it. */
+/** The linearizability model. Its state is the ID of the last appended call, and every operation must return that ID. */
 const MODEL: Model<number, Input, number> = {
   name: 'chain',
   initial: 0,
@@ -122,7 +122,7 @@ it.each(Array.from({ length: COUNT }, (_, at) => FIRST + at))(
     expect(chain.size, 'a command took effect twice').toBe(state?.chain.length)
     for (const [id, token] of tokens) expect(chain.get(id)).toBe(token)
     for (const id of chain.keys()) expect(history.get(id)?.input.type, 'a refused or failed command took effect').toBe('append')
-    // Resolve calls with an unknown outcome from the final state, which keeps the checker's search small.
+    // Look up calls with an unknown outcome in the final state. Knowing their results keeps the checker's search small.
     const before = new Map(state?.chain.map(([id], at) => [id, state.chain[at - 1]?.[0] ?? 0]))
     const operations = [...history].map(([id, operation]) => ({ ...operation, output: operation.output ?? before.get(id) ?? null }))
     expect(

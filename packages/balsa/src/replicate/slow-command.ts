@@ -1,4 +1,4 @@
-/** Warn about a command that blocks the event loop for this long. The command is not interrupted, because it may only be slow. */
+/** The time after which a command that blocks the event loop causes a warning. It is not interrupted, because it may only be slow. */
 import { writeSync } from 'node:fs'
 
 const REPORT_AFTER_MS = 5000

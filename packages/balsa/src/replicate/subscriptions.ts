@@ -12,7 +12,7 @@ interface Subscription {
   readonly select: Code
   readonly listener: Listener
   last: Uint8Array
-  /** Whether `last` came from a state that may be too old to show. It is then used only to detect a change. */
+  /** Whether `last` came from a state that may be too old to show. If so, `last` only serves to detect a change, and is never passed on. */
   isHidden: boolean
   isFailing: boolean
 }
@@ -40,7 +40,7 @@ export class Subscriptions {
     try {
       subscription.last = this.#context.machine().query(select)
     } catch (error) {
-      // Ignore other errors from `select`: they may only mean that this member has not caught up yet.
+      // Rethrow only a BalsaError. `select` itself may throw merely because this member has not caught up yet.
       if (error instanceof BalsaError) throw error
     }
     if (!subscription.isHidden) this.#seenIndex = this.#context.replica.status().appliedIndex

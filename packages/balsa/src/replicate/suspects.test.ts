@@ -31,7 +31,7 @@ async function clusterOf(size: number) {
 
 const NAMED = { code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('command "bad" may have hung or ended member') }
 
-describe('a call that was lost with its runner', () => {
+describe('a call whose executing member stops responding', () => {
   it('a hanging command freezes only the first member that runs it, and concurrent calls take effect', async () => {
     const { cluster, begin, processes, leader, errors } = await clusterOf(3)
     const calls = [begin('add'), begin('bad', 'hang'), begin('add')]
@@ -60,7 +60,7 @@ describe('a call that was lost with its runner', () => {
     expect([call, await states()]).toEqual([{ outcome: 1 }, [{ n: 1 }, { n: 1 }, { n: 1 }]])
   })
 
-  it('a call is not run again if a member reported it as the cause while exiting', async () => {
+  it('a call is not run again if an exiting member reported it as the likely cause of the exit', async () => {
     const { cluster, begin, processes, leader } = await clusterOf(3)
     const calls = [begin('add'), begin('bad', 'exit')]
     await cluster.advance(3000)

@@ -2,12 +2,14 @@
  * Keeps a call that hangs or crashes its runner (the member that executes it) from doing the same to the next runner. A call is *lost* if a
  * runner received it and did not respond. Usually the runner failed for another reason, so the call is retried, but with a precaution:
  *
- *   limit   The call was lost once. The runner interrupts the command if it does not return soon.
- *   lookup  The call was lost twice, interrupted, or blamed by an exiting runner. The runner only returns its result, if there is one.
+ * - `limit`, if the call was lost once. The next runner interrupts the command if it does not return soon.
+ * - `lookup`, if the call was lost twice or is *confirmed*. The next runner does not run it, and only returns a stored result, if any.
  *
- * A loss no longer counts once that process responds, as it was only slow or partitioned. A `lookup` call fails at its deadline, or once
- * every process that lost it is known to have exited. Later calls may not overtake it, so an interrupted or blamed call fails sooner if it
- * blocks them.
+ * A call is confirmed if a runner had to interrupt it, or named it as the likely cause while exiting. A loss no longer counts once that
+ * runner's process responds again, as it was only slow or partitioned.
+ *
+ * A `lookup` call fails at its deadline, or once every process that lost it is known to have exited. Later calls may not overtake it, so a
+ * confirmed call also fails once it has blocked them for MAX_HOLD_MS.
  */
 import { BalsaError, type MemberId } from '@balsa/raft'
 import { SEND_AT_ONCE, type SessionCommand } from '@balsa/raft/internal'
@@ -20,7 +22,7 @@ const UPTIME = 'balsa.replicate.uptime'
 /** Peer call with `[session, sequence][]`. Reports that the sender is exiting because of these calls. */
 const EXITING = 'balsa.replicate.exiting'
 const CALL_TIMEOUT_MS = 500
-/** How long a call that was interrupted, or blamed for an exit, may block later calls. */
+/** How long a call may block later calls after a member has interrupted it, or has named it as the cause of its exit. */
 const MAX_HOLD_MS = 3000
 
 export type Precaution = 'limit' | 'lookup'
@@ -37,9 +39,9 @@ export interface Delivery {
 
 interface Suspect {
   losses: Delivery[]
-  /** Whether the call was interrupted, or blamed by an exiting runner. */
+  /** Whether a member had to interrupt the call, or named it as the likely cause while exiting. */
   isConfirmed: boolean
-  /** When a runner first declined to run the call. */
+  /** When a member first declined to run the call. MAX_HOLD_MS counts from then. */
   withheldAtMs?: number
 }
 
@@ -102,7 +104,7 @@ export class Suspects {
     return undefined
   }
 
-  /** Returns the error for a call that a runner declined to run: NO_LEADER if the caller should retry, ABORTED if it should give up. */
+  /** Returns the error for a suspected call that was not run again: NO_LEADER if the caller should retry, ABORTED if it should give up. */
   refusal({ sequence, command }: SessionCommand): BalsaError {
     const { members } = this.#context.replica.status().configuration
     const suspect = this.#calls.get(sequence)

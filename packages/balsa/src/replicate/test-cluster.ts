@@ -21,7 +21,7 @@ export interface ReplicatedTestOptions<State, Defined>
 export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 'propose' | 'read' | 'query' | 'call'> {
   /** Runs a command, and advances virtual time until it has a result. */
   readonly commands: CommandCalls<Defined>
-  /** Returns `commands` with a given target member or timeout. */
+  /** Like `commands`, but every call uses the given member or timeout. */
   commandsWith(options: AtMember): CommandCalls<Defined>
   /** Returns what `reader` selects from the state, linearizably. Advances virtual time until the read is done. */
   read<Value>(reader: (state: State) => Value, options?: AtMember): Promise<Value>

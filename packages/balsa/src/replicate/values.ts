@@ -72,7 +72,7 @@ interface EncoderHooks {
   readonly kindOf?: (object: object) => Kind
 }
 
-/** A reusable writer, as creating one costs more than encoding a small value. Null while in use, since a getter may encode too. */
+/** A reusable writer: creating one costs more than encoding a small value. Null while in use, as a getter may call `encodeWith` too. */
 let spareWriter: ByteWriter | null = null
 
 /** Encodes a value with the given hooks. Throws INVALID (refused) if it cannot be serialized. */

@@ -28,7 +28,7 @@ import { BalsaError } from '@balsa/raft'
 import { BoltFile } from './bolt-file.js'
 
 const REVISION_BYTES = 17
-/** Added to the auth revision, so that the next password change also revokes JWTs that etcd issued after the snapshot. */
+/** Added to etcd's auth revision. The next password change then also revokes JWTs that etcd issued after the snapshot was taken. */
 const AUTH_REVISION_BUMP = 1_000_000_000
 const EMPTY = new Uint8Array(0)
 
@@ -92,7 +92,7 @@ function authRevisionOf(file: BoltFile): number {
 }
 
 function authOf(file: BoltFile, secret: Uint8Array): AuthState {
-  // etcd does not record when each password was set, so use its auth revision, below which it refuses every token.
+  // etcd does not record when each password was set. Use its auth revision instead, since etcd refuses every token older than that.
   const passwordRevision = authRevisionOf(file)
   const users = new Map<string, User>()
   for (const [name, user] of file.entries('authUsers')) {

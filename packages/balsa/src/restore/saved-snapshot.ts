@@ -91,7 +91,8 @@ async function readEtcd(path: string, size: number, trailer: Buffer, skipHashChe
   const { convertEtcdSnapshot, inspectEtcdSnapshot } = await import('./etcd-snapshot.js')
   const { head, authEnabled } = parsed(path, () => inspectEtcdSnapshot(path))
   async function* chunks(scratch: string): AsyncGenerator<Uint8Array> {
-    // Derive the token secret with an HMAC, because the plain SHA-256 is printed. The password salts make the file unguessable.
+    // Use an HMAC of the file as the token secret: its plain SHA-256 is printed, so it is not secret. The file contains random password
+    // salts, so the HMAC cannot be guessed.
     yield* convertEtcdSnapshot(path, scratch, await hashOf(path, size, createHmac('sha256', 'balsa token secret')))
   }
   return { head, fileBytes: size, sha256: sha256.toString('hex'), derivesSecret: authEnabled, chunks }

@@ -65,7 +65,7 @@ export async function startMemoryMember(maxTxnOperations: number): Promise<Memor
     async expire() {
       do await replica.propose(encodeCommand({ type: 'advance' }))
       while ((machine.advanceAtMs ?? Infinity) <= machine.timeMs)
-      // Revoke leases whose TTL has just run out. They normally expire 1 ms later, which a frozen clock would never reach.
+      // Revoke the leases that have exactly 0 ms left. They would expire 1 ms later, but this clock stands still until the next `advance`.
       for (const lease of leasesEndingNow(machine)) await replica.propose(encodeCommand({ type: 'leaseRevoke', stamp: null, lease }))
     },
     close: () => lifecycle.close(),

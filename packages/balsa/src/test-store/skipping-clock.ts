@@ -5,7 +5,7 @@ import type { Clock, Timer } from '@balsa/raft'
 // Captured at load time, because a test may install fake timers later.
 const { clearTimeout, setImmediate, setTimeout } = timers
 
-/** Timers with a longer delay, such as a session's keep-alive, are unref'd so that they do not keep a finished test's process alive. */
+/** Timers longer than this, such as a session's keep-alive, are unref'd so that they do not keep a finished test's process alive. */
 const LONGEST_AWAITED_MS = 3_600_000
 const MAX_DELAY_MS = 0x7fff_ffff
 

@@ -77,7 +77,8 @@ async function passTime(member: MemoryMember, caller: SkippingClock, handlers: R
   let leftMs = ms
   await settle()
   do {
-    // Advance at least 1 ms: timers also follow real time, so on a busy event loop a job's timer is always overdue when it is reset.
+    // Advance at least 1 ms, or this loop might never end. The client's clock also follows real time, so on a busy event loop its next
+    // timer can be overdue at every step.
     const stepMs = Math.min(leftMs, Math.max(1, Math.ceil(caller.untilNextTimerMs)))
     leftMs -= stepMs
     member.clock.skip(stepMs)

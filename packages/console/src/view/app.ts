@@ -30,7 +30,7 @@ type ScreenName = keyof typeof SCREENS
 const NAMES = Object.keys(SCREENS) as ScreenName[]
 
 const POLL_MS = 2000
-/** The timeout of a poll. It is longer than the member waits for its peers' status. */
+/** The timeout of a poll. It exceeds the time that the member itself waits for its peers' status. */
 const TIMEOUT_MS = 4000
 
 /** Returns the page's host as a `balsactl` endpoint, which always needs a port. */

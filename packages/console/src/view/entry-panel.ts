@@ -233,7 +233,7 @@ export class EntryPanel {
   }
 
   async #store(key = this.#isNew ? parseKey(this.#keyField.value) : this.#key, over: Entry | null = this.#entry): Promise<void> {
-    // Check editability again, because a conflict's Overwrite button also calls this method, and the editor may hold a truncated value.
+    // Check again that editing is allowed: a conflict's Overwrite button also calls this method, and must not save a truncated value.
     if (!this.#isEditable) return setText(this.#status, this.#isTooLong ? TOO_LONG : 'Changes are not allowed.')
     const value = this.#typed()
     if (typeof value === 'string') return setText(this.#status, value)

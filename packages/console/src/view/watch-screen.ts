@@ -49,7 +49,7 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
   const start = h('button', { type: 'submit', class: 'main' }, 'Watch')
   const status = h('p', { class: 'note', role: 'status' }, 'Nothing is watched yet.')
   const same = h('div', {}, commandLine(commands.watch(new Uint8Array(0))))
-  /** Cancels the current watch, or null if there is none. It is aborted while the page is hidden, and the watch resumes afterwards. */
+  /** Cancels the current watch; null if there is none. A watch is also cancelled while the page is hidden, and resumes afterwards. */
   let abort: AbortController | null = null
   let watched: Place | null = null
   /** The position at which a refused watch resumes after a login. */

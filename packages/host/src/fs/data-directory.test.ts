@@ -56,7 +56,7 @@ describe('openDataDirectory', () => {
     await second.close()
   })
 
-  it('waits until a child process gives up a lock that its owner has already released', async ({ skip }) => {
+  it('waits for a lock that its owner has released but a child process still holds', async ({ skip }) => {
     skip(process.platform !== 'linux', 'needs flock(1)')
     const child = spawn('flock', [root, 'cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
     children.push(child)

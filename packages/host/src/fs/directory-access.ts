@@ -131,7 +131,7 @@ export async function restrictAccess(directory: string): Promise<string[]> {
 async function refuseRootOnUserData(directory: string): Promise<void> {
   const owner = (await fs.lstat(join(directory, 'identity')).catch(() => null))?.uid ?? 0
   if (owner === 0) return
-  // Allow mounts (root squashing, desktop file sharing) that report one owner for every file, even for our new lock.
+  // Do not refuse if even our new lock file has that owner: some mounts (root squashing, desktop sharing) report one owner for all files.
   const lock = (await fs.readdir(directory)).find((name) => name.startsWith(`lock-${process.pid}-`))
   if (lock !== undefined && (await fs.lstat(join(directory, lock))).uid === owner) return
   throw unusable(

@@ -2,12 +2,14 @@
  * Keeps a second process out of a data directory. The owner holds two locks:
  *
  * 1. The operating system's lock (`system-lock.ts`), where one is available.
- * 2. The lock of releases up to 0.3: a lock file called a claim (`lock-claim.ts`), or on Windows a pipe named after the directory.
+ * 2. The lock that Balsa 0.3 and earlier use: a lock file called a claim (`lock-claim.ts`), or on Windows a pipe named after the directory.
  *
- * Claims also work without the first lock. A process creates its claim, then lists the others, and gives up if one has a live owner. Of
- * two processes, the one that lists later sees the other's claim (Dekker's argument). Dead claims are deleted; no name is ever reused. A
- * half-created claim can look dead and be deleted, but its owner lists afterwards, and gives up if it finds the deleter's claim or misses
- * its own. Two processes that start at once may both give up, so each retries after a random pause.
+ * Claims also work without the first lock. A process creates its claim, then lists the others, and gives up if one has a live owner.
+ *
+ * - Of two processes, the one that lists later sees the other's claim (Dekker's argument).
+ * - Dead claims are deleted, and no name is ever reused.
+ * - A half-created claim can look dead and be deleted. Its owner lists afterwards, and gives up if its own is gone or another is live.
+ * - Two processes that start at once may both give up, so each retries after a random pause.
  *
  * Not covered: two machines that share a directory over a network.
  */
@@ -61,7 +63,7 @@ async function tryOnWindows(directory: string): Promise<Release> {
   })
 }
 
-/** Makes one attempt to take both locks. Each wait uses up an element of `forkPauses`, which all attempts share. */
+/** Makes one attempt to take both locks. It waits for a forked child by consuming `forkPauses`, a list of delays shared by all attempts. */
 async function tryOnUnix(directory: string, pause: (ms: number) => Promise<void>, forkPauses: number[]): Promise<Release> {
   const claims = await Claims.in(directory)
   return holding(claims.close, async () => {
@@ -69,7 +71,7 @@ async function tryOnUnix(directory: string, pause: (ms: number) => Promise<void>
     for (const other of await claims.list()) if (await claims.accepts(other)) throw locked(directory, other)
     const own = newClaimName()
     let lock = await lockOnUnix(directory, claims.pathOf(own))
-    // Retry a busy lock that has no claim file: it may be released already, and linger only in a forked child.
+    // Retry if the lock is busy but no lock file exists. Its owner may have released it while a forked child still has the descriptor.
     while (lock.state === 'busy' && forkPauses.length > 0 && (await claims.list()).length === 0) {
       await lock.release()
       await pause(forkPauses.shift() ?? 0)

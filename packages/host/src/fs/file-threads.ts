@@ -23,7 +23,7 @@ const WORKER_OPTIONS = {
   resourceLimits: { maxYoungGenerationSizeMb: 1 },
 }
 
-/** The requests in `cell[0]`, on which a thread sleeps. The frequent fdatasync needs no message: its descriptor is in `cell[1]`. */
+/** The request codes in `cell[0]`, which a thread waits on. To save a message, an fdatasync passes its descriptor in `cell[1]`. */
 const Request = { none: 0, message: 1, fdatasync: 2 } as const
 
 const THREAD_SOURCE = `
@@ -100,8 +100,8 @@ export class FileThreads {
         this.#call([name, ...args], () => Reflect.apply(POOL_CALLS[name], undefined, args) as Promise<never>)
     return {
       allowsBlockingSync: true,
-      // Never open a file in a file thread. On exit, a worker closes each descriptor that it opened and did not close itself, even if the
-      // number was reused after another thread closed it. `trackUnmanagedFds` cannot turn that off in a nested worker.
+      // Never open a file in a file thread. When a worker exits, it closes each descriptor that it opened but did not close itself. By then
+      // the number may belong to another file. `trackUnmanagedFds` cannot turn that off in a nested worker.
       open: async (path, flags, mode) => (this.#threads.size > 0 ? openSync(path, flags, mode) : POOL_CALLS.open(path, flags, mode)),
       close: async (descriptor) => {
         // Wait for pending calls, which could otherwise hit the next file that reuses this descriptor.

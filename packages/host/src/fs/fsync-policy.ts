@@ -3,15 +3,15 @@ const FAST_MS = 1
 /** The disk counts as fast after this many consecutive fast fsyncs. */
 const FAST_SYNCS_REQUIRED = 4
 /**
- * The most unsynced bytes for which an fsync may block. That is about one batch from a few hundred callers, who all wait for it anyway.
- * With many more callers, new commands arrive during the fsync and the event loop has work to do.
+ * The most unsynced bytes for which an fsync may block the event loop. That is about one batch from a few hundred callers, who all wait for
+ * the fsync anyway. With many more callers, new commands arrive during the fsync, so the loop must stay free.
  */
 const SMALL_BYTES = 64 * 1024
 
 /**
- * Decides whether an fsync runs in a thread or blocks the event loop. A thread keeps the loop free, but its two wake-ups cost half as much
- * as a fast fsync, in latency and in CPU. So a caller with nothing else to do, such as a follower, may block, but only for small fsyncs on
- * a fast disk. After one slow fsync, threads are used until the disk has proved fast again.
+ * Decides whether an fsync runs in a thread or blocks the event loop. A thread keeps the loop free, but handing the call over and back adds
+ * half the latency and CPU time of a fast fsync. So a caller with nothing else to do, such as a follower, may block, but only for small
+ * fsyncs on a fast disk. After one slow fsync, threads are used until the disk has proved fast again.
  */
 export class FsyncPolicy {
   readonly #mayWait: () => boolean

@@ -1,14 +1,14 @@
 /**
- * A claim is an entry `lock-<pid>-<random>.sock` in the data directory, which lets other processes test whether its owner is alive. It is
- * the only lock that releases up to 0.3 use: they connect to every claim, and delete those that give ECONNREFUSED. It also excludes
- * processes that cannot take the system's lock.
+ * A claim is a lock file `lock-<pid>-<random>.sock` in the data directory, which lets other processes test whether its owner is alive.
+ * Balsa 0.3 and earlier have no other lock: they connect to every claim, and delete those that give ECONNREFUSED. A claim also keeps out
+ * processes that cannot take the operating system's lock.
  *
- * A claim is normally a Unix socket on which its owner listens. That works across containers, and while the owner is paused. Two cases use
- * a regular file instead:
+ * A claim is normally a Unix socket on which its owner listens. That works across containers, and while the owner is paused. It is a
+ * regular file in two cases:
  *
- * - macOS refuses connections once a paused listener's queue is full, so an earlier release would delete its socket. Connecting to a
- *   regular file gives ENOTSOCK there, which those releases treat as a live owner.
- * - The file system has no sockets, so no earlier release can run on it. On Linux the owner then listens on an abstract socket, and the
+ * - On macOS, a paused listener with a full queue refuses connections, so earlier versions would delete its socket. Connecting to a regular
+ *   file gives ENOTSOCK there, which they treat as a live owner.
+ * - The file system has no sockets, so no earlier version can run on it. On Linux the owner then listens on an abstract socket, and the
  *   file holds a `ClaimRecord` in JSON.
  */
 import { execFile } from 'node:child_process'
@@ -67,7 +67,7 @@ export class Claims {
   }
 
   static async in(directory: string): Promise<Claims> {
-    // Leave room for other claims with longer process IDs, because a truncated path would look like a dead owner.
+    // Leave room for other processes' longer IDs. Connecting to a truncated socket path would fail, so its owner would look dead.
     if (Buffer.byteLength(join(directory, newClaimName())) + MAX_PID_DIGITS <= MAX_SOCKET_PATH_BYTES)
       return new Claims(directory, directory, async () => undefined)
     if (process.platform === 'linux') {
@@ -120,7 +120,7 @@ export class Claims {
       return lock.state !== 'held' && (await hasRunSince(pidOf(name), stats.mtimeMs)) ? 'alive' : 'dead'
     }
     const outcome = await tryConnect(join(this.#alias, name))
-    // Check that the file is really gone, because ENOENT may only mean that the alias path is broken.
+    // Count the owner as dead only if the file is really gone. ENOENT from `connect` may only mean that `#alias` is broken.
     if (outcome !== 'ECONNREFUSED') return (await this.#stat(name)) === null ? 'dead' : 'alive'
     // Look for the owner another way, because a paused owner with a full accept queue also refuses connections.
     const isAlive = process.platform === 'linux' ? await isBound(name) : await hasRunSince(pidOf(name), stats.mtimeMs)
@@ -135,14 +135,14 @@ export class Claims {
   }
 
   async #create(name: string, lock: SystemLock): Promise<Release | null> {
-    // Use a regular file only if the helper process deletes it after a crash. Otherwise it would lock out earlier releases.
+    // Use a regular file only if the helper process will delete it after a crash. Earlier Balsa versions would take it for a live owner.
     if (process.platform !== 'linux' && lock.state === 'held' && lock.removesClaim) {
       await this.#write(name, '')
       if ((await tryConnect(join(this.#alias, name))) === 'ENOTSOCK') return null
       await this.remove(name)
     }
     try {
-      // On a shared volume, let all users write to the socket: after a crash, the next user needs that to see that it is dead.
+      // On a shared volume, make the socket writable for all: after a crash, another user must connect to see that its owner is dead.
       const isShared = (await fs.stat(this.#directory)).uid !== process.geteuid?.()
       return await listen(join(this.#alias, name), isShared)
     } catch (error) {
@@ -175,7 +175,7 @@ export class Claims {
     try {
       record = { ...(JSON.parse(await fs.readFile(this.pathOf(name), 'utf8')) as object) }
     } catch (error) {
-      // An incomplete claim counts as dead: an owner writes its record before it lists the claims, so it cannot hold the lock yet.
+      // Count an incomplete lock file as dead. Its owner cannot hold the lock yet, as it finishes this file before it checks for rivals.
       return error instanceof SyntaxError || codeOf(error) === 'ENOENT' ? 'dead' : 'unknown'
     }
     if (record.hasSystemLock === true && lock.state === 'held') return 'dead'

@@ -196,7 +196,7 @@ interface System {
   readonly clock?: RetryClock
 }
 
-/** Passes a `System` to NodeFileSystem's constructor, keyed by its options object, without changing its public signature. */
+/** Maps an options object to its `System`. This lets NodeFileSystem's constructor receive one without a new public parameter. */
 const systems = new WeakMap<object, System>()
 
 /** Creates a NodeFileSystem with other system calls or another retry clock. */

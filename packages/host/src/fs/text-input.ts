@@ -32,7 +32,7 @@ class ChunkDecoder {
     this.#source = source
   }
 
-  /** Yields about one line at a time, so that the caller gets every line before a bad one. */
+  /** Decodes and yields about one line at a time, so that the caller receives all valid lines before an invalid one throws. */
   *push(chunk: Uint8Array, last: boolean): Generator<string> {
     let bytes = chunk
     if (this.#decoder === undefined) {

@@ -137,7 +137,7 @@ it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
       await disk.syncDirectory(directory)
     },
   ],
-])('a second quarantine keeps a complete copy of %s, despite a crash at any file call', async (_, prepare) => {
+])('a second quarantine after an earlier repair keeps a complete copy of %s, despite a crash at any file call', async (_, prepare) => {
   const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
   await quarantineTables('/data', disk)
@@ -153,7 +153,7 @@ it.each<[string, (disk: MemoryFileSystem) => Promise<unknown>]>([
 })
 
 describe('an LMDB file from an older leader', () => {
-  it('lets both releases adopt a received LMDB file, despite a crash at any file call', async () => {
+  it('both the old and the new release can adopt a received LMDB file, despite a crash at any file call', async () => {
     const disk = await oldDisk(first.bytes)
     const backend = await start(disk)
     for (const crashed of await crashesDuring(disk, () => receive(backend, 3, third.bytes)))
@@ -179,7 +179,7 @@ describe('an LMDB file from an older leader', () => {
 })
 
 describe('locking out older releases', () => {
-  it('locks them out atomically, before a flush at cluster version 3 resolves', async () => {
+  it('older releases are locked out atomically, before a flush at cluster version 3 resolves', async () => {
     const disk = await oldDisk(third.bytes)
     const backend = await start(disk)
     const crashes = await crashesDuring(disk, () => (raiseVersion(backend), backend.flush()))
@@ -193,7 +193,7 @@ describe('locking out older releases', () => {
     }
   })
 
-  it("locks them out before it receives a state transfer in the engine's format", async () => {
+  it("older releases are locked out before a state transfer in the engine's format is received", async () => {
     const disk = await oldDisk(first.bytes)
     const shared = await (await start(await oldDisk(third.bytes))).transfer.share()
     expect(await receive(await start(disk), 3, await shared.read(0, shared.sizeBytes))).toBe(true)

@@ -25,7 +25,8 @@ export async function openUnconverted(files: EngineFiles): Promise<LmdbReader | 
     if (name === null) return null
     reader = await LmdbReader.open(files.fileSystem, directory.path(name))
   } catch (error) {
-    // Ignore a corrupt LMDB file, which was probably kept only for a rollback. The replica reports it if the engine's state is too old.
+    // If the engine has a state, ignore a corrupt LMDB file: it was probably kept only for a rollback. Should the engine's state be too
+    // old, the replica reports that later.
     if (isDamage(error) && (await engineIndex(files)) > 0) return null
     throw error
   }

@@ -28,7 +28,7 @@ export class OlderReleases {
     this.#retry = files.retry ?? (async (attempt) => attempt())
   }
 
-  /** Locks older releases out once the cluster version has risen. No snapshot may refer to the engine's files before this resolves. */
+  /** Locks older releases out if the cluster version has risen. Await this before writing a snapshot that refers to the engine's files. */
   checkVersion(): Promise<void> | null {
     return this.#lockOut ?? (hasRule(recordedClusterVersion(this.#engine), 'engineFiles') ? this.#startLockOut() : null)
   }
@@ -53,7 +53,7 @@ export class OlderReleases {
     return this.#incoming
   }
 
-  /** Makes the received LMDB file current, and copies it into the engine. After a crash, the member converts it on startup. */
+  /** Makes the received LMDB file current, and copies it into the engine. If a crash interrupts that, the next startup converts it. */
   async #adoptFile(index: number): Promise<boolean> {
     const name = await this.#directory.staged(index)
     if (name === null) return false

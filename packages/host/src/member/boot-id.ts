@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { hostname, uptime } from 'node:os'
 
-/** The boot time is rounded to this step. Two boots are always further apart. */
+/** The boot time is rounded to this many seconds. Two boots are always further apart than that, so they still get different IDs. */
 const BOOT_TIME_STEP_S = 10
 
 /** A string that changes when the operating system restarts. Outside Linux it may also change without a restart. */

@@ -31,7 +31,7 @@ function fileAt(path: string, lstat: Lstat): BigIntStats | null {
 export function holdFile(path: string, lstat: Lstat = (at) => lstatSync(at, { bigint: true })): HeldFile | null {
   const descriptor = orNull(() => openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
   if (descriptor === null) return null
-  // Ignore inode numbers if lstat and fstat already disagree. Otherwise every file would look replaced, and the member would stop.
+  // Ignore inode numbers if lstat and fstat disagree from the start. Otherwise every file would look replaced, and the member would stop.
   const hasUnstableNumbers = orNull(() => !isSameFile(lstat(path), fstatSync(descriptor, { bigint: true }))) === true
   return {
     status: (at) =>

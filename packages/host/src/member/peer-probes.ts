@@ -19,7 +19,7 @@ const MAX_CONNECTIONS = 256
 
 export const OPENING_JSON = { starting: true, hasData: true } as const
 
-/** The probe response of a member without data. A member that may only join reports `starting`, so that no bootstrap counts it. */
+/** The probe response of a member without data. If it may only join, it reports `starting`, so that peers do not bootstrap with it. */
 export const emptyJson = (clusterId: number, joins: boolean): object =>
   joins ? { starting: true, hasData: false } : { clusterId: formatId(clusterId), members: [], undecided: true }
 

@@ -53,7 +53,7 @@ export class PeerAcceptor {
   #lane: Lane | null = null
   #version = 0
   #ended = false
-  /** The hello has been read, and is waiting for the peer's incarnation to be recorded. */
+  /** True while the handshake waits for the ID of the peer's data directory (its incarnation) to be recorded on disk. */
   #verifying = false
   /** When the last unsolicited pong was sent. */
   #lastProgressPongMs = -Infinity
@@ -129,8 +129,8 @@ export class PeerAcceptor {
   }
 
   /**
-   * Whether to send an unsolicited pong while a message is arriving. The peer's ping is queued behind that message, so on a slow link the
-   * peer would time out and resend it forever.
+   * Whether to send an unsolicited pong while a message is still arriving. The peer's ping is queued behind that message. On a slow link,
+   * the peer would otherwise time out, and resend the message forever.
    */
   #isProgressPongDue(): boolean {
     if (this.#peer === null || this.#decoder.bufferedBytes === 0) return false
@@ -166,7 +166,7 @@ export class PeerAcceptor {
     if (refusal !== null) return this.#refuse(refusal, hello.memberId)
     const known = this.#context.memory.meet(hello.memberId, hello.incarnation)
     if (typeof known === 'number') return this.#verifyIncarnation(hello, known)
-    // A new peer's incarnation must be durable before anything relies on it, so stop reading until then.
+    // The ID of a new peer's data directory must be durable before anything relies on it, so stop reading until it is.
     this.#verifying = true
     this.#socket.pause()
     const resume = (next: () => void): void => {
@@ -194,7 +194,7 @@ export class PeerAcceptor {
       return this.#refuse({ code: 'DISK_REPLACED', ours, theirs: text(hello.incarnation) }, hello.memberId)
     }
     const protocol = commonVersion(this.#context.versions, hello.protocol)
-    // Check the version again, because our minimum may have risen while the incarnation was being written.
+    // Check the version again, because our minimum may have risen while the peer's directory ID was being written to disk.
     if (protocol === null) return this.#refuse(this.#versionRefusal(hello), hello.memberId)
     this.#version = hello.protocol.max
     this.#timer?.cancel()
@@ -219,7 +219,7 @@ export class PeerAcceptor {
     return this.#handlers.refusalOf(hello, (host) => this.#context.sockets.isFor(this.#socket, host))
   }
 
-  /** Builds a VERSION_MISMATCH refusal. The advice is in `theirs`, because release 0.1.0 prints only the refusal's texts. */
+  /** Builds a VERSION_MISMATCH refusal. The advice is appended to `theirs`, because release 0.1.0 prints only `ours` and `theirs`. */
   #versionRefusal({ protocol }: PeerHello): PeerRefusal {
     const { min, max } = this.#context.versions
     const advice = 'upgrade the older member, or raise its maximum cluster version'

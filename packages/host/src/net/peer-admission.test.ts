@@ -136,7 +136,7 @@ describe("a peer's first connection", () => {
     await until(() => node.received.length === 1, 'the message that waited')
   })
 
-  it('refuses a new peer if its incarnation cannot be recorded', async () => {
+  it('refuses a new peer if the ID of its data directory cannot be recorded', async () => {
     const memory: PeerMemory = { meet: () => Promise.reject(new Error('disk full')), setMembers: () => Promise.resolve() }
     const node = await bench.start(one, {}, { memory })
     node.transport.setPeers([member(two, '127.0.0.1:1')])
@@ -168,7 +168,7 @@ describe('a peer that is not in the configuration', () => {
     await until(() => joiner.received.length === 1, 'a message from the unknown peer')
     joiner.transport.send(two, 'append', Uint8Array.of(2))
     await until(() => leader.received.length === 1, 'the answer')
-    // A configuration without the leader must not drop the connection to it.
+    // The joiner must stay connected to the leader even after it receives a configuration that omits the leader.
     joiner.transport.setPeers([member(three, '127.0.0.1:1')])
     joiner.transport.send(two, 'append', Uint8Array.of(3))
     await until(() => leader.received.length === 2, 'another answer')

@@ -156,8 +156,8 @@ export class PeerLink {
   }
 
   /**
-   * Returns whether the message fits the queue. The control lane drops its oldest messages, because votes and heartbeats go stale. The
-   * other lanes drop the new one, because appends after a gap would be rejected.
+   * Makes room for a message, and returns whether it fits. When the queue is full, the control lane drops its oldest messages, because
+   * votes and heartbeats go stale. The other lanes drop the new message, because appends after a gap would be rejected.
    */
   #makeQueueSpace(message: Uint8Array): boolean {
     const { maxFrameBytes, maxQueuedBytes } = this.#context.limits
@@ -184,7 +184,8 @@ export class PeerLink {
     try {
       target = parseAddress(this.#address)
     } catch (error) {
-      // Fail only this link, because addresses come from the replicated log. Defer that, so that it does not run inside send or setPeers.
+      // Do not throw, because the invalid address came from the replicated log: fail only this link. Defer the failure, so that it does not
+      // run inside `send` or `setPeers`.
       clock.defer(() => attempt === this.#attempt && this.#fail(messageOf(error), 'late'))
       return
     }
@@ -300,7 +301,7 @@ export class PeerLink {
 
   #refused(by: 'us' | 'peer', error: BalsaError): void {
     this.#context.report({ type: 'refused', by, direction: 'outgoing', peer: this.#peer, remote: this.#address, error })
-    // UNAVAILABLE and OVERLOADED may be temporary. A member with a replaced disk stops when it is refused, but may be restarted. Any other
+    // Retry soon if the refusal may be temporary. That includes DISK_REPLACED: the refused member stops, but may be restarted. Any other
     // refusal needs an operator.
     const isTransient = error.code === 'UNAVAILABLE' || error.code === 'OVERLOADED' || error.code === 'DISK_REPLACED'
     this.#fail(error.message, isTransient ? 'soon' : 'late')
@@ -439,7 +440,7 @@ export class PeerLink {
     this.#watch = null
     if (!this.#pingInFlight && this.#socket?.writableNeedDrain !== true) return
     const watch = clock.setTimer(limits.livenessTimeoutMs, () => {
-      // Poll the socket first: if this process was the one that stalled, the response is already waiting to be read.
+      // Let the event loop poll the socket before failing. If this process has stalled, the response may already be waiting to be read.
       clock.defer(() => this.#watch === watch && this.#fail(`no response for ${limits.livenessTimeoutMs} ms`, 'soon'))
     })
     this.#watch = watch

@@ -60,7 +60,7 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
       const peer = path ?? `${host} ${port}`
       const offer = offers.get(peer) ?? usual
       const switchOffer = (): void => void offers.set(peer, offer === usual ? named : usual)
-      // Trust no CA, because a server may ignore the key and present a certificate. `usedKey` is a second, independent check.
+      // Trust no CA, so that a server cannot pass with a certificate instead of the shared key. `usedKey` is a second, independent check.
       const rejectCertificates = { ca: [], rejectUnauthorized: true }
       const socket = connect({ host, port, path, ...TLS_OPTIONS, ...rejectCertificates, pskCallback: () => offer }, () => {
         socket.off('error', switchOffer)

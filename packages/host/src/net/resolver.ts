@@ -24,12 +24,12 @@ const MAX_CACHED_NAMES = 256
 /** After this long, callers get the last known addresses. The system takes many seconds to give up on a silent DNS server. */
 const LAST_KNOWN_AFTER_MS = 1000
 
-/** The limit on concurrent lookups. libuv runs at most two (half of its threads), and in its queue no name could be prioritized. */
+/** The most concurrent lookups. libuv runs at most two. Further ones wait here, where healthy names can go first, not in libuv's queue. */
 const MAX_LOOKUPS = 2
 
 /**
- * Resolves host names. A system lookup can block a thread for many seconds, so callers share lookups, and all names that failed last time
- * share one slot. Dead names therefore never delay a healthy peer. While DNS is down, a name keeps its last addresses.
+ * Resolves host names. A system lookup can block a thread for many seconds, so callers of one name share a lookup. Of the names that failed
+ * last time, only one is looked up at a time, so they never delay a healthy name. While DNS is down, a name keeps its last addresses.
  */
 export class Resolver {
   readonly #clock: Clock

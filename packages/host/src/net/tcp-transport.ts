@@ -50,7 +50,7 @@ export interface TcpTransportOptions {
   readonly peerAddress?: () => string
   /** The ID of the data directory. Default: a random one. */
   readonly incarnation?: number
-  /** Records the peers' incarnations. Default: in memory only. */
+  /** Records the ID of each peer's data directory. Default: in memory only. */
   readonly memory?: PeerMemory
   /** Additional addresses to try if a member is not at its configured one. */
   readonly addressHints?: ReadonlyMap<MemberId, string | readonly string[]>
@@ -76,16 +76,16 @@ interface Peer {
   address: string | null
   /** The address that the peer advertised, if it differs from the configured one. */
   claimed: string | null
-  /** The last of this peer's addresses where another member (possibly the local member) responded instead. */
+  /** The peer's address at which a different member, possibly this one, last responded. Null if that has not happened. */
   replacedAt: string | null
-  /** Whether this unconfigured peer was redialed after it disconnected. That is how this member learns that the peer has removed it. */
+  /** Whether this unconfigured peer was dialed once more after it disconnected. Its refusal may reveal that this member was removed. */
   wasRedialed: boolean
   /** The peer's newest incoming connection, while it is open. */
   lastAccepted: PeerAcceptor | null
   readonly links: ReadonlyMap<Lane, PeerLink>
 }
 
-/** The limit on peers outside the configuration. No cluster adds this many while a member is down, so more is an error or attack. */
+/** The most unconfigured peers to accept. No cluster adds this many members while one is down, so more means a bug or an attack. */
 const MAX_UNLISTED_PEERS = 16
 const LARGEST_INCARNATION = 2 ** 48
 
@@ -203,7 +203,7 @@ export class TcpTransport implements Transport {
     if (this.#closing !== null) return
     this.#removed = new Set(removed)
     const wanted = new Map(members.filter(({ id }) => id !== this.#context.identity.memberId).map((member) => [member.id, member]))
-    // Ignore a failure, which only leaves a stale entry in the peers' incarnation file.
+    // Ignore a failure, which only leaves a stale entry in the file of the peers' directory IDs.
     this.#context.memory.setMembers([...wanted.keys()], removed).catch(() => undefined)
     for (const peer of [...this.#peers.values()]) {
       const gone = peer.address === null ? this.#removed.has(peer.id) : !wanted.has(peer.id)
@@ -354,7 +354,7 @@ export class TcpTransport implements Transport {
     this.#dropUnlisted(id)
   }
 
-  /** Drops an unconfigured peer that has no incoming connection and no dial in progress, after one last dial to learn why it left. */
+  /** Drops an unconfigured peer with no incoming connection and no dial in progress. It is first dialed once more (`wasRedialed`). */
   #dropUnlisted(id: MemberId): void {
     const peer = this.#peers.get(id)
     if (peer === undefined || peer.address !== null) return

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers'
 
 /**
- * The budget for deferred work per event-loop iteration. A single task may exceed it. It is about the time of one batch of commands, and a
- * minor garbage collection can add 3 to 6 ms under load.
+ * The time that deferred work may take per event-loop iteration, about enough for one batch of commands. A single task may take longer, and
+ * under load a minor garbage collection can add 3 to 6 ms.
  */
 const TIME_SLICE_MS = 2
 
@@ -42,8 +42,8 @@ export class DeferredWork {
 }
 
 /**
- * One queue for the whole event loop. It avoids the global `setImmediate`, which fake timers in a user's tests replace: one swallowed call
- * would leave the last task waiting forever.
+ * One queue for the whole event loop. It uses the imported `setImmediate`, because fake timers in a user's tests replace the global one. If
+ * they swallowed a single call, the last task would wait forever.
  */
 const work = new DeferredWork(
   () => performance.now(),

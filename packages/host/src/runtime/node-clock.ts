@@ -6,7 +6,7 @@ import { defer } from './deferred-work.js'
 /** The longest delay that setTimeout supports. A longer one would fire at once. */
 const MAX_DELAY_MS = 0x7fff_ffff
 
-/** Fractional delays from this length are rounded up. Node.js can fire a timer 2 ms early, which would cost a second wake-up. */
+/** Fractional delays of at least this many ms are rounded up. Node.js can fire a timer 2 ms early, which would cost a second wake-up. */
 const ROUND_UP_FROM_MS = 20
 
 /** Monotonic time and timers of the process. Timers keep the process alive until they are cancelled. */

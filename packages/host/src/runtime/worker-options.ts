@@ -27,7 +27,7 @@ export function withoutPreloads(
 ): Pick<WorkerOptions, 'execArgv' | 'env'> {
   const given = env['NODE_OPTIONS'] ?? ''
   const [flags, inEnv] = restricted ? [permissionFlagsIn(execArgv), permissionFlagsIn(given.match(WORD) ?? [])] : [[], []]
-  // The restriction comes from elsewhere, such as a configuration file, so the worker must inherit all options to stay restricted.
+  // If no flag enables the permission model, it was enabled elsewhere, as in a configuration file. Inherit all options to keep it on.
   if (restricted && ![...flags, ...inEnv].some((word) => PERMISSION_SWITCH.test(unquoted(word)))) return {}
   return { execArgv: flags, env: { ...env, NODE_OPTIONS: [...(given.match(RESOLVER) ?? []), ...inEnv].join(' ') } }
 }

@@ -61,7 +61,7 @@ describe.each([
     'state transfer': (backend) => backend.transfer.share(),
   }
 
-  it.each(Object.entries(reads))('fails a %s of the corrupt data, and the whole backend, with CORRUPT', async (_, read) => {
+  it.each(Object.entries(reads))('a %s that reads corrupt data fails with CORRUPT, and so does the backend', async (_, read) => {
     const directory = await newDirectory()
     const first = await open(directory)
     first.write(1, (batch) => batch.put('current', key, Buffer.from(value)))

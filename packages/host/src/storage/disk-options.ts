@@ -21,8 +21,8 @@ export interface DiskBackendOptions extends IgnoredOptions {
   /** Called while `open` converts the data file of release 0.1.0 or 0.2.0: with 0 first, then every few milliseconds, and with 1 last. */
   readonly onConverting?: ((fraction: number) => void) | undefined
   /**
-   * Retries writes that fail on a full disk, while reads continue. It must reject before `close` is called. Without this option, DISK_FULL
-   * fails the backend.
+   * Retries writes that fail on a full disk, while reads continue. Make pending retries reject before you call `close`. Without this
+   * option, DISK_FULL fails the backend.
    */
   readonly retryWhenFull?: (<Result>(attempt: () => Promise<Result>) => Promise<Result>) | undefined
 }

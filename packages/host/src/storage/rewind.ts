@@ -16,7 +16,7 @@ export interface Rewind {
 /** Finds an intact checkpoint from which the log can be replayed. Returns null if there is none or the log is corrupt. Changes nothing. */
 export async function planRewind(files: EngineFiles, log: StoreOptions): Promise<Rewind | null> {
   const unconverted = await openUnconverted(files).catch(nullIfDamaged)
-  // A rewind is useless with a newer LMDB file, which the member would convert on startup whichever checkpoint is current.
+  // Do not rewind if an LMDB file is ahead of the engine. On startup the member would convert that file, whichever checkpoint is current.
   if (unconverted !== null) return unconverted.close().then(() => null)
   const survey = await surveyStore(log).catch(nullIfDamaged)
   const checkpoints = await listCheckpoints(files)

@@ -56,7 +56,7 @@ export async function withSalvage<Result>(dataDir: string, use: Use<Result>, fil
   }
 }
 
-/** Whether verification fails although all entries are readable: a file is truncated, or a tree node survives only as a spare. */
+/** Whether verification fails although all entries are readable: a file is truncated, or only the spare copy of a tree node is intact. */
 async function hasLostGarbage(files: EngineFiles): Promise<boolean> {
   const stored = await StoredState.open(files)
   return stored !== null && (await thenClose(stored.verify(), stored).catch(nullIfDamaged)) === null

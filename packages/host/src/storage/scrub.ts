@@ -13,7 +13,7 @@ export class Scrub {
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
 
-  /** `verify` must report corruption itself. The scrub's timer does not keep the process alive. */
+  /** `verify` must report corruption itself, because the scrub only stops. The scrub's timer does not keep the process alive. */
   constructor(verify: () => Promise<unknown>) {
     this.#verify = verify
     this.#schedule(FIRST_PAUSE_MS)

@@ -1,8 +1,8 @@
 import { defer } from '../runtime/deferred-work.js'
 
 /**
- * A time slice lasts this share of the time that other work took since the previous slice, within the bounds below. Long work thus finishes
- * even on a busy event loop.
+ * The length of a time slice, as a fraction of the time that other work took since the previous slice. It stays between SHORTEST_MS and
+ * LONGEST_MS. Slices thus grow on a busy event loop, so that long work still finishes.
  */
 const SHARE = 0.3
 const SHORTEST_MS = 2

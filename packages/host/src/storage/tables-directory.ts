@@ -79,7 +79,8 @@ export async function quarantineTables(dataDir: string, fileSystem: FileSystem):
   if (!(await fileSystem.exists(files.directory))) return
   const names = await fileSystem.list(files.directory)
   const hasData = names.some((name) => /(?:[1-9]\d*\.mdb|\.seg)$/.test(name))
-  // Delete an earlier repair's copies, but not those of an interrupted quarantine, which never include the manifest or a name in use.
+  // Delete the `*.damaged` copies of an earlier repair, but keep those of an interrupted quarantine. Only an earlier repair can have left a
+  // copy of the manifest, or of a file that exists again.
   const hasEarlierCopy = ['MANIFEST', ...names].some((name) => names.includes(`${name}.damaged`))
   if (hasData && hasEarlierCopy) {
     await removeQuarantined(fileSystem, files.directory)

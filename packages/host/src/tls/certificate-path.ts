@@ -15,7 +15,7 @@ export const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate
 
 export interface PathSearch {
   readonly trusted: readonly X509Certificate[]
-  /** Candidates for intermediate certificates. */
+  /** The certificates that the other side sent, which may serve as intermediates. */
   readonly sent: readonly X509Certificate[]
   readonly nowMs: number
   /** Whether a certificate may be on the path. The leaf has depth 0. */

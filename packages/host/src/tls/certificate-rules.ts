@@ -60,7 +60,7 @@ export function coversHost(certificate: X509Certificate, host: string): boolean 
 export class ClientAnchors {
   /** The CA file's intermediates, marked as trusted for OpenSSL, because a Node.js TLS server ignores `allowPartialTrustChain`. */
   readonly intermediatesPem: string
-  /** When `intermediatesPem` must be rebuilt, because OpenSSL does not check the dates of a trusted intermediate. */
+  /** The time at which `intermediatesPem` must be rebuilt. It lists only currently valid certificates, as OpenSSL ignores their dates. */
   readonly validUntilMs: number
   readonly #listed: readonly X509Certificate[]
 
@@ -99,7 +99,7 @@ export const overrulesForServer = (
 interface Verification {
   readonly purpose: keyof typeof PURPOSES
   readonly nowMs: number
-  /** Whether to check key and signature strength too. OpenSSL checks it after the purpose, but before it verifies the signatures. */
+  /** Whether to check key and signature strength too. OpenSSL verifies signatures afterwards, so their error can hide a weak key. */
   readonly checksStrength: boolean
 }
 

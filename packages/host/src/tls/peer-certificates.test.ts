@@ -181,7 +181,7 @@ it.each([
   [[expired, issuing], 'cannot be checked'],
   [[future, issuing], 'cannot be checked'],
   [[renewed], null],
-])('requires a valid, unrevoked path when the leak limit prevents reading the sent certificates (%#)', async (sent, reason) => {
+])('requires a valid, unrevoked path even after LEAK_LIMIT_BYTES stops it reading sent certificates (%#)', async (sent, reason) => {
   expect(checkPathOnly(await verifiedSocket(sent))).toEqual(reason === null ? expect.any(Array) : expect.stringContaining(reason))
 })
 
@@ -190,7 +190,7 @@ it.each([
   ['is a CA for servers only', () => issue('server CA', root, { onlyForServers: true })],
 ])('refuses a path that bypasses a revoked intermediate through a certificate that %s', async (_, issueSigner) => {
   const signer = await issueSigner()
-  // The twin is not valid yet, so OpenSSL skips it. It becomes valid while the other side delays the end of the handshake.
+  // `twin` copies the revoked CA's name and key. OpenSSL skips it as not yet valid, but it becomes valid during a slow handshake.
   const twin = await issue('issuing CA', signer, { sameKeyAs: issuing, startDays: 0.25 })
   const socket = await verifiedSocket([twin, signer, issuing])
   const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + DAY_MS / 2)

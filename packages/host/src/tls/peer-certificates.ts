@@ -15,7 +15,7 @@ export function reportedChain(socket: TLSSocket): readonly X509Certificate[] {
   return [...chain].map(({ raw }) => new X509Certificate(raw))
 }
 
-/** How many DER bytes Node.js may leak through `#sentIssuers` before it is skipped. Parsed, they take about ten times as much memory. */
+/** `#sentIssuers` leaks memory in Node.js, so it is disabled after this many DER bytes. Parsed, they take about ten times as much. */
 const LEAK_LIMIT_BYTES = 2 * 1024 * 1024
 
 /** Checks the connections of one listener or dialer against a revocation list. */
@@ -42,7 +42,7 @@ export class RevocationCheck {
     const [leaf] = chain
     if (leaf === undefined) return 'no certificate'
     const shown = [...chain]
-    // Skip this for a revoked leaf, so that its holder cannot use up LEAK_LIMIT_BYTES.
+    // Read the sent issuers only if nothing is revoked so far. Otherwise a revoked client could use up LEAK_LIMIT_BYTES.
     if (revocationAmong(shown, serials) === null) shown.push(...this.#sentIssuers(socket))
     let rejection = revocationAmong(shown, serials)
     if (rejection !== null || trusted === null) return rejection ?? shown
@@ -62,9 +62,10 @@ export class RevocationCheck {
   }
 
   /**
-   * Returns every certificate sent after the leaf. Up to Node.js 24 this call leaks them, so it is skipped once the leak limit is reached.
-   * The path that `check` requires stays safe without it. The only differences are that a client with a valid path is admitted even if it
-   * also sends a revoked certificate, and one that sends an expired issuer before the valid one is refused.
+   * Returns every certificate sent after the leaf. Up to Node.js 24, reading them leaks memory, so this returns none once LEAK_LIMIT_BYTES
+   * is used up. That is safe, because `check` still requires an unrevoked path. Only two things then change:
+   * - A client with a valid path is admitted even if it also sends a revoked certificate.
+   * - A client that sends an expired issuer before the valid one is refused.
    */
   #sentIssuers(socket: TLSSocket): readonly X509Certificate[] {
     if (this.#leakBytesLeft <= 0) return []

@@ -18,7 +18,7 @@ export function canonicalSerial(hex: string): string {
 
 /**
  * Reads the serial numbers from a file of revocation lists, in PEM or DER. As in etcd, the file is trusted as configuration. OpenSSL's own
- * check would reject every client once a list is past its next update, or when one CA has no list. Throws CONFIG.
+ * check is not used: it would reject every client once a list is overdue for its update, or if one CA has no list. Throws CONFIG.
  */
 export async function readRevokedSerials(file: string): Promise<ReadonlySet<string>> {
   const bytes = await readTlsFile(file)

@@ -34,7 +34,7 @@ export interface TlsPolicy {
   readonly skipPeerHostCheck?: boolean
   /** Peers present no certificate. */
   readonly anonymousPeers?: boolean
-  /** Outgoing connections accept any certificate, as self-signed ones require. */
+  /** Outgoing connections accept any server certificate. This is needed when members use self-signed certificates. */
   readonly trustAnyServer?: boolean
   /** A client's common name does not log it in as a user. */
   readonly noCertificateLogin?: boolean
@@ -56,9 +56,9 @@ type Check = (cert: string) => void
 interface Part {
   readonly files: readonly string[]
   load(): Promise<Partial<TlsSource['current']>>
-  /** The version of the files that is in use. */
+  /** The `stampOf` value of the files as they were last loaded. */
   stamp?: string
-  /** The version that was last reported as unusable. */
+  /** The `stampOf` value of the files when they were last reported as unusable. */
   refusedStamp?: string | undefined
 }
 

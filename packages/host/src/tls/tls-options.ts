@@ -15,7 +15,7 @@ export interface TlsOptions {
 }
 
 /**
- * Checks a certificate's host name. It passes under etcd's rule or under Node's rule, which earlier releases used and which also accepts a
+ * Checks a certificate's host name. It must pass either etcd's rule or Node's rule. Earlier releases used Node's rule, which also accepts a
  * common name or a partial wildcard.
  */
 export const checkHost = (host: string, certificate: PeerCertificate): Error | undefined =>

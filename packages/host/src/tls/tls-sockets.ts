@@ -46,8 +46,9 @@ const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => 
 })
 
 /**
- * Lets an outgoing connection accept a server whose CA shares its subject with another in `ca`. Node.js has no verification callback, so
- * this withdraws OpenSSL's error before Node.js reads it and checks the host name. A runtime without that handle keeps OpenSSL's verdict.
+ * Lets an outgoing connection accept a server whose CA has the same subject as another CA in `ca`. Node.js has no verification callback, so
+ * this clears OpenSSL's error on the socket's internal handle before Node.js reads it. Node.js then checks the host name as usual. On a
+ * runtime without that handle, OpenSSL's verdict stands.
  */
 export function acceptSameNameCas(socket: Socket, { ca }: TlsOptions): void {
   if (ca === undefined) return
@@ -191,8 +192,9 @@ export function createTlsServer(source: TlsSource, options: TlsServerOptions, on
   server.prependListener('connection', () => {
     if (Date.now() > anchors.validUntilMs) server.setSecureContext(context())
   })
-  // Turn off Node's rejection mid-handshake and verify here: Node.js has no verification callback, and needs `rejectUnauthorized` at first
-  // for the alert "certificate required". Only `keylog` exposes the socket that early. Without it or the field, OpenSSL's verdict stands.
+  // Node.js has no verification callback. So turn off its rejection during the handshake, and verify the client here instead.
+  // `rejectUnauthorized` must be on at first, so that a client without a certificate gets the alert "certificate required". Only the
+  // `keylog` event exposes the socket early enough. If a runtime lacks that event or the private field, OpenSSL's verdict stands.
   if (demandCertificate) server.on('keylog', (_line, socket) => verifiedHere.add(Object.assign(socket, { _rejectUnauthorized: false })))
   return server
 }
@@ -231,7 +233,7 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
     isFor: (socket, host) => {
       if (anonymousPeers || skipPeerHostCheck) return true
       const certificate = (socket as TLSSocket).getPeerCertificate()
-      // Accept a client-only certificate, which names no host, because the operator has allowed its common name.
+      // A certificate for client use may name no host. Accept it if there is an allow list, which its common name has already passed.
       if (allowedNames !== undefined && certificate.subjectaltname === undefined) return true
       return checkHost(host, certificate) === undefined
     },

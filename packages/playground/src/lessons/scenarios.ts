@@ -113,7 +113,7 @@ const partitionedLeader: Scenario = {
   ],
 }
 
-/** A condition that holds once the leader has lowered its nextIndex for m1 to just after this index of m1's log. */
+/** A condition that holds once the leader's `nextIndex` for m1 is one more than m1's `lastIndex` or `commitIndex`, as `index` selects. */
 const backedUpTo =
   (index: 'lastIndex' | 'commitIndex'): Condition =>
   (cluster) =>

@@ -1,6 +1,6 @@
 /**
- * Runs the simulator's invariant checks without ending the run at a violation, so that the user sees the consequences. The first violation
- * invalidates the invariants' shared state, so they stop checking. The checks for lost entries and for linearizability continue.
+ * Runs the simulator's invariant checks, but continues after a violation, so that the user sees its consequences. The invariants share
+ * state that is wrong after the first violation, so they then stop. The checks for lost entries and for linearizability continue.
  */
 import { asIndex, type Configuration, type RaftCore } from '@balsa/raft'
 import { invariantsOf, type Life, type Observer, Violation, World, type WorldOptions } from '@balsa/sim/internal'
@@ -36,7 +36,7 @@ export class CheckedWorld extends World {
   }
 }
 
-/** Wraps an invariant to swallow its Violation, which it has already reported and which would otherwise stop the member. */
+/** Wraps an invariant so that its Violation does not stop the member. The invariant reports it before throwing, so nothing is lost. */
 function untilViolated(invariant: Observer, findings: readonly Finding[]): Observer {
   return new Proxy(invariant, {
     get(target, name): unknown {

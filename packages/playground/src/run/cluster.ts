@@ -11,7 +11,7 @@ import { Clients } from './clients.js'
 import { Narrator, type Say } from './narrator.js'
 import { Traffic } from './traffic.js'
 
-/** Raft settings for display: followers learn of commits without delay, and even a small snapshot takes several chunks. */
+/** Raft settings that make events easy to see: followers learn of commits at once, and even a small snapshot takes several chunks. */
 const CORE = { commitNotifyMs: 0, snapshotChunkBytes: 128, snapshotWindowBytes: 128 }
 const WORLD = {
   size: 5,
@@ -83,7 +83,7 @@ export class Cluster {
     if (scheduler.executed !== executed) await this.settle()
   }
 
-  /** Runs all pending promise callbacks. A leftover callback would run while playback is paused, but at a later point in a replay. */
+  /** Runs all pending promise callbacks. Otherwise one could run during a pause but later in a replay, and the two runs would differ. */
   async settle(): Promise<void> {
     const { scheduler } = this.world
     for (let executed = -1; executed !== scheduler.executed; ) {

@@ -37,7 +37,7 @@ export function describeEntry({ type, payload }: Entry): EntryLabel {
   }
 }
 
-/** Decodes a peer message. Returns null for rollback detection's periodic position reports, which would crowd out Raft's messages. */
+/** Decodes a peer message. Returns null for the periodic `position` messages of self-repair, which would crowd out Raft's messages. */
 export function describeMessage(bytes: Uint8Array): MessageContent | null {
   if (isRepairMessage(bytes)) {
     const { kind, ...fields } = decodeRepairMessage(bytes)

@@ -25,7 +25,7 @@ const ACTIONS: Record<MemberActionType, MemberAction> = {
       isActive(member) && member.life?.core?.role !== 'leader' && member.life?.core?.configuration.voters.includes(member.id) === true,
     perform({ id, life, world }) {
       life?.core?.inner.campaign(life.clock.now())
-      // Send an input that the core ignores, because the replica collects the campaign's effects only after an input.
+      // The replica collects the core's effects only after an input. So send one that the core ignores, to get the vote requests sent.
       world.network.transportOf(id)?.handlers?.onPeerState?.(id, false)
       return `The election timer of m${id} is made to fire now.`
     },
@@ -119,7 +119,7 @@ export async function perform(cluster: Cluster, action: Action): Promise<void> {
   await cluster.settle()
 }
 
-/** Returns a function that flips a bit in a log entry, or null. It skips a file's last batch, where recovery would assume a torn write. */
+/** Returns a function that flips a bit in a log entry, or null. It avoids a file's last batch, where damage would pass for a torn write. */
 function corruptionOf({ disk }: SimMember): (() => void) | null {
   const segments = disk.durableNames().filter((name) => /\.(?:log|wal)$/.test(name))
   for (const name of segments.sort().reverse()) {
@@ -132,7 +132,7 @@ function corruptionOf({ disk }: SimMember): (() => void) | null {
 
 function addMember(cluster: Cluster): string {
   const { world } = cluster
-  // Reuse the member that an earlier, refused attempt left behind.
+  // Reuse a member that an earlier attempt created but the cluster refused to add.
   const waiting = world.members.find((member) => !isListed(member, cluster) && !isRemoved(member, cluster))
   const id = waiting?.id ?? world.members.length + 1
   if (id > LIMITS.memberId) throw new Refusal(`A run has at most ${LIMITS.memberId} members, including removed ones.`)

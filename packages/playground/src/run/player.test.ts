@@ -12,7 +12,7 @@ const settled = () => open(startOf('retry'))
 it.each([
   ['crash', 'fsynced'],
   ['power', ''],
-] as const)('after the fault "%s", an entry that was not yet fsynced has the stage "%s"', async (fault, stage) => {
+] as const)('after the fault "%s", an entry that was written but not fsynced is shown as "%s" (empty means lost)', async (fault, stage) => {
   const { act, send } = await settled()
   await act(put('A', 'x', '2'))
   expect(stagesOf(await send({ type: 'step' }), 'x=2')[0]).toBe('written')
@@ -28,7 +28,7 @@ it('a dropped message does not arrive', async () => {
   expect(stagesOf(await pass(30), 'x=2')).toEqual(['fsynced', 'fsynced', '', 'fsynced', 'fsynced'])
 })
 
-it('a paused leader is replaced, and follows when it resumes', async () => {
+it('a paused leader is replaced, and becomes a follower when it resumes', async () => {
   const { act, pass } = await settled()
   await act(on(1, 'pause'))
   expect(statesOf(await pass(3000)).sort()).toEqual(['follower', 'follower', 'follower', 'leader', 'paused'])

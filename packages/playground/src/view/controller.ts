@@ -131,7 +131,7 @@ export class Controller {
     this.frame = frame ?? this.frame
     if (this.isPlaying && isPlayback) return
     if (this.isPlaying || !this.isBusy) this.nowMs = this.frame?.link.atMs ?? 0
-    // Keep the URL after `open`, so that a refused link stays in the address bar, where the user can correct it.
+    // Do not update the URL after `open`, so that a refused link stays in the address bar, where the user can correct it.
     if (command?.type !== 'open') this.#saveLocation()
     this.#render()
   }

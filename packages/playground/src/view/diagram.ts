@@ -76,7 +76,7 @@ function messageNode({ app, frame }: Props, message: MessageView): ComponentChil
   const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length]
   const progress = Math.min(1, Math.max(0, (app.nowMs - sentMs) / (arrivalMs - sentMs)))
   const along = TIMER_RADIUS + (isLost ? progress / 2 : progress) * (length - 2 * TIMER_RADIUS)
-  // Draw a message to the right of its link's line, and draw messages that were sent together side by side.
+  // Draw a message to the right of the line between its two members. Messages that were sent together go side by side.
   const earlier = frame.messages.filter(
     (other) => other.id < id && other.from === message.from && other.to === message.to && other.sentMs === sentMs,
   )

@@ -11,7 +11,7 @@ const LEGEND = [
   h('li', null, h('span', { class: 'entry bookkeeping narrow committed' }), 'bookkeeping'),
 ]
 
-/** Returns for each log index whether its column is narrow, which it is if it holds only bookkeeping entries. */
+/** Returns, for each log index, whether its column is narrow. A column is narrow if it holds only the store's bookkeeping entries. */
 const narrowColumns = (members: readonly MemberView[]): boolean[] =>
   members[0]?.log.map((_, at) => members.every(({ log }) => log[at] === null || log[at]?.isBookkeeping === true)) ?? []
 

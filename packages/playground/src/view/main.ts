@@ -11,6 +11,6 @@ const app: Controller = new Controller(data, () => render(h(Page, { app }), root
 
 addEventListener('hashchange', () => app.openLocation())
 addEventListener('keydown', (event) => handleKey(app, event))
-// Test for light-dark(), the newest feature that the page uses. In older browsers, missing array methods would look like Raft bugs.
+// Refuse old browsers, where missing array methods would look like Raft bugs. `light-dark()` is the newest feature that the page uses.
 if (CSS.supports('color', 'light-dark(red, red)')) app.openLocation()
 else root.textContent = 'The playground needs a browser from mid-2024 or later.'

@@ -2,7 +2,7 @@
 import type { Request } from '../protocol.js'
 import { Player } from '../run/player.js'
 
-// The player waits for pending promise callbacks through this channel. A message arrives after them, without a timer's minimum delay.
+// The player posts a message to itself to let pending promise callbacks run. Unlike a timer, a message has no minimum delay.
 const channel = new MessageChannel()
 const player = new Player((then) => {
   channel.port1.onmessage = then

@@ -11,7 +11,7 @@ import { withStatusLine } from '../status-line.js'
 import { overEtcd, withStore } from '../store.js'
 import { UsageError } from '../text.js'
 
-/** The line limit fits the largest value with every byte escaped. */
+/** The longest input line. It has room for the largest value even if every byte is escaped. */
 const MAX_LINE_LENGTH = 64 * 1024 * 1024
 const BATCH_BYTES = 512 * 1024
 
@@ -119,7 +119,7 @@ class BatchWriter {
       // Retry in halves if a lease expired during the import, or if the server's limits are lower than the default.
       const mayFitInHalves = only === undefined && (code === 'TOO_MANY_OPERATIONS' || code === 'TOO_LARGE')
       if (code !== 'LEASE_NOT_FOUND' && !mayFitInHalves) throw error
-      // Replace a lease only once halving has isolated its record. The batch's other leases are live, and their keys must keep them.
+      // Replace a lease only once the batch is down to one record. A larger batch may also use live leases, which their keys must keep.
       if (only !== undefined) this.#leases.forget(records[0] as ImportRecord)
       const half = Math.ceil(records.length / 2)
       for (const part of [records.slice(0, half), records.slice(half)]) if (part.length > 0) await this.write(part)

@@ -320,7 +320,7 @@ function resumeReplacing(change: Change, old: MemberDetail, member: Member, pend
   return { id: pending.id, index: change.view.commitIndex }
 }
 
-/** Throws INVALID unless `condition` holds. This rejects a change that the cluster would refuse before its plan is printed. */
+/** Throws INVALID unless `condition` holds. Call it before printing the plan of a change that the cluster might refuse. */
 function requireValid(condition: boolean, reason: string): void {
   if (!condition) throw new BalsaError('INVALID', reason, { hint: 'balsactl member list shows who votes.' })
 }
@@ -413,7 +413,7 @@ export const update = (which: string, flags: UpdateFlags, io: Io): Promise<ExitC
 
 const roleIn = (view: MembersView | null, id: number): string => view?.members.find((member) => member.id === id)?.role ?? 'member'
 
-/** Returns what a permanent learner is still waiting for, or null once it is healthy and replicating normally. */
+/** For a member added with --learner: describes its progress, or returns null once it is healthy and replicating normally. */
 function learnerProgress(view: MembersView, id: number): string | null {
   const member = view.members.find((candidate) => candidate.id === id)
   if (member?.healthy === true && member.sending === 'replicate') return null

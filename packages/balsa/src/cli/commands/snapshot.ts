@@ -156,7 +156,7 @@ const HTTPS = /\bhttps:\/\//gi
 /** Parses the flags as `balsad` does. The default cluster token gives the new cluster a different ID than the original cluster. */
 function configOf(flags: RestoreFlags, { sha256 }: SavedSnapshot): ServerConfig {
   const { name, dataDir = `${name ?? 'default'}.balsa`, initialClusterToken = `restored-${sha256.slice(0, 16)}` } = flags
-  // Certificates matter only when the member runs, so https:// URLs are parsed as http://.
+  // Parse https:// URLs as http://, which needs no certificates. Certificates matter only when the member runs.
   const initialCluster = flags.initialCluster?.replace(HTTPS, 'http://')
   const initialAdvertisePeerUrls = flags.initialAdvertisePeerUrls?.replace(HTTPS, 'http://')
   const own = initialCluster

@@ -8,7 +8,7 @@ import { json } from '../output.js'
 import { withLargeWrite } from '../store.js'
 import { parseTransaction } from '../transaction-text.js'
 
-/** The input limit fits the largest transaction with every byte escaped. */
+/** The longest input. It has room for the largest transaction even if every byte is escaped. */
 const MAX_LENGTH = 64 * 1024 * 1024
 
 const PROMPT = `Type a transaction, then press Ctrl-D on an empty line. Ctrl-C cancels. Example:

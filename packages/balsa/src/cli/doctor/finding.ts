@@ -1,5 +1,5 @@
 export interface Finding {
-  /** A check that could not run is never reported as `ok`. */
+  /** The severity. A check that could not run is never reported as `ok`. */
   readonly level: 'ok' | 'warning' | 'problem'
   /** What the finding is about: a member name, a directory path or "cluster". */
   readonly subject: string

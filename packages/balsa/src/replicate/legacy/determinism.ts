@@ -11,7 +11,10 @@ export function watchCommands(commands: Commands<never>, report: (message: strin
   return Object.fromEntries(watched)
 }
 
-/** Reports uses of Date and Math.random. Comparing states would miss them: members share one clock, and a random branch may be rare. */
+/**
+ * Reports each use of Date and Math.random during `run`. Comparing the members' states could miss such uses, because simulated members
+ * share one clock, and a random number may only rarely affect the state.
+ */
 function watchGlobals(report: (source: string) => void, run: () => unknown): unknown {
   const realDate = Date
   const { random } = Math

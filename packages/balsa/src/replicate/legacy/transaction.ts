@@ -39,7 +39,7 @@ class Transaction {
   /** Maps each object of the state to the view that the application gets for it. */
   readonly #views = new Map<object, object>()
   readonly #targets = new Map<object, object>()
-  /** The objects that the command has stored and that must still be copied, and the places where it stored them. */
+  /** The application's objects that the command has put into the state, and where it put them. They are copied when it returns. */
   readonly #foreign = new Set<unknown>()
   readonly #foreignSlots: [container: object, key: unknown][] = []
   readonly #onBusy: (() => void) | undefined

@@ -1,4 +1,4 @@
-/** Classifies an object as release 0.2.0 does. Commands that every member runs must accept exactly the same values. */
+/** Classifies an object as release 0.2.0 does. While every member runs each command, all releases must accept the same values. */
 import { BUILT_INS, classNameOf, type Kind, prototypeOf, refuseInstance } from '../kinds.js'
 import { decodeValue, encodeWith, type Unwrap } from '../values.js'
 

@@ -9,7 +9,7 @@ import type { Commands, Definition } from '../program.js'
 import { collect } from '../state/slices.js'
 import { type Simulation, simulate } from './simulate.js'
 
-/** Each call records the releases of its caller and its runner, and the oldest release that understood the state. */
+/** Each call records its caller's release, the release that ran it, and `needed`: the oldest release compatible with the state. */
 type State = { calls: [id: number, caller: number, runner: number, needed: number][]; needed: number } & Record<string, unknown>
 
 const LAST_RELEASE = 5
@@ -47,7 +47,7 @@ class DeployRun {
   readonly #onTrace: ((line: string) => void) | null
   readonly #random: SeededRandom
   readonly #releases = new Map<number, number>()
-  /** The longest `calls` list that each member has returned. */
+  /** For each member, the length of the longest `calls` list that it has returned. */
   readonly #shown = new Map<number, number>()
   /** The member that made each call. */
   readonly #callers = new Map<number, number>()

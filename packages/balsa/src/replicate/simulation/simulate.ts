@@ -19,7 +19,7 @@ async function* streamOf(parts: readonly Uint8Array[]): AsyncGenerator<Uint8Arra
 
 /** Simulates hung and exiting processes. A test command calls `hang` or `exit` instead of really hanging or exiting. */
 class Processes {
-  /** The members that a command has frozen, in order. The test restarts them. */
+  /** The members on which a command has hung or exited, in order. The test restarts them. */
   readonly frozen: number[] = []
   readonly #freeze: (member: number) => void
   readonly #onExit = new Map<number, (code: number) => void>()

@@ -28,7 +28,7 @@ export interface Reached {
   readonly key: unknown
 }
 
-/** After this many linear array searches in one command, positions are looked up in an index instead. */
+/** The most linear array searches per command. Further searches use a Map from element to position, built once per array. */
 const MAX_SEARCHES = 64
 
 /** Encodes a command's operations after their rollback. `reachedBy` returns how a state object, or its view, was first accessed. */
@@ -66,7 +66,7 @@ class Paths {
     return number
   }
 
-  /** Returns the object's key from before the command ran. It differs only if a splice moved the object before it was accessed. */
+  /** Returns the object's key as it was before the command. It differs from `key` only if a splice moved the object before any access. */
   #originalKey({ target, parent, key }: Reached): unknown {
     const array = parent?.target
     if (!Array.isArray(array) || array[key as number] === target) return key

@@ -19,9 +19,9 @@ interface Overlay {
   readonly added: Map<unknown, Added>
   /** The added entries in insertion order. An entry is valid only while it is also in `added`. */
   readonly order: Added[]
-  /** Whether keys are deleted in place, as the rollback will rebuild the container. It is reset before the next savepoint. */
+  /** Whether keys are deleted in place, not hidden, because the rollback rebuilds the container. Reset before the next savepoint. */
   isPurged: boolean
-  /** How many times iterators have skipped a hidden key. */
+  /** How many times iterators have had to skip a key in `hidden`, that is, a deleted key. */
   skipped: number
 }
 
@@ -30,7 +30,7 @@ const SKIPS_PER_KEY = 8
 const isIndex = (key: unknown): boolean => String(Number(key) >>> 0) === key
 
 export class Draft implements Editor {
-  /** Set after the final rollback, to block writes from an interrupted command's callbacks. Nothing would undo those writes. */
+  /** Set after the final rollback. It blocks writes from an interrupted command's callbacks, because nothing would undo them. */
   isClosed = false
   readonly #undo: (() => unknown)[] = []
   readonly #overlays = new Map<object, Overlay>()

@@ -124,7 +124,7 @@ describe.each(Object.entries({ ...STORABLE, ...OTHERS }))('%s', (kind, create) =
     }
   })
 
-  it('as a command argument, the value is either copied as by structuredClone or refused', () => {
+  it('as a command argument, the value is either refused or copied like structuredClone copies it', () => {
     const found = attempt(() => decodeValue(encodeWith(create(), { check: requirePassable, keepsBuffers: true })))
     if (kind in STORABLE || found !== REFUSED) expect(found).toEqual(observe(kind in STORABLE ? create() : structuredClone(create())))
   })

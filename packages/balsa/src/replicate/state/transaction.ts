@@ -46,7 +46,7 @@ class Transaction {
   readonly operations: unknown[] = []
   /** Maps each accessed state object to its node. A view that is not a proxy is also a key. */
   readonly #nodes = new Map<object, Node>()
-  /** The nodes whose views are not proxies. Changes to them are not intercepted, so they are checked when the code returns. */
+  /** The objects whose views are not proxies. Writes to such views can go unnoticed, so they are checked when the code returns. */
   readonly unobserved: Node[] = []
   /** The application's own objects that the code has stored in the state. */
   #foreign: Set<object> | undefined
@@ -94,7 +94,7 @@ class Transaction {
     }
   }
 
-  /** Returns the node of a state object or of its view, or undefined for any other object. */
+  /** Returns the `Node` that tracks a state object, given the object or its view. Returns undefined for any other object. */
   nodeOf(object: object): Node | undefined {
     const known = this.#nodes.get(object)
     if (known !== undefined) return known
@@ -122,7 +122,7 @@ class Transaction {
     return node?.target ?? value
   }
 
-  /** Whether the object is a view of the state, or was stored in the state by the code. */
+  /** Whether the object is a view of the state, or an application object that the command has stored in the state. */
   #holds(object: object): boolean {
     return this.nodeOf(object) !== undefined || this.#foreign?.has(object) === true
   }
@@ -141,7 +141,7 @@ class Transaction {
   }
 }
 
-/** One object of the state within one transaction. */
+/** Tracks one state object during one transaction: its view, how it was reached, and the writes to it. */
 class Node extends Handle implements Reached {
   readonly target: object
   readonly parent: Node | null
@@ -149,7 +149,7 @@ class Node extends Handle implements Reached {
   readonly draft: Draft
   readonly view: object
   readonly #transaction: Transaction
-  /** Maps each assigned key to its value's position in `operations`, so that a later assignment overwrites the logged value. */
+  /** For each assigned key, the position of its value in `operations`. Assigning the key again overwrites the value there. */
   #assignments: Map<unknown, number> | undefined
 
   constructor(transaction: Transaction, target: object, parent: Node | null, key: unknown) {

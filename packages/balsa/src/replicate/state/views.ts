@@ -56,8 +56,8 @@ const ARRAY_METHODS = new Map<unknown, (array: Handle, length: number, args: unk
 ])
 
 /**
- * Gives access to one container within one transaction, taking and returning values as the application sees them. It doubles as the handler
- * of the container's proxy, which saves an allocation for every object that a search visits.
+ * Reads and writes one container of the state during one transaction. It takes and returns values as the application sees them. It is also
+ * the handler of the container's proxy, which saves one allocation per accessed object.
  */
 export abstract class Handle implements ProxyHandler<object> {
   abstract readonly target: object
@@ -206,8 +206,8 @@ const SET_OVERRIDES = overridesOf(Set.prototype, 'values')
 const PLACEHOLDER = Symbol('replicated state: copy it with new Map() or new Set() first')
 
 /**
- * Creates the view of a Map or Set. It is a real Map or Set, because deep comparisons do not recognize a proxy as one. Its only real entry
- * is a symbol, so that `structuredClone`, which ignores the overrides, throws.
+ * Creates the view of a Map or Set: a real Map or Set with overridden methods. Deep-equality checks would not recognize a proxy as one.
+ * `structuredClone` ignores the overrides and would return a wrong copy, so the view's only real entry is a symbol, which makes it throw.
  */
 export function collectionView(handle: Handle): object {
   const view = handle.target instanceof Map ? new Map().set(PLACEHOLDER, PLACEHOLDER) : new Set().add(PLACEHOLDER)

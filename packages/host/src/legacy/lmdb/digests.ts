@@ -4,8 +4,8 @@
  *
  *     u32le file format | u64le unit number | u32le entries in the change buffer | i32le digest per database | checksum
  *
- * Balsa 0.1.0 ignores this record and leaves it stale when it writes. Each of its transactions either raises the unit number or merges
- * part of the change buffer, so the two middle fields distinguish stale digests from corruption.
+ * Balsa 0.1.0 ignores this record, so its writes leave the digests stale. But each of its transactions changes the file's unit number
+ * (schema.ts) or its change buffer. So if the two middle fields do not match the file, the digests are stale and not corrupt.
  */
 import { CHECKSUM_BYTES } from './checksum.js'
 import { DATABASES } from './schema.js'
@@ -22,7 +22,7 @@ export interface Digests {
   readonly sums: Int32Array
 }
 
-/** The checksum that ends a stored value. Absent entries and long-key markers count as 0. */
+/** Returns the checksum at the end of a stored value. Returns 0 for a missing entry, or a long key's empty placeholder (long-keys.ts). */
 export function checksumOf(stored: Uint8Array | null | undefined, end: number = stored?.length ?? 0): number {
   if (stored === null || stored === undefined || end < CHECKSUM_BYTES) return 0
   let checksum = 0

@@ -33,7 +33,7 @@ export class FileCheck {
   readonly #file: RawFile
   readonly #trees = new Map<string, Tree>()
   readonly #sums = new Int32Array(DATABASES.length)
-  /** The number of entries in the long-keys table that no marker in another table has referenced yet. */
+  /** The number of entries in the long-keys table that have not yet been reached from another table (long-keys.ts). It must end at 0. */
   #unreached = 0
   #toleratesBadValues = false
 
@@ -48,12 +48,12 @@ export class FileCheck {
     this.state = decodeState(records.get(STATE_KEY))
   }
 
-  /** Runs the check, yielding after each page or large value. `toleratesBadValues` leaves the store's value checksums to the caller. */
+  /** Runs the check, yielding after each page or large value. With `toleratesBadValues`, the caller must verify the tables' values. */
   *run(toleratesBadValues: boolean): Steps<FileContents> {
     this.#toleratesBadValues = toleratesBadValues
     const entries = DATABASES.reduce((sum, name) => sum + this.tree(name).entries, 0)
     if (this.#trees.size > DATABASES.length + 1) throw newerFormat(this.#file.path, 'unknown tables')
-    // Check the long-keys table first, because markers in the other tables refer to it.
+    // Check the long-keys table first, because entries of the other tables point into it.
     for (const name of [LONG_KEYS, STAGED, CHANGE_BUFFER, ...TABLES]) yield* this.#checkDatabase(name)
     if (this.#unreached !== 0) this.#file.fail(`${this.#unreached} long keys cannot be reached`)
     const { appliedIndex, unit } = this.state
@@ -126,7 +126,7 @@ export class FileCheck {
   #checkEntry(name: string, leaf: RawPage): number {
     if (leaf.valueBytes < CHECKSUM_BYTES) this.#failChecksum(name, leaf)
     if (name === LONG_KEYS) {
-      // Verify this entry later, from its marker: the checksum covers the whole key, which is not known here.
+      // Verify this entry later, when it is reached from its own table. The checksum covers the whole key, and only a part is known here.
       this.#unreached += 1
       return checksumOf(this.#file.value(leaf))
     }

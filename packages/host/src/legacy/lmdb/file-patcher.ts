@@ -45,7 +45,7 @@ function* damagedValues(file: RawFile, table: Table, leaf: RawPage): Generator<S
   for (let at = 0; at < leaf.count; at++) {
     const { key, keyEnd, nodeKind, view } = leaf.select(at)
     const stored = file.value(leaf)
-    // The marker of a long key has no value.
+    // Skip intact values, and the empty entries that stand for long keys (long-keys.ts).
     if (stored.length === 0 || checkedValue(key, stored) !== null) continue
     const position = nodeKind === NodeKind.overflow ? u64(view, keyEnd) * pageBytes + PAGE_HEAD : leaf.number * pageBytes + keyEnd
     yield { table, key, position, stored: new Uint8Array(stored) }

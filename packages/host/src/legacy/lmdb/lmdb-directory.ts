@@ -76,7 +76,7 @@ export class LmdbDirectory {
     await this.makeCurrent(GUARD)
   }
 
-  /** Renames the LMDB files to `*.damaged`, unless CURRENT names the guard file. */
+  /** Renames the LMDB files to `*.damaged`. Does nothing if older releases are already locked out (CURRENT names GUARD). */
   async quarantine(): Promise<void> {
     if ((await this.#nameIn(CURRENT)) === GUARD) return
     await quarantine(this.fileSystem, this.#directory, (name) => name.endsWith('.mdb'))

@@ -96,7 +96,7 @@ it('either reads the right contents or throws CORRUPT when any kind of page is c
   expect([...kinds.keys()].filter((kind) => kind !== 'unused' && !refused.has(kind))).toEqual([])
 })
 
-it('a wrong transaction number in a meta page never selects the previous state', async () => {
+it('a wrong transaction number in a meta page is reported as CORRUPT, instead of selecting the previous state', async () => {
   for (const at of [META_BYTES - 8, 4096 + META_BYTES - 8]) {
     for (const change of [-2, -1, 1, 2]) {
       const bytes = Buffer.from(pristine)

@@ -47,7 +47,7 @@ export class LmdbReader {
     return this.check.state.appliedIndex
   }
 
-  /** Checks structure, checksums and digests in time slices. `toleratesBadValues` leaves it to `scan` to report damaged values. */
+  /** Checks structure, checksums and digests in time slices. With `toleratesBadValues`, damaged values pass, and `scan` reports them. */
   async verify(
     onProgress?: Progress,
     { toleratesBadValues = false }: { readonly toleratesBadValues?: boolean } = {},

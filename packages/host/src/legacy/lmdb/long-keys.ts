@@ -14,7 +14,7 @@ import type { ByteString, Table } from '@balsa/kv'
 const ENGINE_KEY_BYTES = 1978
 /** Every key in the long-keys table starts with a tag of this size. */
 export const TAG_BYTES = 16
-/** The longest key that is stored as it is. A marker is one byte longer, and must fit too. */
+/** The longest key that is stored unsplit. It leaves one byte for MARKER_END, which follows the prefix of a split key. */
 export const WHOLE_KEY_BYTES: number = ENGINE_KEY_BYTES - 1
 export const MARKER_END = '\0'
 
@@ -27,7 +27,7 @@ export interface KeySpace {
   readonly room: number
 }
 
-/** Returns the key space behind the marker for `prefix`, which is the whole key up to that marker. */
+/** Returns where the remainders of all long keys that start with `prefix` are stored. `prefix` is the whole key up to the split. */
 export function keySpaceAfter(table: Table, prefix: ByteString): KeySpace {
   const hash = createHash('sha256').update(table).update('\0').update(prefix, 'latin1').digest()
   return { table, tag: hash.toString('latin1', 0, TAG_BYTES), room: WHOLE_KEY_BYTES - TAG_BYTES }

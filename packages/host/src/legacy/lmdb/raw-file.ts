@@ -5,7 +5,7 @@ import { META_BYTES, META_PAGES, type Meta, NodeKind, PAGE_HEAD, PageKind, RawPa
 
 export const DATA_VERSION = 2
 const PAGE_SIZES = [512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536]
-/** Selects the flags that change how LMDB reads the free list; the environment's flags share the field. Only MDB_INTEGERKEY may be set. */
+/** Selects the flags that affect how LMDB reads the free list, from a field that has others too. Of these, only MDB_INTEGERKEY is valid. */
 const FREE_FLAGS_MASK = 0x207f
 const INTEGER_KEYS = 0x08
 /** How many pages a healthy file may lack at its end. LMDB never writes pages that one transaction both allocates and frees. */
@@ -59,7 +59,7 @@ export class RawFile {
     const [first, pages, length] = [u64(leaf.view, leaf.keyEnd), u64(leaf.view, leaf.keyEnd + 16), PAGE_HEAD + leaf.valueBytes]
     if (length > pages * this.meta.pageBytes) this.fail(`a value in page ${leaf.number} is longer than its overflow pages`)
     if (this.#overflow.bytes.length < length) this.#overflow = new RawPage(2 * length)
-    // Use the meta page's transaction as the limit: defragmentation resets the transaction of leaves, but not of overflow pages.
+    // Compare the page's transaction number with the meta page's, not the leaf's. Defragmentation resets that number only in leaves.
     const page = this.readPage(first, PageKind.overflow, this.meta.transaction, this.#overflow, length)
     if (page.overflowPages !== pages) this.fail(`overflow page ${first} has the wrong length`)
     return page.bytes.subarray(PAGE_HEAD, length)
