@@ -1,9 +1,9 @@
 /**
- * The state machine behind `replicate`. It applies the entries of entries.ts, in one of three modes:
+ * The state machine behind `replicate`. It applies the log entries that entries.ts defines, in one of three modes:
  *
- *   calls --freeze--> frozen --adopt--> changes --freeze, after a divergence--> frozen
- *
- * In `calls` it runs each command, as release 0.2.0 does. In the other modes no application code affects the state.
+ * - `calls`: every member runs each command, as in release 0.2.0. A `freeze` entry ends this mode.
+ * - `frozen`: nothing changes the state while the members compare it. An `adopt` entry leads to `changes`.
+ * - `changes`: members apply logged changes, and no application code affects the state. After a divergence, `freeze` leads to `frozen`.
  *
  *   snapshot  session header (raft/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
  */
@@ -43,13 +43,13 @@ import { decodeValue, valueCodec } from './values.js'
 interface Replicated extends SharedState {
   members: Map<number, KnownMember>
   mode: 'calls' | 'frozen' | 'changes'
-  /** The state version. It increases with every entry that invalidates batches computed before it. */
+  /** The state version. A batch takes effect only at the version that it was computed on, so raising it invalidates pending batches. */
   version: number
-  /** How long one member has reserved this state version for its own batch, in ms; 0 if it is not reserved. */
+  /** How long other members must hold back their batches after a `reserve` entry, in ms. 0 if this state version is not reserved. */
   reservedMs: number
   /** The parts received so far of a multi-part `batch` or `adopt` payload for this state version. */
   staged: { readonly id: Part[0]; readonly parts: readonly Uint8Array[] } | null
-  /** The hash of the last adopted state. */
+  /** The hash of the state in the last `adopt` entry that took effect. */
   adopted: string
   /** The state's required migrations and known fields. Present from cluster version 4. */
   schema?: Schema
@@ -85,7 +85,7 @@ interface Check {
   hash: string
 }
 
-/** An entry's result: null if it had no effect, the number of records applied for a batch's last part, otherwise the state version. */
+/** An entry's result. Null if it had no effect. For a batch's last part, the number of records applied. Otherwise the state version. */
 export type EntryResult = number | null
 
 export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Array> {
@@ -194,7 +194,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#hasRunCalls && this.#data.mode === 'changes'
   }
 
-  /** Whether to admit an entry on a full disk: a single-part batch that shrinks the state, or the announcement of a restarted member. */
+  /** Whether to admit an entry although the disk is full. Admits announcements, and single-part batches that shrink the state. */
   freesSpace(command: Uint8Array): boolean {
     if (decodeSessionCommand(TAG, command) !== null) return false
     const entry = decodeValue(command) as LogEntry
@@ -245,7 +245,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const decoded = (await decodeInSlices(await collect(rest), this.#hooks.pause)) as Partial<Replicated> | undefined
     const { format, ...data } = { format: 1, ...empty(), ...decoded }
     if (format > 3) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
-    // While frozen, a snapshot acts like an `adopt` entry, so first save this member's state if it differs.
+    // A snapshot replaces a frozen state just as an `adopt` entry would. So first back up this member's state if it differs.
     if (this.#data.mode === 'frozen') await this.#keepUnless(data.mode === 'frozen' ? await hashOf(this.encodeShared(data)) : data.adopted)
     this.#sessions = table === null ? new SessionTable() : SessionTable.decode(table, valueCodec())
     this.#data = data
@@ -310,7 +310,8 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const data = this.#data
     let count = 0
     for (const record of readRecords(Buffer.concat(parts))) {
-      // Stop if an earlier record has evicted or advanced this call's session. Later records depend on this one, so they all run again.
+      // Stop if the session table has changed its verdict on this call since the batch was computed, because an earlier record evicted or
+      // advanced its session. The remaining records build on this one, so their calls all run again.
       if ('call' in record && this.#sessions.isNew(record.call) !== (record.result !== null)) break
       invariant(!('migration' in record && data.migrated.includes(record.migration)), 'a migration takes effect once')
       applyChanges(data.state as object, record.changes, DIRECT, this.#captures.beforeChange)
@@ -324,7 +325,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return count
   }
 
-  /** Records and reports a call's outcome. `first` computes the outcome, and is skipped if the session table already has the call. */
+  /** Records and reports a call's outcome. `first` computes the outcome, and is called only if the call is not a duplicate. */
   #conclude(call: SessionCommand, entry: AppliedCommand, first: () => Exclude<SessionOutcome<CommandResult>, string>): void {
     let outcome = this.#sessions.check(call, entry.index)
     if (outcome === null) this.#sessions.record(call, (outcome = first()))
@@ -360,7 +361,10 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return data.version
   }
 
-  /** Returns the command's code, or code that throws if an announced member lacks it. Returns null if only this program lacks it. */
+  /**
+   * Returns the function that runs a command. If any member has announced a program without the command, that function throws. Returns null
+   * if only this member's program lacks the command.
+   */
   #codeOf(name: string, args: readonly unknown[]): Code | null {
     const { commands } = this.#program
     for (const member of this.#data.members.values()) {
