@@ -36,7 +36,7 @@ export class DirectClient {
   execute(command: Command, deadlineMs: number): Promise<CommandResult> {
     return this.#call(deadlineMs, async (member, options) => {
       const role = roleOf(member)
-      // Check read-own-write only with `peerCalls`. Without that rule, catching up before the response is only best effort.
+      // Check `read-own-write` only if the cluster version has `peerCalls`. Before that, a member may respond before it applies the write.
       const appliesFirst = hasRule(member.machine.clusterVersion, 'peerCalls') && role !== 'witness'
       const result = await member.service.storeFor(this.#principal).execute(command, options)
       if (result.type === 'refused') throw refusalError(result.code)

@@ -62,7 +62,7 @@ export class JobWorkload {
   readonly #streams: SimStreams
   readonly #random: SeededRandom
   readonly #limit: number
-  /** Whether one instance has a fast clock. If so, no instance is killed, because the fast one alone could then form a majority. */
+  /** Whether one instance has a fast clock. If so, no instance is killed, so that the correct clocks stay in the majority. */
   readonly #hasFastClock: boolean
   readonly #instances: AppInstance[] = []
   readonly #schedules = new Map<AppInstance, Worker>()

@@ -49,13 +49,13 @@ export class LockWorkload {
     this.#running = false
   }
 
-  /** Checks lock-progress. Call it after healing and `stop`. Advances the world. */
+  /** Checks the `lock-progress` invariant. Call it after healing and `stop`. Advances the world. */
   async checkProgress(): Promise<void> {
     if (await holdsWithin(this.#world, FINAL_DEADLINE_MS, () => this.#contenders === 0)) return
     violate(this.#world, 'lock-progress', `${this.#contenders} clients still wait for the lock in the healed cluster`)
   }
 
-  /** Checks lock-fence. Call it after healing. */
+  /** Checks the `lock-fence` invariant. Call it after healing. */
   async finish(): Promise<void> {
     const log = await this.#clients[0]?.get(LOG, { deadlineMs: FINAL_DEADLINE_MS })
     const tokens = (log?.text() ?? '').trim().split(' ').map(Number)
@@ -106,7 +106,7 @@ export class LockWorkload {
     this.#world.coverage.hit('lock acquired')
   }
 
-  /** Writes under the fence. Returns false if the lock is lost or the client is closed. */
+  /** Appends the lock's fencing token to the protected key. Returns false if the lock is lost or the client is closed. */
   async #write(client: Client, fence: Fence): Promise<boolean> {
     try {
       await client.append(LOG, `${fence.createRevision} `, { fence, deadlineMs: DEADLINE_MS })

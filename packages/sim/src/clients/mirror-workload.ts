@@ -188,7 +188,10 @@ export class MirrorWorkload {
     }
   }
 
-  /** Records lease lookups. Cluster time can stand still, so a mirror may show a key past its TTL while lookups report it alive. */
+  /**
+   * Records when the client looks up each lease. The `mirror-expiry` check counts a TTL from the last lookup, because cluster time can
+   * stand still and keep a lease alive for longer.
+   */
   #recordLookups(client: Client): void {
     const [leaseInfo, times] = [client.leaseInfo.bind(client), new Map<bigint, number>()]
     this.#lookedUpAtMs.set(client, times)

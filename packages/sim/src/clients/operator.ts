@@ -50,7 +50,7 @@ export class Operator {
     if (this.#arena.plan.service?.upgrade !== true || this.#old().length > 0) return
     const isUpgraded = (): boolean => this.#members.serving.every(({ machine }) => machine.clusterVersion === MAX_CLUSTER_VERSION)
     if (await holdsWithin(world, VERSION_RISE_MS, isUpgraded)) return world.coverage.hit('upgrade completed')
-    // Require a rise only if all members are running, because a member that is down announces no version.
+    // Require the cluster version to rise only if all members are running, because a member that is down announces no version.
     if (running(this.#arena).length === world.members.length)
       violate(world, 'version-rises', `all members are upgraded, but the cluster version has not risen within ${VERSION_RISE_MS} ms`)
   }

@@ -66,7 +66,7 @@ class RecreationWorkload {
   async play(kind: Recreation): Promise<void> {
     const world = this.#world
     const image = await takeImage(world, this.#members, kind)
-    // Usually re-create twice from one image. Both clusters then use the same log indexes, so values derived from an index collide.
+    // Usually re-create the cluster twice from one image. Both copies then use the same log indexes, so ids derived from an index collide.
     const isTwice = world.random.bool(0.7)
     if (isTwice) await recreate(world, image)
     const oldSessions = await this.#openSessions()

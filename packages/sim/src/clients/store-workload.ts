@@ -171,7 +171,9 @@ export class StoreWorkload {
     this.#world.coverage.hit('store workload finished')
   }
 
-  /** Writes the end marker. Retries an unknown outcome, which an expired session can cause even in a healed cluster. */
+  /**
+   * Writes the key that tells watchers that the run has ended. Retries unknown outcomes, which an expired session can cause at any time.
+   */
   async #end(client: Client, options: { readonly deadlineMs: number }): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {
@@ -243,7 +245,9 @@ export class StoreWorkload {
     }
   }
 
-  /** Puts a key with a TTL. The key must be gone at the end (lease-expires), unless its TTL was extended (lease-early). */
+  /**
+   * Puts a key with a TTL. `lease-expires` requires it to be gone at the end. If its TTL is extended, `lease-early` requires it to stay.
+   */
   async #expiringKey(client: Client): Promise<void> {
     const options = { deadlineMs: DEADLINE_MS }
     const isExtended = this.#random.bool(0.2)
@@ -337,7 +341,7 @@ export class StoreWorkload {
       if (key === END) seen.ended = true
       return
     }
-    // Exempt keys with a TTL: a reload omits an expired key before the key's delete event arrives.
+    // Exempt keys with a TTL: a watcher that reloads the range does not see an expired key, but still gets its delete event later.
     if (before === undefined && !key.startsWith(`${ROOT}l/ttl`))
       this.#violate('watch-complete', `${key} was deleted at revision ${event.revision}, but never put`)
     seen.values.delete(key)

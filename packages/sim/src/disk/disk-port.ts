@@ -80,7 +80,7 @@ const SMALLEST_RECORD_BYTES = 12
 
 /** The effect of an fsync on the disk. */
 interface Syncing {
-  /** Returns a marker for the writes so far, which this fsync will make durable. */
+  /** Returns a position that covers the writes so far. `done` or `failed` receives it when the fsync ends. */
   begin(): number
   done(upTo: number): void
   failed(upTo: number): void
@@ -176,7 +176,8 @@ export class DiskPort implements FileSystem {
     }
     if (hooks.crashHere(operation, 2)) return never()
     const { slowCallRate, slowCallMs, slowReceiptMs, slowAtEnd, slowReadMs, slowSnapshotMs } = hooks.conditions
-    // Delay only the open for each snapshot chunk, or the final close. Delaying every call would outlast the events that should overlap.
+    // Delay either the opening of the snapshot file or its closing. Delaying every call would outlast the events that should overlap with
+    // it.
     const isSlow = slowAtEnd ? operation === 'close' : operation === 'open' || operation === 'create'
     if (slowReceiptMs > 0 && isSlow && path.endsWith('.part')) {
       this.receiving++
@@ -204,7 +205,7 @@ export class DiskPort implements FileSystem {
     })
   }
 
-  /** Allows more microtasks before time advances, because the caller may await once or twice for each record in the bytes. */
+  /** Raises the number of microtask rounds before time advances, because the caller may await while it parses each record in `result`. */
   #expectReader(result: unknown): void {
     if (!(result instanceof Uint8Array)) return
     const { scheduler } = this
@@ -292,7 +293,7 @@ export class DiskPort implements FileSystem {
     return hooks.crashHere('datasync', 2) ? never() : null
   }
 
-  /** Throws if a fault is drawn for this call. */
+  /** Decides at random whether this call fails with an injected error, and throws that error if so. */
   draw(operation: DiskOperation, path: string): void {
     const { hooks } = this
     const { readErrorRate, writeErrorRate, full } = hooks.conditions

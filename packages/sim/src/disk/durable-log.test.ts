@@ -31,7 +31,7 @@ describe('DurableLog', () => {
     expect([log.holds(1, 1), log.holds(2, 2), log.holds(3, 1)]).toEqual([true, true, false])
   })
 
-  it('does not report overwritten entries again after a full rescan, because their indexes may have been committed since', () => {
+  it('does not report an overwritten entry a second time after a full rescan', () => {
     const file = new SimFile()
     const log = new DurableLog()
     const names = new Map([['wal-0000000000000001.log', file]])
@@ -56,7 +56,7 @@ describe('DurableLog', () => {
   })
 
   it.each(['before the next segment', 'with the next segment'])(
-    'ignores a failed batch that was retried in the next segment, even if it truncated the log; read %s',
+    'ignores a failed batch that was retried in the next segment (the failed batch is read %s)',
     (when) => {
       const [first, second] = [new SimFile(), new SimFile()]
       const log = new DurableLog()

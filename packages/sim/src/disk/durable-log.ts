@@ -94,7 +94,7 @@ export class DurableLog {
     this.#generations = this.#files.map((file) => file.generation)
     this.#folded = this.#files.map(() => 0)
     for (let i = 0; i < this.#files.length; i++) this.#fold(i)
-    // A full rescan replays old truncations too, so report only entries that were present just before it.
+    // A full rescan also replays truncations that were already reported, so report only entries that were present before the rescan.
     for (const [index, term] of before) if (this.#entries.get(index) !== term) cut.push({ index, term })
     this.cut.splice(0, Infinity, ...cut)
   }
@@ -106,7 +106,7 @@ export class DurableLog {
     const behind = this.#files[position + 1]?.batches[0]?.number ?? Infinity
     for (let i = from; i < file.batches.length; i++) {
       const batch = file.batches[i]
-      // Stop at a sync marker, which the next batch overwrites, and at batches that the next segment supersedes.
+      // Stop at a sync marker (a placeholder that the next batch overwrites), and at batches that were rewritten in the next segment.
       if (batch === undefined || batch.kind !== 1 || batch.number >= behind) return
       this.#folded[position] = i + 1
       for (const record of batch.records) {

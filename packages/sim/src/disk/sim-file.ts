@@ -35,7 +35,7 @@ export class SimFile extends MemoryFile {
     const pieces = this.take(upTo)
     for (let at = 0; at < pieces.length; at++) {
       const chunk = pieces[at]
-      // Skip a write that the next one overwrites completely, as usually happens to a sync marker.
+      // Skip a write that the next write overwrites completely. That usually happens to the marker that the log writes after an fsync.
       if (chunk !== undefined && !isWrittenOver(chunk, pieces[at + 1])) this.#settle(chunk)
     }
   }
@@ -55,8 +55,8 @@ export class SimFile extends MemoryFile {
   }
 
   /**
-   * Restores each lost or misdirected write that no durable batch follows. A log can detect such a write only through later data, so losing
-   * the last acknowledged write without a trace is outside the fault model.
+   * Undoes each injected lost or misdirected write unless a durable batch follows it. The log can detect such a write only through later
+   * data, so the fault model excludes losing the last acknowledged write.
    */
   #restoreLostWrites(): void {
     for (const { position, data } of this.#misplaced) {

@@ -9,9 +9,9 @@ const RESET_STAGE = 2
 
 /** Connects one member's simulated tables to self-repair, and checks the errors with which the member stops. */
 export class SimRepair {
-  /** Incremented whenever the log is reset or rolled back, so that the member's earlier records are no longer on its disk. */
+  /** Counts the resets and rollbacks of this member's log. After each one, the member's earlier records are no longer on its disk. */
   generation = 0
-  /** The value of `generation` at which the member applied a wrong command, or -1. */
+  /** The value of `generation` (the count of log resets) when the member applied a wrong command, or -1 if it never did. */
   divergedGeneration = -1
   /** Whether the data directory was rolled back to a point that every peer can detect, and the log has not been reset yet. */
   isRolledBack = false
@@ -47,7 +47,7 @@ export class SimRepair {
     if (!isDamage(error)) return false
     // Restart a process that gave up because corruption recurred: simulated faults recur more often than production tolerates.
     if (this.isReopening || error.message.includes('the damage came back')) return true
-    // Giving up is allowed if the identity file is corrupt. The file may be missing only before the first full start or after a wipe.
+    // A member may give up if its identity file is corrupt. A missing file excuses it only before its first full start or after a wipe.
     const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
     const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && error.message.includes('cluster version 1')
     if (!excuse.test(error.message) && !isTooOld) world.fail(new Violation('damage-is-repaired', `member ${id} gave up: ${error.message}`))

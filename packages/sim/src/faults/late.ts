@@ -60,7 +60,7 @@ export const lateHandover: Fault = (arena) => {
   })
 }
 
-/** Whether compaction leaves snapshots that only refer to the durable state, so that a peer's snapshot is written on demand. */
+/** Whether compaction creates reference snapshots, which only point to the data files. A snapshot for a peer is then written on demand. */
 const refersToState = ({ plan }: Arena): boolean => plan.durableState && plan.snapshots.maxLogBytes >= 0
 
 /**
@@ -69,7 +69,7 @@ const refersToState = ({ plan }: Arena): boolean => plan.durableState && plan.sn
 function forceSnapshotCatchUp(arena: Arena, leader: SimMember, victim: SimMember, then: () => void): void {
   const { random } = arena
   const { network } = arena.world
-  // If snapshots only refer to the state, request none: a requested snapshot could be sent at once instead of being written on demand.
+  // With reference snapshots, request no full snapshot. The leader could send it at once, instead of writing one on demand.
   const refers = refersToState(arena)
   const nothing = (['appendEntries', 'installSnapshot'] as const).map((type) => ({ from: 0, to: victim.id, type, rate: 1 }))
   network.filters = [...network.filters, ...nothing]
@@ -112,8 +112,9 @@ function silence({ random }: Arena, to: number): MessageFilter[] {
 }
 
 /**
- * Makes a member fall behind until it needs a snapshot, which it stores very slowly. Meanwhile the member is either partitioned and
- * campaigns, or a new leader that still has the entries catches it up and transfers leadership to it.
+ * Makes a member fall behind until it needs a snapshot, which it stores very slowly. Meanwhile one of two things happens:
+ * - The member is partitioned and campaigns.
+ * - A new leader that still has the missing entries sends them to the member, and then transfers leadership to it.
  */
 export const lateChunk: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -182,8 +183,9 @@ export const lateSnapshot: Fault = (arena) => {
 }
 
 /**
- * Slows a leader that is sending a snapshot, so that it loses leadership while newer snapshots replace the one being sent. Alternatively
- * slows the leader's disk, so that reads for its followers complete after it has stepped down.
+ * Makes a leader lose leadership while it serves a lagging follower, in one of two ways:
+ * - The leader is slowed while it sends a snapshot, and newer snapshots replace the one being sent.
+ * - The leader's disk is slowed, so that its reads for followers complete after it has stepped down.
  */
 export const slowSender: Fault = (arena) => {
   const { world, random, plan } = arena
@@ -200,7 +202,7 @@ export const slowSender: Fault = (arena) => {
   const slowDisk = refersToState(arena) || random.bool()
   const sends = (): boolean => leader.life?.core?.inner.peers().some(({ state }) => state === 'snapshot') ?? true
   forceSnapshotCatchUp(arena, leader, victim, () => {
-    // If snapshots only refer to the state, slow the reads for longer, because a short log is not compacted.
+    // A reference snapshot (see `refersToState`) needs slower reads: the log must first grow long enough to be compacted.
     if (slowDisk) readSlowly(arena, leader, refersToState(arena) ? 6 : 0)
     when(arena, sends, 100, () => {
       if (slowDisk) {
@@ -218,8 +220,9 @@ export const slowSender: Fault = (arena) => {
 }
 
 /**
- * Drops messages to the leader while its disk is still serving a read for a follower, either at once or after its log has grown past the
- * state being sent. The leader compacts that log only after it steps down, so it has no entries left to send when it campaigns.
+ * Drops messages to the leader while its disk is still serving a read for a follower. This starts either at once, or after the leader's log
+ * has grown past the state being sent. In the second case the leader compacts its log after it steps down, so that it has no entries left
+ * to send when it campaigns.
  */
 function silenceLater(arena: Arena, leader: SimMember): void {
   const { random, plan } = arena
@@ -249,7 +252,7 @@ function readSlowly(arena: Arena, member: SimMember, longer = 0): void {
   })
 }
 
-/** Makes a follower lag, then silences the leader while it slowly reads the missing entries. */
+/** Makes a follower lag. While the leader slowly reads the missing entries from disk, drops replication messages to the leader. */
 function slowLoader(arena: Arena, leader: SimMember, victim: SimMember): void {
   const { electionTimeoutMs } = arena.plan.core
   const heal = cutOff(arena, victim, `lacks entries ${arena.world.trace.count}`)

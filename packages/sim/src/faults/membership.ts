@@ -168,7 +168,7 @@ function outcome(now: Configuration, change: MembershipChange): Configuration {
 
 /**
  * Restarts a member with an empty disk under its old id. Its peers must refuse it, and it must stop. The victim must have connected to
- * every peer before, because only then can they all detect it.
+ * every peer before, because a peer can detect a new disk only if it knew the old one.
  */
 export const wipe: Fault = (arena) => {
   const { world, random } = arena

@@ -104,7 +104,7 @@ export class Nemesis implements Arena {
     else this.restartLater(member, 50 + this.random.next() * 2000)
   }
 
-  /** Restarts a member after a log reset, so that it takes part in elections for a while before it hears from a leader. */
+  /** Restarts a member after a log reset, and drops the leader's messages to it for a while. It thus meets elections with an empty log. */
   #restartWithoutLeader(member: SimMember): void {
     const { network } = this.world
     const types = ['appendEntries', 'heartbeat', 'installSnapshot'] as const

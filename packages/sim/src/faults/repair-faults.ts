@@ -86,7 +86,7 @@ export function damageEveryLog(arena: Arena): boolean {
   return true
 }
 
-/** Returns the log record sequence number that `peer` has stored for `victim`, or 0. */
+/** Returns the position in `victim`'s log (a record sequence number) that `peer` has stored on its disk, or 0. */
 function rememberedSequence(peer: SimMember, victim: SimMember): number {
   const file = peer.disk.durableFile('peer-positions')
   if (file === undefined) return 0
@@ -99,7 +99,7 @@ function rememberedSequence(peer: SimMember, victim: SimMember): number {
   return 0
 }
 
-/** Copies the victim's directory now, and restores the copy once every peer has seen the victim advance past it. */
+/** Copies the victim's directory now. Once every peer has seen the victim's log grow further, rolls the directory back to that copy. */
 export function rollBack(arena: Arena, victim: SimMember): boolean {
   const { world, random, plan } = arena
   const { storage } = victim.repair

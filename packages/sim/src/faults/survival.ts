@@ -55,6 +55,6 @@ function setSurvives(voters: readonly MemberId[], isLost: (id: MemberId) => bool
   if (voters.length > 0 && lost.length * 2 >= voters.length) return false
   const lostData = lost.filter((id) => !isWitness(id)).length
   const data = voters.filter((id) => !isWitness(id)).length
-  // Data members must keep a majority. A witness may have acknowledged an entry that is now lost, and rejects candidates without it.
+  // The remaining data members must form a majority. A witness may hold an entry whose data is lost, and rejects candidates that lack it.
   return data === voters.length || lostData === 0 || (data - lostData) * 2 > voters.length
 }

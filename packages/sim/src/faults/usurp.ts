@@ -46,7 +46,7 @@ const heal = (links: readonly Link[], name: string): void => {
   for (const { cuts } of links) cuts.delete(name)
 }
 
-/** The parameters of a takeover, which is the moment at which the follower is reconnected and the leader is isolated. */
+/** The parameters of a takeover: the moment at which the isolated follower is reconnected and the leader is isolated instead. */
 interface Variant {
   /** Restart all other members at the takeover. */
   readonly restarts: boolean

@@ -21,13 +21,14 @@ interface Change {
   readonly bytes: Uint8Array
 }
 
-/** A committed fact, which is known to every leader of term `committedIn` or later. */
+/** A fact about a member that was committed in term `committedIn`. Every leader of that term or a later one knows it. */
 type Known<Fact> = Fact & { readonly committedIn: number }
 
 /**
- * Checks the rules for configuration changes (thesis, section 4.1, and the single-server bug of 2015). A leader appends a change only after
- * the previous change and an entry of its own term are committed. A member uses the newest configuration in its log or snapshot, and a
- * snapshot carries the configuration at its index. Expected values come from the record of all writes, not from the member under test.
+ * Checks the rules for configuration changes (thesis, section 4.1, and the single-server bug of 2015):
+ * - A leader appends a change only after the previous change and an entry of its own term are committed.
+ * - A member uses the newest configuration in its log or snapshot, and a snapshot carries the configuration at its index.
+ * Expected values come from the record of all writes, not from the member under test.
  */
 export class ConfigurationRules implements Observer {
   readonly name = 'configuration-rules'
@@ -93,7 +94,8 @@ export class ConfigurationRules implements Observer {
   #isRight(member: SimMember, core: RaftCore, index: number, configuration: Configuration): boolean {
     const bytes = encodeConfiguration(configuration)
     if (equal(bytes, this.#expectedConfiguration(member, core, index))) return true
-    // After a log reset, accept any committed configuration until the log holds a change. The same applies to a snapshot of that log.
+    // A member whose log was reset may use any committed configuration until its new log holds a change.
+    // So may a member that holds a snapshot of such a log.
     const { world } = member
     const sources = core.snapshotMeta === null ? [member] : world.members
     if (sources.every(({ repair }) => repair.generation === 0) || this.#newest(core, index) !== null) return false
@@ -124,7 +126,7 @@ export class ConfigurationRules implements Observer {
         : sameIds(next.votersOutgoing.length > 0 ? next.votersOutgoing : next.voters, active.voters)
     if (!meets)
       violate(world, this.name, `leader ${id} changes the configuration at ${index}: voters ${active.voters} become ${next.voters} at once`)
-    // Exempt a leader of an earlier term: it may not know a committed fact, but its entries can never commit.
+    // Exempt a leader from facts committed in a later term. It may not know them, but its own entries can never commit.
     const knows = <Fact>(known: Known<Fact> | undefined): known is Known<Fact> => known !== undefined && known.committedIn <= core.term
     for (const { id: each } of next.members) {
       if (knows(this.#removed.get(each))) violate(world, this.name, `leader ${id} admits member ${each} at ${index}, which was removed`)
@@ -173,7 +175,7 @@ export class ConfigurationRules implements Observer {
   #expectedConfiguration(member: SimMember, core: RaftCore, index: number): Uint8Array {
     const newest = this.#newest(core, index)
     if (newest !== null) return newest.bytes
-    // A member that joined later learns the bootstrap configuration only from a snapshot, unless that snapshot has no configuration either.
+    // A member that joined later starts with an empty configuration. It knows the bootstrap configuration only if its snapshot carries one.
     const ofSnapshot = core.snapshotMeta?.configuration.members.length ?? 0
     return this.#initialOf(ofSnapshot > 0 ? member.world.founding : member.initialConfiguration)
   }

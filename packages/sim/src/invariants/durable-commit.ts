@@ -6,9 +6,10 @@ import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * Checks that the commit index advances only to an entry of the leader's own term (Raft paper, section 5.4.2) that is durable on a quorum,
- * in both halves of a joint configuration (sections 5.3 and 6). Committed entries must stay on a quorum of disks, and followers commit only
- * what a leader has committed. The check reads the disks, including those of crashed members, not the members' memory.
+ * Checks these rules on the disks, including those of crashed members, instead of in the members' memory:
+ * - The commit index advances only to an entry of the leader's own term (Raft paper, section 5.4.2).
+ * - That entry is durable on a quorum, in both halves of a joint configuration (sections 5.3 and 6), and stays on a quorum of disks.
+ * - Followers commit only what a leader has committed.
  */
 export class DurableCommit implements Observer {
   readonly name = 'durable-commit'
@@ -81,7 +82,7 @@ export class DurableCommit implements Observer {
       // An entry that was truncated and rewritten in one step was never lost.
       if (this.#ledger.committed[index] !== term || member.damaged || log.holds(index, term)) continue
       const what = `the disk of member ${member.id} lost the committed entry ${index} of term ${term}: it was truncated`
-      // A delayed append from an earlier leader may truncate the entry on a member that was not counted towards its commit.
+      // A delayed append from an earlier leader may truncate the entry on this member. That is legal if a quorum still holds the entry.
       const isLate = (log.termAt(index) ?? Infinity) < (this.#ledger.committedIn[index] ?? 0)
       if (!isLate || this.#configuration === null) violate(member.world, this.name, what)
       this.#requireQuorum(member.world, this.#configuration, index, term, what)

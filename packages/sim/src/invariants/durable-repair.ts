@@ -5,9 +5,10 @@ import type { Ledger } from './ledger.js'
 import { violate } from './violate.js'
 
 /**
- * Checks three rules of self-repair. After a log reset, a member neither votes for nor becomes a candidate that lacks an entry committed
- * before the member stopped. A member whose directory was rolled back acts on no peer's message. A member that stopped because its state
- * diverged never runs on the same files again.
+ * Checks three rules of self-repair:
+ * - After a log reset, a member supports no candidate (itself included) that lacks an entry committed before the member stopped.
+ * - A member whose directory was rolled back acts on no peer's message.
+ * - A member that stopped because its state diverged never runs on the same files again.
  */
 export class DurableRepair implements Observer {
   readonly name = 'repair-keeps-promises'

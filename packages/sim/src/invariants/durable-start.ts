@@ -58,9 +58,9 @@ export class DurableStart implements Observer {
 
   started(life: Life, core: RaftCore): void {
     const { world, id, wiped } = life.member
-    // Forget a wiped member's promises. Its peers must ignore it, which election-safety and durable-commit check.
+    // Forget a wiped member's promises. Its peers must ignore it, which `election-safety` and `durable-commit` check.
     if (wiped) this.#promised.delete(id)
-    // Forget them after a log reset or a rollback too. durable-repair.ts checks the promises that still apply.
+    // Also forget the promises after a log reset or a rollback. durable-repair.ts checks those that still apply.
     const { generation } = life.member.repair
     if (generation !== (this.#generations.get(id) ?? 0)) this.#promised.delete(id)
     this.#generations.set(id, generation)

@@ -6,7 +6,7 @@ import type { World } from '../world/world.js'
 import { hashBytes } from './ledger.js'
 import { violate } from './violate.js'
 
-/** Counts the identical commands that one member forwarded for one term. Only counting is possible: the core sees no sequence numbers. */
+/** Counts the identical commands that one member forwarded for one term. The core sees no sequence numbers to tell them apart. */
 interface Copies {
   forwarded: number
   refused: number
@@ -19,9 +19,10 @@ interface Forwarded {
 }
 
 /**
- * Checks the three rules that make forwarding safe without a session. A command is appended only in the term that it was forwarded for. It
- * is appended at most once, however often it is retransmitted. The leader's response is true and final: either the reported index holds the
- * command, or the command is refused and never appended.
+ * Checks the three rules that make forwarding safe without a session:
+ * - A command is appended only in the term that it was forwarded for.
+ * - It is appended at most once, however often it is retransmitted.
+ * - The leader's response is final: either the reported index holds the command, or the command is refused and never appended.
  */
 export class ForwardingRules implements Observer {
   readonly name = 'forward-once'

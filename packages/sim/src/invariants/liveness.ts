@@ -83,7 +83,7 @@ class Drill {
     const { lastIndex } = this.#leader.replica.status()
     const written = new Tracked(write(this.#leader))
     const isCommitted = (): boolean => readers.every(({ member }) => (member.life?.core?.commitIndex ?? 0) > lastIndex)
-    // Stop waiting if the leader has already compacted the entry, because a follower then needs a whole snapshot, which is slower.
+    // Stop waiting if the leader has compacted the entry. A follower then needs a snapshot, which may take longer than this bound.
     const isCompacted = (): boolean => (this.#leader.member.life?.core?.firstIndex ?? 0) > lastIndex + 1
     await this.#require('prompt-commit', 'every member to learn of a commit', boundMs, () => isCommitted() || isCompacted())
     await this.#require('prompt-commit', 'the result of a write', DRAIN_MS, () => written.state === 'fulfilled')

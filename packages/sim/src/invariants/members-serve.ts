@@ -26,7 +26,7 @@ export async function checkMembersServe(world: World, { serving }: KvMembers): P
     await holdsWithin(world, DEADLINE_MS, () => converged(world))
     const { snapshotIndex } = replica.status()
     const outcome = await outcomeWithin(world, DEADLINE_MS, writeAndList(member))
-    // Allow an unknown outcome if the member received its own write inside a snapshot, which carries no result.
+    // Allow an unknown outcome if the member installed a snapshot meanwhile. A snapshot may contain the write, but not its result.
     const isUnknown = outcome.error instanceof BalsaError && outcome.error.code === 'OUTCOME_UNKNOWN'
     if (isUnknown && replica.status().snapshotIndex > snapshotIndex) continue
     if (outcome.state !== 'fulfilled') violate(world, 'every-member-serves', `member ${replica.id} does not serve: ${outcome.describe()}`)

@@ -21,7 +21,7 @@ export class OneVotePerTerm implements Observer {
   }
 
   synced(member: SimMember): void {
-    // Ignore the old log, which stays on disk during the first steps of a reset. Its vote belongs to the previous generation.
+    // Ignore the old log, which stays on disk during the first steps of a log reset. Votes from before a reset are tracked separately.
     if (member.repair.generation > 0 && member.repair.isResetting) return
     const { term, votedFor } = member.disk.durableLog().hardState
     if (votedFor !== null) this.#vote(member, term, votedFor)
@@ -30,7 +30,7 @@ export class OneVotePerTerm implements Observer {
   #vote(member: SimMember, term: number, candidate: number): void {
     // Exempt a wiped member: it has forgotten its votes, and its peers must ignore its new votes.
     if (member.wiped) return
-    // Track votes per generation. Votes from before a log reset can no longer elect a leader, which election-safety checks.
+    // Track votes separately after each log reset. Earlier votes can no longer elect a leader, which `election-safety` checks.
     const key = member.id * 1024 + member.repair.generation
     let votes = this.#votes.get(key)
     if (votes === undefined) {

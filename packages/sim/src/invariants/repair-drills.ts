@@ -76,7 +76,7 @@ export async function checkStateLoss(world: World, members: KvMembers, random: S
     member.start()
     await world.run(world.nowMs + random.next() * 1000)
   }
-  // Wait only 10 s, which is less than a member waits before it gives up, so that this check reports the failure.
+  // Wait only 10 s. A member that cannot open gives up later than that, so this check is the first to report the failure.
   const haveOpened = await holdsWithin(world, 10_000, () => world.members.every(({ life }) => life?.core))
   const recovers = haveOpened && (await holdsWithin(world, RECOVERY_MS, () => isHealthy(world, members)))
   if (!recovers || others.some(({ repair }) => repair.generation > 0))

@@ -14,7 +14,7 @@ export class SnapshotReplay implements Observer {
 
   /** An `index` of 0 means that the state machine has applied nothing since it was restored, so its index is unknown. */
   snapshotBegun(life: Life, index: number, fingerprint: string | null): void {
-    // Do not record a diverged state, so that restoring it on any member is a violation.
+    // Do not record a diverged state as valid. Any member that restores it then causes a violation.
     if (fingerprint === null || life.member.repair.isDiverged) return
     this.#states.add(fingerprint)
     if (index === 0) return

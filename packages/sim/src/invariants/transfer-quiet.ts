@@ -11,7 +11,7 @@ export class TransferQuiet implements Observer {
 
   stepped(life: Life, core: RaftCore, input: Exclude<Input, { type: 'message' }>): void {
     if (input.type === 'transfer') {
-      // A transfer request never makes a member leader, so the role after this step is the role before it.
+      // `core.role` is the role after this step. A transfer request never makes a member leader, so it also led before the step.
       if (core.role === 'leader' && !this.#running.has(life)) this.#running.set(life, { ref: input.ref, mustRefuse: new Set() })
     } else if (input.type === 'propose') {
       const running = this.#running.get(life)

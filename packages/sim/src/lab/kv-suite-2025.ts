@@ -88,7 +88,8 @@ async function onePartition(lab: Lab): Promise<void> {
   minorityClerk.connect()
   getter.connect()
   await lab.sleep(E)
-  // Allow three more seconds, then require both calls. The course's own check of the get can never fail.
+  // Allow three more seconds, then require both calls to have completed. This is stricter than the course, whose check of the get never
+  // fails.
   await lab.sleep(put.done && get.done ? 0 : 3000)
   check(put.done, 'the put did not complete after the heal')
   check(get.done, 'the get did not complete after the heal')

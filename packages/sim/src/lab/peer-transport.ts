@@ -14,7 +14,7 @@ import type { LabNetwork, Link, RpcServer } from './network.js'
  * matching type. A response without a request, which should not occur, is sent as its own RPC, so that every message is counted.
  */
 
-/** The request types that each response can reply to, best match first. A stale leader gets a heartbeat response to any request. */
+/** For each response type, the request types that it can answer, best match first. A stale leader always gets a heartbeat response. */
 const ANSWERS: ReadonlyMap<number, readonly number[]> = new Map<number, readonly number[]>([
   [Kind.requestVoteResponse, [Kind.requestVote]],
   [Kind.appendEntriesResponse, [Kind.appendEntries]],

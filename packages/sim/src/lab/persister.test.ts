@@ -47,7 +47,7 @@ describe('the persister', () => {
     expect(await storage.readEntries(asIndex(1), asIndex(2))).toHaveLength(2)
   })
 
-  it('receives a snapshot in chunks, and installs it only when persist requests that', async () => {
+  it('receives a snapshot in chunks, and installs it only when a `persist` call asks for it', async () => {
     const source = new LabStorage(new Persister(founding))
     const meta: SnapshotMeta = await source.snapshots.write(
       { index: asIndex(9), term: asTerm(3), timeMs: 5, configuration: founding },

@@ -45,7 +45,7 @@ describe('the service suites', () => {
   })
 
   // Regression: a rounding error kept a follower's ReadIndex timeout from expiring, so it ticked forever at one instant.
-  it('OnePartition4B ends with seed 1', () => expectPass('OnePartition4B', 1))
+  it('OnePartition4B terminates with seed 1', () => expectPass('OnePartition4B', 1))
 
   // Regression: a leader retained its log for a follower that was receiving a snapshot, even after it had stepped down.
   it('the log of a former leader is trimmed with seed 1', () => expectPass('SnapshotUnreliableRecoverConcurrentPartitionLinearizable4C', 1))

@@ -8,7 +8,7 @@ export interface StreamConditions {
   tailMs: number
   /** The probability per chunk that the connection breaks. The other side may notice much later. */
   resetRate: number
-  /** A larger write is split into a few chunks, the first of which have at most this many bytes. */
+  /** The size limit of the first chunks of a write. A larger write is split into a few chunks. */
   maxPieceBytes: number
   /** The probability per chunk of a flipped bit, which the frame's checksum must detect. */
   corruptionRate: number

@@ -51,7 +51,9 @@ export function recreated(plan: Plan, noFaults: FaultRates): Plan {
   return { ...plan, core, limits, chaosMs: 3000, rates: { ...noFaults, crash: 0.5, partition: 0.3, takeSnapshot: 0.5 } }
 }
 
-/** Adjusts a plan for the job workload, keeping the drawn faults. Short leases need fast elections, and job batches the default limits. */
+/**
+ * Adjusts a plan for the job workload, keeping the drawn faults. It sets fast elections for short leases, and default limits for batches.
+ */
 function withJobs({ storeThinkMs: _store, ...plan }: Plan): Plan {
   return {
     ...plan,

@@ -172,7 +172,7 @@ export class GrowthRun {
     const { world } = this
     if ((await this.#serving(2000)) > 1) world.coverage.hit('two clusters before contact')
     world.network.heal()
-    // Sometimes block the probes of the single node's group, so that only the bootstrapped cluster can make contact.
+    // Sometimes drop the probes sent by the single node's side, so that the other cluster must be the one that makes contact.
     if (this.#random.bool(0.3)) for (const { id } of side) for (const to of world.members) world.member(id).unprobed.add(to.id)
     await world.run(world.nowMs + CONTACT_MS)
     if ((await this.#serving(2000)) > 1) violate(world, 'one-cluster', `two clusters take writes after contact: ${describeMembers(world)}`)

@@ -4,7 +4,7 @@ import { FAULTS } from './plan.js'
 
 const ROLES: readonly Role[] = ['follower', 'preCandidate', 'candidate', 'leader']
 
-/** The input types, as a record so that a missing one fails to compile. `snapshotOffered` is counted as 'state shared'. */
+/** The core's input types, as a record so that a missing type fails to compile. 'state shared' covers the `snapshotOffered` input. */
 const INPUTS = Object.keys({
   tick: true,
   propose: true,

@@ -221,7 +221,7 @@ const GROUP_COMMIT_TURNS = 4
 
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
-/** The profiles that the seed modulo 20 selects, instead of a weight, so that other seeds keep their plans. `recreated` takes priority. */
+/** Profiles chosen by `seed % 20`. Giving them a weight would change the plans of all other seeds. A drawn `recreated` is kept. */
 const BY_REMAINDER: Readonly<Record<number, Profile>> = { 3: 'jobs', 13: 'growth', 18: 'touched' }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
@@ -233,7 +233,7 @@ export function drawPlan(seed: number, wanted: Profile): Plan {
 
 function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan {
   const usual = withLeases(drawUsual(random, seed, profile), random)
-  // Derive these from the seed without drawing, so that existing seeds keep their plans.
+  // Compute these settings from the seed, because an extra random draw would change the plans of existing seeds.
   const plan = {
     ...usual,
     core: { ...usual.core, absenceMs: profile === 'default' && seed % 2 === 0 ? 4 * usual.core.electionTimeoutMs : 0 },
@@ -257,7 +257,7 @@ function drawProfile(random: SeededRandom, seed: number, profile: Profile): Plan
   return profile === 'deposed' ? deposed(plan, random) : plan
 }
 
-/** For two of three seeds, makes a slow leader step down within a few election timeouts. The default takes longer than a run allows. */
+/** In two thirds of the seeds, makes a slow leader step down within a few election timeouts. The default would outlast the run. */
 function slownessOf({ core: { electionTimeoutMs }, calm }: Plan, seed: number): Partial<SlownessPolicy> {
   if (calm || seed % 3 === 0) return {}
   return { windowMs: electionTimeoutMs / 2, windows: 2, slowDiskMs: 10, slowTimerMs: 5, coolDownMs: 4 * electionTimeoutMs }
@@ -475,7 +475,7 @@ function drawCore(random: SeededRandom, scaled: (low: number, high: number) => n
     appendIntervalMs: random.pick([0, 0, 0, 2, 20]),
     preVote: calm || random.bool(0.9),
   }
-  // Derive these from earlier draws, so that existing seeds keep their plans.
+  // Compute these settings instead of drawing them, because an extra random draw would change the plans of existing seeds.
   const { snapshotChunkBytes, maxInflightMessages, commitNotifyMs } = drawn
   const spareDelayMs = maxInflightMessages > 2 ? 4 * commitNotifyMs : 0
   return { ...drawn, snapshotWindowBytes: snapshotChunkBytes * maxInflightMessages, spareDelayMs }

@@ -84,7 +84,7 @@ const SEED_STRIDE = 100_000
 const CLUSTER_ID = 0xba15a
 /** The virtual time within which a healed cluster must recover from any faults. */
 const RECOVERY_MS = 60_000
-/** The number of events at one instant that counts as a busy loop. It is far above what replaying a whole log entry by entry takes. */
+/** More events than this at one virtual instant count as a busy loop. Replaying a whole log entry by entry needs far fewer. */
 const MAX_INSTANT_EVENTS = 50_000
 const SURVEY_MS = 250
 /** The number of election timeouts that a cluster is given to settle after a disturbance. */
@@ -125,7 +125,7 @@ class Run {
     this.#exclusive = exclusiveWorkload(plan)
     const { limits, core } = plan
     this.invariants = invariantsOf({
-      // A new leader's first command is exempt from the limit.
+      // Add one, because a new leader's first command is exempt from `maxPendingProposals`.
       maxPendingProposals: limits.maxPendingProposals + 1,
       // Reads wait in the replica and in the core, each with a limit of its own.
       maxPendingReads: limits.maxPendingReads,
@@ -350,7 +350,7 @@ class Run {
     // Wait until the slowness windows have passed, because a leader that was slow may still step down until then.
     const { windows = 5, windowMs = 1000 } = plan.slowness
     if (!plan.calm) await world.run(Math.max(world.nowMs, plan.chaosMs + (windows + 2) * windowMs))
-    // Also wait for messages delayed from before the healing, whose responses may carry a removed member's higher term.
+    // Also wait for messages that were delayed before the healing. A response to one may carry a removed member's higher term.
     if (latestMs > world.nowMs - SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)
       await world.run(Math.max(world.nowMs, latestMs) + SETTLING_TIMEOUTS * plan.core.electionTimeoutMs)
     const before = invariants.elections.terms

@@ -38,9 +38,9 @@ export function withServiceLoad(drawn: Plan, random: SeededRandom): Plan {
   const minThinkMs = (workload.clients * workload.parallel * chaosMs) / (hasStore ? MAX_CALLS / 2 : MAX_CALLS)
   return {
     ...plan,
-    // Keep a long log if no unknown outcome is allowed. A write without a session gets one if its member catches up by snapshot.
+    // Keep a long log if no unknown outcome is allowed: a write without a session has an unknown outcome if its member installs a snapshot.
     ...(plan.calm || service.recreation !== null ? { snapshots: withLongTail(plan.snapshots) } : {}),
-    // Speed up a log that is paced to 50 entries a second. It would never catch up with the lock waiters' renewals and retries.
+    // Lift a pacing limit of about 50 entries a second. Such a log could never keep up with the lock clients' renewals and retries.
     ...(hasStore && isStarved(plan.core) ? { core: { ...plan.core, appendIntervalMs: 2 } } : {}),
     workload: { ...workload, thinkMs: Math.max(workload.thinkMs, minThinkMs) },
     ...(hasStore ? { storeThinkMs: profile === 'store' ? chaosMs / 50 : Math.max(400, chaosMs / 15) } : {}),

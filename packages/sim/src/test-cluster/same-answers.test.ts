@@ -17,7 +17,7 @@ it.each<[string, (member: number) => unknown]>([
   ['bytes', (member) => Uint8Array.of(member)],
   ['an error', (member) => new Error(`by ${member}`)],
   ['a ring', (member) => ((ring) => Object.assign(ring, { ring }))({ member })],
-])('detects members whose results differ in %s, with and without a fingerprint', async (_, answer) => {
+])('detects members that return different results (%s), with and without a state fingerprint', async (_, answer) => {
   const run = async (options: Parameters<typeof testCluster>[0]): Promise<void> => {
     const cluster = await testCluster(options)
     await cluster.propose(Uint8Array.of(1))

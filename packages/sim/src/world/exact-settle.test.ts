@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { exactSettle } from './exact-settle.js'
 
-it('waits for a long promise chain, also when it is called from its own callback', async () => {
+it('waits for a long promise chain, even if `settle` is called from its own callback', async () => {
   const settle = exactSettle(globalThis)
   let steps = 0
   const afterChain = (then: () => void) => {

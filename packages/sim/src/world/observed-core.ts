@@ -148,7 +148,7 @@ export class ObservedCore implements ConsensusCore {
       effects.persist !== null ||
       effects.proposals.length + effects.reads.length + effects.transfers.length + effects.loads.length > 0 ||
       effects.snapshotReads.length + effects.snapshotChunks.length + effects.events.length > 0
-    // Ignore a commit alone, which settles no promise. Applying the entries does, and ObservedMachine reports that.
+    // A new commit index alone settles no promise. Promises settle when the entries are applied, which `ObservedMachine` reports.
     if (settles) {
       world.scheduler.activity++
       world.scheduler.unsettled = true
@@ -159,7 +159,9 @@ export class ObservedCore implements ConsensusCore {
     return effects
   }
 
-  /** Also sets `quietTurn`, because a call shows that the current event is the replica's processing loop or its Raft timer. */
+  /**
+   * Returns the core's deadline and sets `quietTurn`. Only the replica's processing loop and Raft timer call this, and both run the core.
+   */
   deadlineMs(): number {
     const { replica, member } = this.#life
     // Drain promises while forwarding, because the replica may settle forwarded proposals without any effect from the core.

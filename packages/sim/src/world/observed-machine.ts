@@ -13,12 +13,12 @@ export type Fingerprint = () => string
 /** Wraps a state machine to notify the world's observers. It applies commands one at a time, so that observers see every state. */
 export class ObservedMachine implements StateMachine {
   readonly #inner: StateMachine
-  /** For each `share` in flight, the states that it may return. */
+  /** For each pending `share` call, which exports the state for a peer: the states that the call may return. */
   readonly #sharing = new Set<Moment[]>()
   readonly #life: Life
   readonly #fingerprint: Fingerprint | null
   readonly durable: DurableState | null
-  /** The indexes of states that were completely received from a peer, until they are first referenced. */
+  /** The indexes of states that were completely received from a peer, but not yet stored by a `reference` call. */
   readonly #received = new Set<number>()
 
   constructor(inner: StateMachine, life: Life, fingerprint: Fingerprint | null) {
@@ -49,7 +49,7 @@ export class ObservedMachine implements StateMachine {
       flush: (index) => durable.flush(index),
       reference: (index) => {
         const life = this.#life
-        // The first reference to a received state only stores that state. Report only other references as local snapshots.
+        // A state received from a peer is stored by its first `reference` call. Every other call takes a local snapshot, so report it.
         const isOwn = !this.#received.delete(index)
         if (life.alive && isOwn) for (const notify of life.member.world.observers.snapshotBegun) notify(life, index, null)
         return durable.reference(index)

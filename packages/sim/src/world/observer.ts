@@ -35,7 +35,7 @@ export interface Observer {
   restored?(life: Life, fingerprint: string): void
   /** A local snapshot has begun. A null fingerprint means that it only refers to the durable state, which must include `index`. */
   snapshotBegun?(life: Life, index: number, fingerprint: string | null): void
-  /** The current state is about to be sent to a peer. An `index` of 0 means unknown, as in SnapshotReplay. */
+  /** The current state is about to be sent to a peer. `index` is 0 if the state's index is unknown. */
   stateShared?(life: Life, index: number, fingerprint: string): void
   /** An fsync of a file or directory has completed on this member. */
   synced?(member: SimMember): void

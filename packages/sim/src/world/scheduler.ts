@@ -9,7 +9,7 @@ export interface EventOwner {
 export interface ScheduledEvent {
   readonly order: number
   readonly owner: EventOwner | null
-  /** Null once it ran or was cancelled. */
+  /** The event's callback. Null once the event has run or was cancelled. */
   run: ((what: unknown) => void) | null
   /** The argument for `run`, so that frequent events need no closure. */
   what: unknown
@@ -33,7 +33,7 @@ export class Scheduler {
   activity = 0
   /** Set by anything that may have settled a promise. The next event then waits until the microtask queue is drained. */
   unsettled = false
-  /** Set when the current event runs the Raft core, which reports separately whether it settled a promise. */
+  /** Set when the current event runs the Raft core. `ObservedCore` then sets `unsettled` itself if a promise may have settled. */
   quietTurn = false
   executed = 0
   /** How many microtask rounds must pass without activity before all promises count as settled. */

@@ -125,7 +125,7 @@ export class SimMember {
   readonly initialConfiguration: Configuration
   /** The flags for its next process. */
   flags: { readonly clusterId: number; readonly members: readonly Member[]; readonly address: string }
-  /** The members that this member's probes do not reach, although their messages reach this member. */
+  /** The members to which this member's probes are dropped. Traffic from those members still arrives. */
   readonly unprobed = new Set<number>()
   process: SimProcess | null = null
   life: Life | null = null
@@ -191,7 +191,7 @@ export class SimMember {
     }
   }
 
-  /** Whether it may never return, or may return without its data. */
+  /** Whether the member may stay down permanently, or may restart without its data. */
   get lost(): boolean {
     return this.out || this.damaged || this.willBeCorrupted
   }
@@ -205,7 +205,7 @@ export class SimMember {
     this.incarnation = 0
   }
 
-  /** Checks that this member never accepts a wiped peer that it had known with its original disk. */
+  /** Checks that this member never accepts a peer with a wiped disk if it knew that peer before the wipe. */
   #accepted(from: number, incarnation: number): void {
     const sender = this.world.find(from)
     if (sender?.wiped !== true) return void this.#met.add(from)
@@ -232,7 +232,7 @@ export class SimMember {
     if (life.refused) return
     life.refused = true
     this.world.trace.add(this.world.nowMs, this.id, 'refused', 0, life.number, 0, why)
-    // Keep a removed member down only after its third refusal while running. At startup it may hear of a removal that never commits.
+    // A removed member stays down after its third refusal. Refusals at startup do not count, because that removal may never commit.
     if (why === 'DISK_REPLACED' || (life.replica !== null && ++this.#timesRemoved > 2)) this.out = true
   }
 
@@ -243,7 +243,7 @@ export class SimMember {
   #crashHere(operation: DiskOperation, moment: 0 | 1 | 2): boolean {
     const { life, world } = this
     if (life === null) return true
-    // Raise the crash rate during startup, which makes few calls. Do so only at every fourth start, or members would rarely run.
+    // Raise the crash rate during startup, which makes few disk calls. Do so only at every fourth start, or members would rarely run.
     const starting = this.lives % 4 === 2 ? STARTING_FACTOR : 1
     const removing = operation === 'remove' ? REMOVING_FACTOR : 1
     const usual = this.running ? world.crashPerCall * removing : Math.min(0.1, world.crashPerCall * starting * removing)

@@ -22,13 +22,13 @@ import { Violation } from './violation.js'
 
 const PROBE_MS = 1
 const OPENING: PeerState = { type: 'starting', hasData: true }
-/** The share of probes that are lost. Losses force the peer handshake, too, to refuse a member that has lost its disk. */
+/** The share of startup probes that are lost. Without a response, only the peer handshake can refuse a member that has lost its disk. */
 const PROBE_LOSS = 0.5
 
 /** Maps the beginning of a lifecycle log message to a coverage point. */
 const LOG_MARKS = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
 
-/** Converts a view to a probe response. It restores the original names, as if an operator had updated the flags after each rename. */
+/** Converts a cluster view to a probe response. It reports the members' original names, so that renames do not conflict with the flags. */
 const toState = (view: ClusterView | null): PeerState | null =>
   view && { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
 

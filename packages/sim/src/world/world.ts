@@ -84,7 +84,7 @@ export const GOOD_DISK: DiskConditions = {
 
 const ONE_TURN = Promise.resolve()
 
-/** The errors with which a member may stop after a disk fault, and the injected error that justifies each. */
+/** Maps each error code with which a member may stop after a disk fault to the injected OS error that explains it. */
 const INJECTED_CODES: Readonly<Record<string, string>> = { IO_ERROR: 'EIO', SYNC_FAILED: 'EIO', DISK_FULL: 'ENOSPC' }
 
 /** The members, network, disks and time of one simulation, all determined by one seed. */
@@ -184,7 +184,7 @@ export class World {
         }
       }
       const settled = (): void => {
-        // Clear the flag only now, because the drained callbacks may have set it again, and their promises are drained too.
+        // Clear the flag only after draining. The drained callbacks may have set it again, but their promises have been drained too.
         this.scheduler.unsettled = false
         go()
       }
