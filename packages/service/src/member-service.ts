@@ -96,7 +96,7 @@ export class MemberService {
     this.#leaderDuty = leaderDuty(settings)
     this.#duties = background ? startDuties(settings, this.store, peers, this.#leaderDuty) : null
     this.#tracker = background ? new ReadinessTracker(replica) : null
-    // Compare state hashes as soon as the member is ready: it may have returned with a different history, which it must not serve.
+    // Compare state hashes as soon as the member is ready, because it may have restarted with a history that differs from the cluster's.
     void this.#tracker?.first.then(() => this.#duties?.compare())
     void replica.closed.then(() => this.#duties?.stop())
   }
@@ -211,7 +211,7 @@ export class MemberService {
     this.#legacy?.close()
   }
 
-  /** Creates the tracker on first use if there are no background duties, because tracking costs a ReadIndex round per term. */
+  /** Without background duties the tracker is created on first use, because tracking costs a ReadIndex round per term. */
   get #readinessTracker(): ReadinessTracker {
     this.#tracker ??= new ReadinessTracker(this.#settings.replica)
     return this.#tracker

@@ -37,7 +37,9 @@ export interface ServiceOptions extends Partial<RequestLimits> {
   readonly clientLimits?: Partial<ClientLimits>
   /** Above this size on disk, writes that add data are refused with NO_SPACE. Default: no limit. */
   readonly quotaBackendBytes?: number
-  /** The state of the member's disk. While it is full the member forwards no writes, because it must apply a write to respond. */
+  /**
+   * The state of the member's disk. A member with a full disk forwards no writes, because it responds only after applying the write itself.
+   */
   readonly disk?: { readonly isFull: boolean }
   readonly autoCompaction?: AutoCompactionSetting | null
   /** The size at which history is compacted regardless of its age. Default (null): see `LeaderDutyOptions`. */

@@ -132,7 +132,7 @@ export class AdminRequests {
     const { members, removed } = this.#options.replica.status().configuration
     const taken = new Set<MemberId>([...members.map(({ id }) => id), ...removed])
     const draw = (name: string): MemberId => {
-      // A member without a name was added through the etcd API. It gets a wide id if the cluster version allows that.
+      // A member without a name was added through the etcd API. It gets an id above FIRST_WIDE_ID if the cluster version allows that.
       const isWide = name === '' && hasRule(this.#options.clusterVersion?.() ?? 1, 'wideMemberIds')
       for (;;) {
         const drawn = drawId(this.#options.random)

@@ -61,8 +61,8 @@ export class AdminRouter {
   }
 
   /**
-   * Makes one attempt. A change bypasses the state machine, so it is authorized again after a ReadIndex: a member that has just restarted
-   * or been elected may not have applied the latest users. A 0.1.0 leader does not check, so the forwarding member does.
+   * Makes one attempt. A cluster change bypasses the state machine's permission check, so the leader authorizes it again here. It runs a
+   * ReadIndex first, because it may not have applied the latest users yet. If the leader runs 0.1.0, the forwarding member checks.
    */
   async #attempt(request: AdminRequest, options: RoutedCallOptions, principal: Principal): Promise<AdminAnswer> {
     const { replica, guard, local, peers } = this.#options
@@ -79,7 +79,7 @@ export class AdminRouter {
     return isLocal ? local.handle(request) : peers.admin(leaderId, request, options, principal)
   }
 
-  /** Whether a request to remove this member succeeded without a response. The leader disconnects a removed member before responding. */
+  /** Whether this member's own removal succeeded despite an unknown outcome. The leader disconnects a removed member before it responds. */
   async #removedItself(request: AdminRequest, error: unknown, untilMs: number): Promise<boolean> {
     const { replica, clock } = this.#options
     if (!(error instanceof BalsaError) || error.family !== 'unknown' || request.type !== 'change') return false

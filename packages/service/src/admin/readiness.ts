@@ -67,13 +67,13 @@ export class ReadinessTracker {
     return role !== 'leader' && ageMs > MAX_LAG_MS && ageMs < Infinity
   }
 
-  /** Resolves `first` if the member is ready. If the leader was lost during the ReadIndex round, the next role event checks again. */
+  /** Resolves `first` if the member is ready. If the leader was lost during the ReadIndex round, the next role change checks again. */
   #resolveIfReady(): void {
     if (this.#wasReady || this.#stopping) return
     const { role, term } = this.#replica.status()
     this.#wasReady = this.current.ready
     if (this.#wasReady) this.#resolveFirst()
-    // Run another ReadIndex round: after a long catch-up the first one is outdated, and no event reports when the state is fresh.
+    // After a long catch-up the state may already be too old. No event signals that it is fresh again, so run another ReadIndex round.
     else if (this.#isBehind(role)) void this.#confirm(term)
   }
 

@@ -45,7 +45,7 @@ async function member(freeBytes?: () => number | null, capacityBytes = 3 * MIB) 
   return { clock, fileSystem, machine, run, space, warn, start, write, admitted }
 }
 
-it('compacts until the history is smaller than the free space, and not before', async () => {
+it('compacts only when the history exceeds the free space, and stops once it fits', async () => {
   let freeBytes = 40 * MIB
   const { clock, machine, run, warn, start } = await member(() => freeBytes, Infinity)
   for (let at = 0; at < 24; at++) run(PUT)
@@ -61,7 +61,7 @@ it('compacts until the history is smaller than the free space, and not before', 
 it.each([
   ['reports its free space', undefined],
   ['reports no size', () => null],
-])('releases the reserve for a blocked write, and admits only deletes until it is restored (the disk %s)', async (_, freeBytes) => {
+])('deletes the reserve file for a blocked write, then admits only deletes until it is recreated (the disk %s)', async (_, freeBytes) => {
   const { clock, fileSystem, space, start, write, admitted } = await member(freeBytes)
   const keeper = start()
   await clock.advanceAsync(1000)

@@ -30,7 +30,7 @@ const MIB = 1024 * 1024
 const AMPLE_FREE_BYTES = 1024 * MIB
 /** The minimum amount of history or garbage that is worth removing. */
 const MIN_GAIN_BYTES = 4 * MIB
-/** A store of at least this size always keeps a reserve, because a per-user disk quota does not show in the free space. */
+/** A store of this size always keeps a reserve file. A per-user disk quota may run out although the disk reports free space. */
 const LARGE_STORE_BYTES = 128 * MIB
 /** The assumed fastest fill rate. The poll interval is the time that the free space would last at this rate. */
 const FILL_BYTES_PER_MS = 2 * MIB
@@ -79,7 +79,7 @@ export class DiskKeeper {
   readonly #defragmenting: Task
   #timer: Timer | null = null
   #stopping: Promise<void> | null = null
-  /** Ends the declared disk-full state. Set while the reserve is missing for lack of space. */
+  /** Ends the state in which the disk counts as full. Set while the reserve file is missing for lack of space. */
   #endShortage: (() => void) | null = null
   #releasedAtMs = Number.NEGATIVE_INFINITY
   #loggedAtMs = Number.NEGATIVE_INFINITY
@@ -145,7 +145,7 @@ export class DiskKeeper {
     }
     const wanted = reserveFor(this.#fileBytes)
     if (reserve.bytes >= 0.75 * wanted || this.#reserving.running !== null) return
-    // Grow the reserve only if 25% more than its size is free. Otherwise the next write would force its release again.
+    // Grow the reserve file only if 125% of its new size is available. Otherwise the next write would force the member to delete it again.
     if (free === null || free >= 1.25 * wanted - reserve.bytes) this.#reserving.start(() => this.#grow(wanted))
     else if (reserve.bytes === 0) this.#beginShortage()
   }
@@ -188,7 +188,7 @@ export class DiskKeeper {
     this.#overheadBytes = Math.min(this.#overheadBytes, garbage())
     if (garbage() - this.#overheadBytes <= Math.max(freeBytes, MIN_GAIN_BYTES)) return
     await disk.defragment?.()
-    // Count at most a quarter of the live data as overhead. Any more garbage was written during the defragmentation.
+    // Record what is left as overhead, up to a quarter of the live data. Anything more is new garbage, written during the defragmentation.
     this.#overheadBytes = Math.min(garbage(), disk.usedBytes / 4)
   }
 }

@@ -46,7 +46,7 @@ describe('DivergenceWatch', () => {
     expect([watched.current, lines]).toEqual([null, []])
   })
 
-  it('blames the member that differs from the majority', async () => {
+  it('names the member that differs from the majority as the suspect', async () => {
     const good = watch(3, GOOD)
     good.answers.set('c:3', [mark(1, 'a'), mark(5, 'bad')])
     await good.watched.check()
@@ -70,7 +70,7 @@ describe('DivergenceWatch', () => {
     ['all three differ', 3, [[mark(5, 'x')], [mark(5, 'y')]]],
     ['two of five differ and two are silent', 5, [[mark(5, 'x')], [mark(5, 'x')], 'silent', 'silent']],
     ['the others agree only before the difference', 3, [[mark(1, 'a'), mark(5, 'x')], [mark(1, 'a')]]],
-  ] as const)('does not blame this member when %s', async (_, size, theirs) => {
+  ] as const)('leaves the suspect unknown when %s', async (_, size, theirs) => {
     const { watched, answers, verdicts } = watch(size, GOOD)
     for (const [at, answer] of theirs.entries()) answers.set(`c:${at + 2}`, answer)
     await watched.check()

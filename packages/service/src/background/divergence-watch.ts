@@ -58,7 +58,7 @@ function common(ours: Marks, theirs: Marks): { readonly index: number; readonly 
   )
 }
 
-/** Whether two members agree at `index` or later. Agreement before a difference says nothing about which member is wrong. */
+/** Whether two members agree at `index` or later. Agreement at an earlier index says nothing about which member has diverged. */
 function agreeSince(a: Marks, b: Marks, index: number): boolean {
   const newest = common(a, b).at(-1)
   return newest !== undefined && newest.index >= index && newest.ours === newest.theirs
@@ -175,7 +175,7 @@ export class DivergenceWatch {
     }
   }
 
-  /** Records whether another member agrees with this one at their newest common checkpoint, whose hash covers all earlier ones. */
+  /** Records whether another member's hash equals this member's at their newest common checkpoint. That hash covers all earlier entries. */
   #compare({ id, name }: OtherMember, marks: readonly HashMark[]): void {
     const newest = common(this.#options.marks(), marks).at(-1)
     if (newest === undefined) return

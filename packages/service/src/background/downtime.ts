@@ -27,7 +27,7 @@ export class DowntimeCounter {
   /** Wall time minus monotonic time when this member last logged the time. */
   #loggedOffsetMs = Infinity
   #warnedTerm = 0
-  /** The latest term in which requests no longer need to be held. */
+  /** The latest term in which requests no longer wait for downtime to be counted. */
   #releasedTerm = 0
   #holding: Promise<void> | null = null
 
@@ -66,7 +66,7 @@ export class DowntimeCounter {
 
   /**
    * Returns a promise to wait for if the request could see a key that expired while there was no leader, and null otherwise. `command` is
-   * null for a read. The wait only prevents late expiry, so it times out instead of making the cluster depend on wall clocks.
+   * null for a read. The wait has a timeout: it is better to expire a key late than to block requests until the wall clocks agree.
    */
   hold(command: Command | null): Promise<void> | null {
     const { replica } = this.#settings
@@ -185,7 +185,10 @@ export class DowntimeCounter {
   }
 }
 
-/** Whether the command sets a TTL. Even the first such write is held, so that the wall time is logged before its process exits. */
+/**
+ * Whether the command sets a TTL. Such a write waits even if no key has a TTL yet, so that the wall time is logged before the process
+ * exits.
+ */
 function setsTtl(command: Command | null): boolean {
   if (command?.type === 'increment') return command.ttlMs > 0
   return (command?.type === 'put' || command?.type === 'txn') && hasRule(requiredVersion({ ...command, stamp: null }), 'keyExpiry')

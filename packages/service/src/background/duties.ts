@@ -56,7 +56,7 @@ function compareHashes(settings: ServiceSettings, peers: PeerClient): Divergence
     ask: (id) => peers.admin(id, { type: 'stateHashes' }, deadline(settings)),
     isMajority: (ids, withSelf) => isDataMajority(replica.status().configuration, withSelf ? [replica.id, ...ids] : ids),
     onVerdict: ({ suspect, text }) => {
-      // Report the log as lost, so that repair replaces both log and state: the hash covers commands too, so either may be wrong.
+      // Report the log as lost, so that repair replaces both log and state. The hash covers commands and results, so either may be wrong.
       if (suspect === 'this') replica[FAIL](new LostLogError(text, 'peer'))
       if (suspect === 'unknown') void verifyData(settings)
     },

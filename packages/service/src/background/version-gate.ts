@@ -8,7 +8,7 @@ export function leaderDuty(settings: ServiceSettings): LeaderDuty {
   const announced = () => replica.status().configuration.members.map(({ id }) => replica.peerVersion(id))
   return new LeaderDuty({
     ...settings,
-    // The added entry is null while any member is connected but silent, because that member may be restarting with an older release.
+    // `supportedClusterVersion()` is null while any member is silent. That blocks a raise: it may be restarting on an older release.
     peerVersions: () => [...announced(), replica.supportedClusterVersion()],
     maxHistoryBytes: maxHistoryBytes ?? undefined,
     quotaBytes: quotaBackendBytes,
@@ -35,7 +35,7 @@ export function refuseOlderMembers({ replica, machine, clock }: ServiceSettings,
   enforce()
   const stop = (): void => {
     timer?.cancel()
-    // Raise once more on stop, in case the run was very short. Raising also renames the data files, to protect them from log clean-up jobs.
+    // Raise once more on stop, in case no poll saw the new version. A raise also renames data files, so log clean-up jobs skip them.
     raise()
   }
   return { stop }

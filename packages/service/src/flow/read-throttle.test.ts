@@ -28,7 +28,7 @@ it('resumes one heavy sender per event-loop iteration, and never pauses light se
   expect(paused()).toEqual([false, false, false])
 })
 
-it('resumes a connection only once it has a new time slice and is released, in either order', async () => {
+it('resumes a held connection only after both `release` and a new time slice, in either order', async () => {
   const { socket, throttle } = connection()
   const release = async (): Promise<void> => throttle.release()
   for (const steps of [

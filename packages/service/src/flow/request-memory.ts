@@ -6,7 +6,9 @@ export interface RequestHolder {
   evict(): void
 }
 
-/** Complete requests up to this size do not count against the budget. The call limit bounds them, and a lock request may wait for days. */
+/**
+ * Complete requests up to this size are exempt from the budget: the call limit bounds their total, and a lock request may wait for days.
+ */
 export const UNCOUNTED_BYTES = 16 * 1024
 
 /** A request may be evicted after holding memory for this long. A request that makes progress completes much sooner. */

@@ -15,7 +15,7 @@ export interface ClientLimits {
   readonly maxInFlightPerConnection: number
   readonly maxInFlight: number
   readonly maxWatchesPerConnection: number
-  /** The member stops reading a connection with more unsent output than this. Above `maxQueuedBytes`, it refuses read requests. */
+  /** Above this much unsent output, the member stops reading from the connection. Above `maxQueuedBytes`, it also refuses queries. */
   readonly pauseAboveBytes: number
   readonly maxQueuedBytes: number
   /** A client that reads none of its pending output for this long is disconnected. */

@@ -118,7 +118,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   readonly #writer = new ByteWriter(1024)
   readonly #openedMs: number
   readonly #streams: WatchStreams
-  /** Queries for which a `working` frame was sent, by id. Only those can be cancelled. */
+  /** The long queries, for which a progress (`working`) frame was sent, by id. Only those can be cancelled. */
   readonly #longQueries = new Map<number, WaitingClient>()
   /** Serves requests with the permissions of the authenticated user. */
   #handler: RequestHandler
@@ -129,7 +129,10 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   /** Whether the connection's credentials have become invalid. */
   #dismissed = false
   #history: HistoryResponder | null = null
-  /** Whether the client logged in while authentication was off on this member. If the leader has it on, the client must log in again. */
+  /**
+   * Whether the client logged in while authentication was off on this member. If the leader already requires it, the client must log in
+   * again.
+   */
   #loginWasIgnored = false
   #welcomed = false
   #closed = false

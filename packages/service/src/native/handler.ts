@@ -22,7 +22,7 @@ export interface Admission {
 /** Serves the requests of one principal. */
 export interface RequestHandler {
   readonly watching: MemberWatches
-  /** Serves the epoch-based history check. If absent, clients check the history as they do with a 0.1.0 member. */
+  /** Lets a client check that the cluster's history contains its last epoch. If absent, clients use the check that they use with 0.1.0. */
   readonly history?: HistorySource | undefined
   greeting(): Pick<Welcome, 'clusterId' | 'memberId' | 'leaderAddress'>
   /** Calls `answer` exactly once, possibly before it returns, and at the latest after the request timeout. */

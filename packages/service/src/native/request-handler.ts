@@ -187,7 +187,7 @@ export class MemberRequests implements RequestHandler {
   #impersonation({ user }: Command): BalsaError | null {
     if (user === undefined || this.#principal === '') return null
     if (this.#options.guard.authorizer.enabled) return new BalsaError('INVALID', 'write rejected: only members may write for another user')
-    // Make the error retryable: the sender is probably a member that has already applied the command that enables authentication.
+    // Make the error retryable. The sender is probably a member on which authentication is already enabled, and this member lags.
     return new BalsaError('UNAVAILABLE', 'authentication is not enabled on this member yet', { hint: 'Retry shortly.' })
   }
 }
@@ -210,13 +210,13 @@ function withinFrame(query: ClientQuery): ClientQuery {
 /** The maximum encoded size of an entry, excluding its key and value. */
 const ENTRY_BYTES = 48
 
-/** Returns the response, or throws TOO_LARGE if it does not fit into one frame. Only ranges in key order can be paged. */
+/** Returns the response, or throws TOO_LARGE if it exceeds one frame. A larger range must be paged, which works only in key order. */
 function sendable(answer: ClientQueryAnswer): ClientQueryAnswer {
   requireSendable(sizeOf(answer))
   return answer
 }
 
-/** The limit on the bytes that a transaction reads. It is below the frame limit, which only single large values need. */
+/** The limit on the bytes that a transaction reads. It is below the frame limit, which is higher only to fit single large values. */
 const MAX_TXN_READ_BYTES = 4 * 1024 * 1024
 
 function requireSendable(bytes: number, maxBytes = MAX_MEMBER_FRAME_BYTES): void {

@@ -33,7 +33,7 @@ it.each([
       { type: 'grantRole', user: 'ann', role: 'keys' },
     ],
   ],
-] as const)('%s invalidates an earlier login for reads, writes, and both open and new watches', async (_what, changes) => {
+] as const)('invalidates an earlier login for reads, writes and watches after this change: %s', async (_what, changes) => {
   const guarded = annsStore()
   const put = { type: 'put', stamp: null, key: Buffer.from('k1'), value: NONE } as const
   const watch = watchOf(guarded)
@@ -49,7 +49,7 @@ it.each([
   expect(await annsStore().execute(put, call)).toMatchObject({ type: 'written' })
 })
 
-it('honours a permission granted through another member, except in stale reads', async () => {
+it('honours a permission that this member has not applied yet in a linearizable read, but not in a stale read', async () => {
   const key = Buffer.from('x')
   const get = (consistency: 'linearizable' | 'stale') => annsStore().readWithAge({ type: 'get', key }, { ...call, consistency })
   const grant = { type: 'grant', role: 'keys', permission: { key, rangeEnd: NONE, access: 'read' } } as const

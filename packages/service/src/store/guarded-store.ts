@@ -46,7 +46,7 @@ class Authentication {
   }
 
   get #holds(): boolean {
-    // Anonymous clients have no credentials to invalidate. For a member, an authentication change closes its connection instead.
+    // Anonymous clients have no credentials. Members ('') are not checked here, because an authentication change closes their connections.
     if (this.#principal === null || this.#principal === '') return true
     return this.#presentRevision === this.#passwordRevision && bytesEqual(this.#guard.state.secret, this.#secret)
   }
@@ -99,8 +99,8 @@ export class GuardedStore implements MemberStore {
   }
 
   /**
-   * Checks permissions before the read, to save work, and again after it, because the read may have applied a revocation. Before denying a
-   * read, it catches up as far as the read would, in case the permission was granted recently.
+   * Checks permissions before the read, to save work, and again after it, because a revocation may be applied meanwhile. Before it denies a
+   * read, the member catches up as it would for that read, in case the permission was granted recently.
    */
   async readWithAge<Query extends KvQuery>(query: Query, options: ReadOptions): Promise<AgedAnswer<AnswerOf<Query>>> {
     const rule = (authorizer: Authorizer, principal: Principal): RefusalCode | null => authorizer.ofQuery(principal, query)

@@ -56,7 +56,7 @@ it('moves a watch off a follower that gets heartbeats but no entries', async () 
 it.each([
   [250, 2],
   [10_000, 0],
-])('with an election timeout of %i ms, reports a 6 s lag %i times in three checks', async (electionTimeoutMs, expected) => {
+])('scales the lag limit with the election timeout (%i ms: a 6 s lag is reported %i times)', async (electionTimeoutMs, expected) => {
   const clock = new ManualClock()
   let reports = 0
   const watch = new LagWatch({ id: asMemberId(1), leaderId: asMemberId(2), ageMs: 6000 }, clock, electionTimeoutMs)

@@ -5,7 +5,7 @@ import { ServiceCluster } from '../service-cluster.test-support.js'
 import type { ReadOptions } from './member-store.js'
 import { ReadClock } from './read-clock.js'
 
-/** Starts a cluster in which only reads advance the logged time, as happens when the leader's event loop is blocked. */
+/** Starts a cluster without background duties, so that only reads log the time. A leader with a blocked event loop behaves like this. */
 async function idleCluster(role: 'leader' | 'follower', version = 4) {
   const cluster = await ServiceCluster.start([version, version, version], [0, 0, 0])
   const member = cluster.withRole(role)
@@ -39,7 +39,7 @@ describe("a read after a key's TTL has passed, when no log entry has recorded th
     }
   })
 
-  it('shares one log entry among reads of an expired key, and writes none for other keys or early reads', async () => {
+  it('shares one log entry among reads of an expired key, and writes none for reads of unexpired keys', async () => {
     const { cluster, store, entries } = await idleCluster('follower')
     await cluster.run(store.get('b/code'))
     const before = entries()

@@ -38,12 +38,14 @@ export class ReadClock {
     this.#clock = clock
   }
 
-  /** Calls `read` with the cluster time at its start. If a key may have expired, logs the time and calls `read` again. */
+  /**
+   * Calls `read`, passing the current cluster time. If a key may have expired since the last entry, logs the time and calls `read` again.
+   */
   read<Answer>(options: ReadOptions, read: (time?: ReadTime) => Promise<Answer>): Promise<Answer> {
     const { consistency, maxStaleMs = Number.POSITIVE_INFINITY } = options
     if (consistency === 'stale' && maxStaleMs === Number.POSITIVE_INFINITY) return read()
     const nowMs = this.#clock.now()
-    // A stale read uses an estimate, because the upper bound is unknown until this member has written a command.
+    // A stale read uses an estimate of cluster time, because `#boundAt` has no finite bound until this member has written a command.
     const startMs = consistency === 'stale' ? this.#estimateAt(nowMs - maxStaleMs) : this.#boundAt(nowMs)
     return read({ startMs, onUndecided: abandonRead }).catch((error: unknown) => {
       if (error !== UNDECIDED) throw error

@@ -39,7 +39,7 @@ export interface ReplicaStoreOptions {
 }
 
 const RETRY_DELAY_MS = 20
-/** The maximum large writes relayed at once. They queue at the leader, so half of the request slots are kept for lease renewals. */
+/** The limit on large writes relayed at once. They queue at the leader, so the other half of the request slots stays free for renewals. */
 const MAX_LARGE_RELAYED = 2048
 
 /** Transient refusals, after which a retry is safe and may succeed. */
@@ -121,7 +121,10 @@ export class ReplicaStore implements MemberStore {
     return answer as Promise<AgedAnswer<AnswerOf<Q>>>
   }
 
-  /** Returns a promise if a read must wait for downtime to be counted. After startup it first catches up, to learn whether keys expire. */
+  /**
+   * Returns a promise if a read must wait for downtime to be counted. After startup the member first catches up, to see if any key has a
+   * TTL.
+   */
   #holdRead(options: ReadOptions): Promise<unknown> | null {
     const { downtime = null, replica } = this.#options
     if (downtime === null) return null
@@ -146,7 +149,7 @@ export class ReplicaStore implements MemberStore {
     }
   }
 
-  /** Checks a refusal again after catching up. This member may not have applied the version raise or grant that allows the command. */
+  /** Catches up, then rechecks a refused command. This member may not have applied the cluster version or permission that allows it. */
   async #reconsider(refusal: BalsaError, command: ClientCommand, encoded: Uint8Array, options: WriteOptions): Promise<CommandResult> {
     if (refusal.code === 'INVALID') throw refusal
     const { replica, machine } = this.#options
@@ -215,7 +218,7 @@ export class ReplicaStore implements MemberStore {
   }
 }
 
-/** Whether the state at `revision` includes the write. A compaction creates no revision, so it never counts as visible. */
+/** Whether the state at `revision` includes the write. Always false for a compaction, which has no revision of its own to compare. */
 function isVisibleAt(revision: number, result: CommandResult): boolean {
   if (result.type === 'written') return result.metadata.modRevision <= revision
   return result.type !== 'compacted' && !('revision' in result && result.revision > revision)
