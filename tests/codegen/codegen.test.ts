@@ -1,4 +1,4 @@
-/** The codec generator: the input that it rejects, and how it translates names, comments and directives. */
+/** Tests which input the codec generator rejects, and how it translates names, comments and directives. */
 import { describe, expect, it } from 'vitest'
 import { generate } from '../../scripts/codegen/generate.mjs'
 import { jsonName } from '../../scripts/codegen/model.mjs'

@@ -35,7 +35,7 @@ async function newUser(t) {
   await run(ON_PATH)
   return {
     ...terminal,
-    /** Starts instances of app.mjs, which must print these start numbers. @param {string} command @param {number[]} numbers */
+    /** Starts instances of app.mjs, and waits for `start number N` for each N. @param {string} command @param {number[]} numbers */
     startApps: async (command, ...numbers) => {
       await run(command)
       for (const number of numbers) await shows(new RegExp(`start number ${number}\n`))

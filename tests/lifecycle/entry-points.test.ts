@@ -1,4 +1,4 @@
-/** The guarantees of the member lifecycle, at every entry point. */
+/** Tests the guarantees of the member lifecycle at every entry point. */
 import { rename, rm } from 'node:fs/promises'
 import { describe, expect, it } from 'vitest'
 import { simulatedSite } from './simulated-site.js'
@@ -94,7 +94,7 @@ describe.each([...REAL, 'simulator'] as const)('%s', (entryPoint) => {
     await expect.poll(async () => (await m1.view()).addresses, LONG_TIMEOUT).toContain(site.spare)
   })
 
-  it('probes its peers before it bootstraps, and writes nothing if they know it with another disk', async () => {
+  it('refuses to start a wiped member that its peers remember, and writes no files', async () => {
     const site = await openSite()
     const [, , m3] = await startAll(site)
     await m3.close()
@@ -122,7 +122,7 @@ describe.each(REAL)('%s', (entryPoint) => {
       expect(metrics).toMatch(line)
   })
 
-  it('rejoins under its old name after replaceMember, even if it had started empty while its peers were down', async () => {
+  it('lets a wiped member rejoin after replaceMember, even if it first started while its peers were down', async () => {
     const site = await nodeSite(entryPoint)
     await Promise.all((await startAll(site)).map((node) => node.close()))
     await site.erase('m3')
@@ -136,7 +136,7 @@ describe.each(REAL)('%s', (entryPoint) => {
     expect(await (await site.start('m3')).add()).toBe(6)
   })
 
-  it('reports two histories after two members lose their volumes and bootstrap again, and advises keeping all data', async () => {
+  it('reports a second cluster after two wiped members bootstrap again, and advises keeping all data', async () => {
     const site = await nodeSite(entryPoint)
     const nodes = await startAll(site)
     await expect.poll(() => site.log().match(/peer connected/g)?.length, LONG_TIMEOUT).toBeGreaterThanOrEqual(6)
@@ -159,7 +159,7 @@ describe.each(REAL)('%s', (entryPoint) => {
   })
 
   it.each(['this release', 'a release without the kind file'])(
-    'keeps other programs and members out of a directory of %s',
+    'refuses to open a directory with the wrong entry point or member name (written by %s)',
     async (release) => {
       const site = await nodeSite(entryPoint)
       const node = await site.start('m1', { alone: true })

@@ -78,7 +78,7 @@ async function damage(files: TrackedFiles, { path, touch }: Case, earlier: Memor
   await handle.truncate(stale.length)
 }
 
-/** Whether the case can destroy data that has no second copy on a single node: the log's tail, or data that the log no longer holds. */
+/** Whether the damage can destroy a single node's only copy of some data: the log's tail, or state whose log entries were compacted. */
 function mayBeFatal({ path, touch, moment }: Case): boolean {
   if (moment === 'running') return touch !== 'removed' && path.endsWith('.seg')
   return /wal-\d|\.seg$/.test(path)
@@ -174,7 +174,7 @@ it.each(SEEDS)('keeps every acknowledged write after damage to any one file, or 
   expect([...repairs]).toEqual(expect.arrayContaining(['trim', 'rewind']))
 })
 
-it('replays the log up to its snapshot if the only intact checkpoint is older than the snapshot', async () => {
+it('recovers by replaying the log when the only intact checkpoint is older than the snapshot', async () => {
   const random = new SeededRandom(1)
   const { files, model } = await usedNode(random)
   const node = new MemoryNode(files)
@@ -202,7 +202,7 @@ it('replays the log up to its snapshot if the only intact checkpoint is older th
   await repaired.close()
 })
 
-it('reopens once after a corruption error although its files are intact, and does not advise a replacement', async () => {
+it('reopens only once when intact files cause a corruption error, then advises a salvage', async () => {
   const { files } = await usedNode(new SeededRandom(1))
   files.beforeOperation = ({ operation, path }) => {
     if (operation === 'write' && path.includes('wal-')) throw new BalsaError('CORRUPT', 'injected')
@@ -214,7 +214,7 @@ it('reopens once after a corruption error although its files are intact, and doe
   expect(error?.hint).not.toContain('member replace')
 })
 
-it('adopts the .restored copies that a crash left while files were being rewritten', async () => {
+it('uses the .restored files that remain after a crash while it was restoring removed files', async () => {
   const { files, model } = await usedNode(new SeededRandom(1))
   const paths = await pathsOf(files)
   for (const path of paths) if (/\.(?:wal|seg)$/.test(path)) await files.rename(path, `${path}.restored`)
@@ -226,7 +226,7 @@ it('adopts the .restored copies that a crash left while files were being rewritt
   expect((await pathsOf(files)).filter((path) => path.endsWith('.restored'))).toEqual([`${DIRECTORY}/notes.restored`])
 })
 
-it('does not return to an earlier checkpoint if the log is an older copy too', async () => {
+it('does not fall back to an earlier checkpoint if the log was also replaced by an older copy', async () => {
   const random = new SeededRandom(1)
   const { files, model } = await usedNode(random)
   const earlier = files.fork()

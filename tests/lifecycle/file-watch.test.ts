@@ -32,7 +32,7 @@ async function watching(hold: (path: string) => ReturnType<typeof holdFile> = ho
 
 // Windows does not let another program replace or remove an open file in the same way.
 describe.skipIf(process.platform === 'win32')('the file watch', () => {
-  it('does not recreate a removed directory in which a watched file had never existed', async () => {
+  it('does not recreate a removed directory, even if a watched file in it never existed', async () => {
     const { root, directory, watch, events } = await watching()
     watch.watch(`${directory}/kind`)
     await rm(directory, { recursive: true })
@@ -100,7 +100,7 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect([events, await contents()]).toEqual([[], ['identity: own']])
   })
 
-  it('notices only removals on a file system whose inode numbers differ from call to call', async () => {
+  it('ignores changing inode numbers on a file system that has no stable ones, but still restores a removed file', async () => {
     let inode = 0n
     const lstat = (path: string): BigIntStats => Object.assign(lstatSync(path, { bigint: true }), { ino: inode++ })
     const { directory, watch, events, contents } = await watching((path) => holdFile(path, lstat))

@@ -1,4 +1,4 @@
-/** Repairs of a single node whose log is compacted, so that it cannot replay from the first entry. */
+/** Tests repairs of a single node whose log is compacted, so that it cannot rebuild its state from the first entry. */
 import { cp, mkdtemp, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -152,14 +152,14 @@ describe('with 3,000 keys', () => {
     expect(copy.warnings.join()).toContain('returned to an intact checkpoint')
   })
 
-  it('salvages every intact leaf without the root, the manifest and the log', async () => {
+  it("salvages every intact leaf although the tree's root, the manifest and the log are lost", async () => {
     const copy = await filled()
     await cutLeaves(copy)
     await rm(copy.manifest)
     for (const name of await readdir(copy.dataDir)) if (name.endsWith('.wal')) await rm(join(copy.dataDir, name))
     const left = (await readFile(copy.index, 'latin1')).match(/value \d+;/g) ?? []
     const { keys, lostKeys } = await salvaged(copy.dataDir)
-    // Only the keys in the truncated leaf are lost.
+    // Only the leaf that the truncation split may lose keys that are still in the file.
     expect(keys).toBeGreaterThan(new Set(left).size - 40)
     expect(keys + lostKeys.reduce((sum, lost) => sum + lost.keys, 0)).toBe(KEYS + 2)
   })

@@ -1,4 +1,4 @@
-/** A running member behind an interface common to all entry points. A site has three members, m1 to m3, that replicate a counter. */
+/** Defines an interface to a running member that all entry points share. A site is a test cluster (m1 to m3) that replicates a counter. */
 import { cp, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

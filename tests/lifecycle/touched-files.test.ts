@@ -136,7 +136,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(warnings.join()).not.toContain('repaired by')
   })
 
-  it('replaces a log segment that was truncated while it was a spare', async () => {
+  it('replaces a preallocated log segment that was truncated before its first use', async () => {
     const site = await nodeSite('openStore')
     const lines: string[] = []
     const note = (_: object, message: string) => void lines.push(message)
@@ -158,7 +158,7 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     expect(lines.join()).not.toContain('storage is corrupt')
   })
 
-  it('rewrites no removed file once it has stopped after a fatal error', async () => {
+  it('does not restore a removed file after the member has stopped with a fatal error', async () => {
     const site = await nodeSite('Replica')
     const members = { m1: site.members.m1 }
     const replica = await Replica.open({ id: 'm1', members, dataDir: site.path('m1'), stateMachine: new Counter(), logger: SILENT_LOGGER })

@@ -34,7 +34,7 @@ function block(site: NodeSite, address: string): void {
 const bootstrapOthers = (site: NodeSite) => Promise.all([site.start('m2', NO_WAIT), site.start('m3', NO_WAIT)])
 
 describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
-  it('stops a node with data when its peers bootstrap without it, and keeps it stopped until the peers are erased', async () => {
+  it('stops a node with data if its peers bootstrap without it, until those peers are erased', async () => {
     const site = await siteWithData(entryPoint)
     const m1 = await site.start('m1')
     block(site, site.members.m1)
@@ -52,7 +52,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
     await Promise.all(joining)
   })
 
-  it('lets a recovered member serve while its old cluster runs, but not while a new cluster runs', async () => {
+  it('lets a member serve after `balsactl recover` beside its old cluster, but not beside a newly bootstrapped one', async () => {
     const site = await nodeSite(entryPoint)
     const old = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
     for (const node of old) await node.add()
@@ -87,7 +87,7 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
 })
 
 describe.each(['openStore', 'replicate'] as const)('a single node of %s', (entryPoint) => {
-  it('grows into a cluster although it starts long after the other members', async () => {
+  it('joins its empty peers in one cluster, although it starts long after them', async () => {
     const site = await siteWithData(entryPoint)
     const others = Promise.all([site.start('m2'), site.start('m3')])
     await expect.poll(() => site.log(), LONG_TIMEOUT).toMatch(/is waiting: .*missing m1/)

@@ -30,7 +30,7 @@ describe('every check of the simulator', () => {
     expect(documentedChecks()).toEqual(implementedChecks())
   })
 
-  it('every check has a mutant of its own', () => {
+  it('every simulator check has a mutant that proves that it can fail', () => {
     expect(Object.keys(PROOFS).sort()).toEqual(implementedChecks())
   })
 
@@ -54,7 +54,7 @@ describe('the mutants', () => {
     expect(mismatches).toEqual([])
   })
 
-  it('every entry of the bug list has a mutant, and at least a hundred have a patch', () => {
+  it('every bug in the catalogue has a mutant, and at least a hundred bugs have a patch', () => {
     expect(new Set(catalogue.map(entryOf).filter((entry) => /^[A-H]/.test(entry))).size).toBe(ENTRIES)
     expect(new Set(catalogue.filter(({ patches }) => patches.length > 0).map(entryOf)).size).toBeGreaterThanOrEqual(100)
     expect(new Set(catalogue.map(({ key }) => key)).size).toBe(catalogue.length)

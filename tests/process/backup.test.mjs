@@ -1,5 +1,5 @@
 // @ts-check
-/** The commands of docs/backup.md, on a real member. Only file names and members are replaced. */
+/** Runs the commands of docs/backup.md on a real member. Only file names and members are replaced. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -65,7 +65,7 @@ async function expectBumped(revision) {
   }
 }
 
-test('restore and recover bump the revision and mark it compacted', async () => {
+test('restore and recover raise the revision, and treat earlier revisions as compacted', async () => {
   await call('kv/put', { key: btoa('a') })
   await documented('snapshot save')
   await documented('snapshot status')
@@ -92,7 +92,7 @@ test('a TTL request for a lease adds nothing to the log', async () => {
   assert.equal((await call('maintenance/status', {})).raftIndex, raftIndex)
 })
 
-test('the first write after compact, defragment and disarm succeeds', async () => {
+test('a write succeeds right after compacting, defragmenting and clearing the quota alarm', async () => {
   const put = () => call('kv/put', { key: btoa('large'), value: btoa('x'.repeat(500_000)) })
   await until(async () => !(await put()).ok, { what: 'the quota to be exceeded' })
   const { header, alarms } = await call('maintenance/alarm', {})

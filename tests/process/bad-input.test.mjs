@@ -130,7 +130,7 @@ const post = (/** @type {string} */ path, /** @type {string} */ body, headers = 
 test('rejects malformed protobuf with a gRPC error, and malformed JSON with 400', async () => {
   for (const bytes of [[0xff, 0xff, 0xff], [10, 100, 1], [0x0b], [8, 1], Array.from({ length: 1000 }, () => 0x80)]) {
     const { code, details } = await unary(Uint8Array.from(bytes))
-    // A known field with the wrong wire type may be skipped as unknown. The error is then the missing key.
+    // The decoder may skip a field with the wrong wire type. The request then fails because it has no key.
     assert.ok(code === 13 || code === 3, `${bytes.slice(0, 4)}: ${code} ${details}`)
   }
   const deep = await unary(nested(200), KVService.methods.Txn.path)

@@ -255,7 +255,7 @@ for (const command of ['lock', 'elect']) {
     assert.equal(waiter.out, '')
     holder.child.kill('SIGINT')
     assert.equal(await holder.exited, 0)
-    // The holder's lease lasts an hour, so only an explicit release lets the next one finish.
+    // The holder's lease lasts an hour, so the waiting command finishes only if the holder released the lock explicitly.
     assert.equal(await next.exited, 0)
     assert.equal(next.out, 'mine\n')
     assert.equal(await output('get', '--prefix', '--count', 'busy/'), '0\n')

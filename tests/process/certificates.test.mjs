@@ -1,5 +1,5 @@
 // @ts-check
-/** The certificate matrix without etcd. `npm run compat -- certificates` checks the expected roles against real etcd. */
+/** Checks which certificates Balsa accepts in which role. `npm run compat -- certificates` checks the same cases against etcd. */
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'

@@ -17,7 +17,7 @@ const TIMEOUT_MS = 120_000
 const root = mkdtempSync(join(tmpdir(), 'balsa-damaged-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-/** Where each fault flips a bit: a text in the data files, and an offset from it. Keys are stored without their common prefix. */
+/** Where each fault flips a bit: at `offset` from a text in the data files. The text omits the keys' common prefix, which is not stored. */
 const FAULTS = {
   'leaf key': { text: '-victim', offset: 1 },
   'entry header': { text: '-victim', offset: -2 },

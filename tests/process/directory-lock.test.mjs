@@ -1,5 +1,5 @@
 // @ts-check
-/** The directory lock between real processes. tests/release/directory-lock.test.mjs adds the earlier releases. */
+/** Tests the directory lock between real processes. tests/release/directory-lock.test.mjs adds the earlier releases. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { cpSync, lstatSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -39,7 +39,7 @@ for (const [name, environment] of Object.entries(ENVIRONMENTS)) {
 
 for (const imitate of ['', 'darwin']) {
   const system = imitate === '' ? 'Linux' : 'macOS'
-  test(`${system}: the owner keeps the directory when a clean-up job deletes its claim`, OPTIONS, async (context) => {
+  test(`${system}: the owner keeps the directory locked when a clean-up job deletes the lock files`, OPTIONS, async (context) => {
     const directory = newDirectory()
     await contend(context, directory, { imitate })
     for (const name of readdirSync(directory)) rmSync(join(directory, name))

@@ -1,5 +1,5 @@
 // @ts-check
-/** Clustered `openStore` in real processes, with its worker thread. */
+/** Tests clustered `openStore` in real processes, with its worker thread. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -31,7 +31,7 @@ test("the README's cluster snippet runs as three instances, closes cleanly and k
 test('an application that blocks its event loop causes no election; the examples of the manual run', LIMIT, async (context) => {
   const { members, sparePorts, write, start } = await appDirectory(context)
   const examples = codeOf('docs/embedding.md#status-and-membership', 'js')
-  // This timeout is less than half of the two-second block, but still long enough for a busy machine.
+  // The election timeout is less than half of the two seconds for which the event loop blocks, but long enough for a busy machine.
   const opening = snippetFor(members).replace('secret })', 'secret, electionTimeoutMs: 900 })')
   const blocker = `
     await store.transferLeadership('a')

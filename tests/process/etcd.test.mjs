@@ -1,5 +1,5 @@
 // @ts-check
-/** etcd's API on a cluster of real processes, with @grpc/grpc-js as a third-party client. */
+/** Tests etcd's API on a cluster of real processes, with @grpc/grpc-js as a third-party client. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 // @ts-check
-/** The examples that the README shows or links to. */
+/** Runs the examples that the README shows or links to. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'

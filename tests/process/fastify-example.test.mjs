@@ -1,5 +1,5 @@
 // @ts-check
-/** examples/fastify as three processes, through kill -9, SIGSTOP and a rolling restart. */
+/** Runs examples/fastify as three processes, and checks that no update is lost through kill -9, SIGSTOP and a rolling restart. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

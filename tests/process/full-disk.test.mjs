@@ -112,7 +112,7 @@ test('an embedded store refuses writes, serves reads, resumes, and closes while 
   }
 })
 
-test('creating a data file, installing a streamed snapshot and receiving a file wait for space at every step', { skip }, async () => {
+test('waits for disk space at every step of creating a data file, installing a snapshot and receiving a file', { skip }, async () => {
   const disk = join(root, 'install')
   const ballast = join(disk, 'ballast')
   mount(disk)
@@ -171,7 +171,7 @@ test('openStore rejects on a full disk and loses nothing', { skip }, async () =>
   }
   /** @type {(typeof openStore)[]} */
   const releases = [(await import(releasedBuild('0.2.0').index)).openStore, openStore]
-  // Open twice: creating a new directory needs space, and so does converting a directory of 0.2.0.
+  // The first open creates the directory, and the second converts it from 0.2.0. Both need space, so try each on a full disk first.
   for (const [at, open] of releases.entries()) {
     await openWhenFull()
     const store = await open({ dataDir })
@@ -181,7 +181,7 @@ test('openStore rejects on a full disk and loses nothing', { skip }, async () =>
   }
 })
 
-test('balsad waits for space at start, live but not ready, and stops cleanly while full', { skip }, async (context) => {
+test('balsad on a full disk starts as live but not ready, and stops cleanly while the disk is full', { skip }, async (context) => {
   const cluster = await LocalCluster.start({ directory: join(root, 'start'), size: 1 })
   context.after(() => cluster.close())
   const member = cluster.member('n1')

@@ -86,7 +86,7 @@ export async function survivesFaults(context, optionsOf, disruptStore) {
     await catchUp()
     const frozen = await busy()
     apps[frozen].child.kill('SIGSTOP')
-    // This catches up only if the other instances take over the frozen instance's job.
+    // The jobs finish only if the other instances take over the frozen instance's job.
     await catchUp(apps[frozen === 'a' ? 'b' : 'a'])
     await sleep(round * TTL_MS)
     apps[frozen].child.kill('SIGCONT')

@@ -1,5 +1,5 @@
 // @ts-check
-/** One member, started the ways that etcd deployments start it. */
+/** Tests one member with the listeners, TLS options and tokens that etcd deployments use. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync, readFileSync, renameSync, statSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** The ways in which applications load the package. `npm run compat -- apps` does the same with the real tools. */
+/** Tests the ways in which applications load the package. `npm run compat -- apps` does the same with the real tools. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -28,7 +28,7 @@ test('both builds have the same exports, and Node.js loads only one', async () =
 for (const [kind, load] of Object.entries({ 'ES modules': (name) => import(`balsa/${name}`), CommonJS: commonJs })) {
   test(`${kind}: a class or function is the same from every entry point`, async () => {
     assert.equal((await load('index')).Member, (await load('server')).Member)
-    // The unbundled output has one copy of each function, so it shows which exports of the bundle must be identical.
+    // Exports that are one function in the unbundled build must also be one function in the bundle.
     const copies = new Map()
     for (const { name, file } of entryPoints()) {
       const built = await load(name)
@@ -68,41 +68,45 @@ test('the CommonJS build needs no ES module loader', LIMIT, async (context) => {
 })
 
 for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' })) {
-  test(`a bundle (${format}) without node_modules keeps its worker thread, WebSockets and bcrypt`, LIMIT, async (context) => {
-    const { directory, members, write, start } = await appDirectory(context)
-    write(
-      'app.js',
-      `import { openStore } from 'balsa'
+  test(
+    `an application bundle (${format}) can use the worker thread, WebSockets and bcrypt without node_modules`,
+    LIMIT,
+    async (context) => {
+      const { directory, members, write, start } = await appDirectory(context)
+      write(
+        'app.js',
+        `import { openStore } from 'balsa'
       // The threads for disk work have a small heap.
       process.on('worker', ({ resourceLimits }) => resourceLimits.maxYoungGenerationSizeMb !== 1 && console.log('thread'))
       openStore({ clientAddress: '${members.b}', ...JSON.parse(process.argv[2]) }).then(() => console.log('open'))`,
-    )
-    const transform = format === 'cjs' ? { define: { 'import.meta.url': 'undefined' } } : {}
-    const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', transform })
-    await bundle.write({ file: join(directory, file), format, codeSplitting: false })
-    await bundle.close()
-    rmSync(join(directory, 'node_modules'))
-    const post = async (path, body) =>
-      (await fetch(`http://${members.b}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) })).json()
+      )
+      const transform = format === 'cjs' ? { define: { 'import.meta.url': 'undefined' } } : {}
+      const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node', transform })
+      await bundle.write({ file: join(directory, file), format, codeSplitting: false })
+      await bundle.close()
+      rmSync(join(directory, 'node_modules'))
+      const post = async (path, body) =>
+        (await fetch(`http://${members.b}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) })).json()
 
-    for (const options of [{ dataDir: 'single' }, { dataDir: 'member', id: 'a', members: { a: members.a } }]) {
-      const app = start([file, JSON.stringify(options)])
-      await app.prints(/open\n/)
-      assert.equal(app.output(), options.id ? 'thread\nopen\n' : 'open\n')
-      const socket = new WebSocket(`ws://${members.b}/v3/watch`)
-      await once(socket, 'open')
-      socket.send(JSON.stringify({ create_request: { key: btoa('k'.repeat(100)) } }))
-      assert.match(String(await once(socket, 'message')), /"created":true/)
-      socket.terminate()
-      await post('user/add', { name: 'root', hashedPassword: btoa(hashSync('password', 4)) })
-      await post('user/grant', { user: 'root', role: 'root' })
-      await post('enable', {})
-      assert.match(JSON.stringify(await post('authenticate', { name: 'root', password: 'password' })), /"token":/)
-      assert.equal((await post('authenticate', { name: 'root', password: 'wrong' })).token, undefined)
-      app.child.kill('SIGKILL')
-      await app.exited
-    }
-  })
+      for (const options of [{ dataDir: 'single' }, { dataDir: 'member', id: 'a', members: { a: members.a } }]) {
+        const app = start([file, JSON.stringify(options)])
+        await app.prints(/open\n/)
+        assert.equal(app.output(), options.id ? 'thread\nopen\n' : 'open\n')
+        const socket = new WebSocket(`ws://${members.b}/v3/watch`)
+        await once(socket, 'open')
+        socket.send(JSON.stringify({ create_request: { key: btoa('k'.repeat(100)) } }))
+        assert.match(String(await once(socket, 'message')), /"created":true/)
+        socket.terminate()
+        await post('user/add', { name: 'root', hashedPassword: btoa(hashSync('password', 4)) })
+        await post('user/grant', { user: 'root', role: 'root' })
+        await post('enable', {})
+        assert.match(JSON.stringify(await post('authenticate', { name: 'root', password: 'password' })), /"token":/)
+        assert.equal((await post('authenticate', { name: 'root', password: 'wrong' })).token, undefined)
+        app.child.kill('SIGKILL')
+        await app.exited
+      }
+    },
+  )
 }
 
 test('openStore rejects a secret on a runtime without TLS pre-shared keys, and warns about ":memory:"', LIMIT, async (context) => {

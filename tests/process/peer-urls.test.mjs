@@ -1,5 +1,5 @@
 // @ts-check
-/** Peer URLs as etcd's procedures use them: joining, several URLs, and the move to TLS. */
+/** Tests peer URLs as etcd's procedures use them: for joining, with several URLs per member, and for the move to TLS. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'

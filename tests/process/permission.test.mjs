@@ -1,5 +1,5 @@
 // @ts-check
-/** Applications under Node's permission model, with whichever version of Node.js runs the test. */
+/** Tests applications under Node's permission model, with whichever version of Node.js runs the test. */
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

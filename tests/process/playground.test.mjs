@@ -1,4 +1,4 @@
-/** The built playground in Chromium, served by `balsactl playground` and opened from a file. */
+/** Tests the built playground in Chromium, both served by `balsactl playground` and opened from a file. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

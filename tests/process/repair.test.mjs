@@ -111,7 +111,7 @@ test('repairs a damaged value on the running leader while a follower needs a sta
   const lagging = cluster.member('n3')
   await cluster.stop(lagging)
   await write()
-  // Add filler keys, so that the large writes go to another page. They could otherwise replace the corrupted page with an intact copy.
+  // Add filler keys, so that the large writes go to another page. Rewriting the corrupted page would hide the corruption.
   for (let at = 0; at < 40; at++) await store.put(`key~${at}`, Buffer.alloc(500))
   await churn()
   const leader = await until(() => cluster.leader(), { what: 'a leader' })

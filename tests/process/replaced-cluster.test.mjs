@@ -1,5 +1,5 @@
 // @ts-check
-/** Clients that stay connected while their cluster is replaced, including clients and members of different releases. */
+/** Tests clients that stay connected while their cluster is replaced, including clients and members of different releases. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { cp, mkdtemp, rm } from 'node:fs/promises'

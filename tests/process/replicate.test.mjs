@@ -158,7 +158,7 @@ test('a member that restarts without a quorum never serves or backs up an older 
   assert.deepEqual([await restored('killed'), await restored('lost')], [24, 24])
 })
 
-test('a command that changes the state late, rejects or hangs harms at most one member', async (context) => {
+test('a command that changes the state after it returns, rejects or hangs affects at most one member', async (context) => {
   const { apps, running, start, run, kill } = await consoles(context)
   let total = 3
   for (const name of ['late', 'reject', 'hang']) {

@@ -1,5 +1,5 @@
 // @ts-check
-/** What a store member serves when it restarts without a quorum. */
+/** Tests that a store member that restarts without a quorum serves no older state than before. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 // @ts-check
-/** The largest legal request of each kind, on a member with a 256 MB heap. */
+/** Tests that a member with a 256 MB heap survives the largest legal request of each kind. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,7 +18,7 @@ const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = etcdserverpb.LeaseService.m
 const TIMEOUT_MS = 600_000
 /** With BALSA_TEST_LARGE=1, the tests use the maximum sizes and replay the deletion after a kill. That takes several minutes longer. */
 const IS_LARGE = 'BALSA_TEST_LARGE' in process.env
-/** The number of keys on one lease. Even the smaller value exceeds the read and sort budgets. */
+/** The number of keys on one lease. Even 240,000 keys exceed the member's limits for reading and sorting. */
 const LEASED_KEYS = IS_LARGE ? MAX_DELETED_KEYS : 240_000
 
 Object.assign(process.env, { NODE_OPTIONS: '--max-old-space-size=256' })

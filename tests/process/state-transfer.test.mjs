@@ -19,7 +19,7 @@ const KEYS_PER_COMMAND = 10
 const FOLLOWER_ID = 2
 /** A log limit small enough that most of the log is compacted. */
 const MAX_LOG_BYTES = 300_000
-/** The time limit for a round. It ends rounds without a state transfer, in which the follower catches up from the log. */
+/** The time limit for a round. Without it, a round in which the follower needs no state transfer would never end. */
 const LONGEST_ROUND_MS = 5000
 
 /** @param {number} from @param {number} seed */
@@ -64,7 +64,7 @@ async function runFollower({ directory, ports, leader, clusterId }) {
 /** @param {Given} given */
 const startFollower = (given) => fork(fileURLToPath(import.meta.url), { env: { ...process.env, BALSA_FOLLOWER: JSON.stringify(given) } })
 
-/** The generations of data files, one for each state. @param {string} directory @returns {Promise<number[]>} */
+/** Returns one number for each copy of the state in the follower's data files. @param {string} directory @returns {Promise<number[]>} */
 async function statesIn(directory) {
   const names = await readdir(join(directory, 'follower', 'tables')).catch(() => [])
   return [...new Set(names.filter((name) => name.endsWith('.seg')).map((name) => Number.parseInt(name, 10)))]
@@ -85,7 +85,7 @@ async function startAndKill(given, afterMs) {
     let last
     child.once('message', () => (last = setTimeout(kill, LONGEST_ROUND_MS)))
     const poll = async () => {
-      // Detect a transfer as a rise above the fewest states seen, because startup removes an incomplete state.
+      // A transfer adds a copy of the state. Compare with the lowest count seen so far, because startup first removes any incomplete copy.
       const { length } = await statesIn(given.directory)
       fewest = Math.min(fewest, length)
       if (length === fewest && !restored) return

@@ -1,5 +1,5 @@
 // @ts-check
-/** Every entry point, as a process, on unusual file systems and with an environment that turns off Node's certificate checks. */
+/** Tests every entry point, as a process, on unusual file systems and with Node's certificate checks turned off by the environment. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

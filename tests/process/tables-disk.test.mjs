@@ -1,5 +1,5 @@
 // @ts-check
-/** The tables on real files, with a full disk, a failed fsync, read errors and an address space limit. See disk-shim.c. */
+/** Tests the tables on real files, with a full disk, a failed fsync, read errors and an address space limit. See disk-shim.c. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -80,7 +80,7 @@ const SCENARIOS = {
     await first.close()
     const store = await openStore({ dataDir })
     await store.get('another')
-    // A put with a TTL waits for the leader's clock entry. That entry must be applied now, so that the get is the first to hit the fault.
+    // Wait until the leader's wall-time entry is applied, as a put with a TTL does. Otherwise that entry could hit the read fault first.
     await store.put('another', '', { ttlMs: 600_000 })
     writeFileSync(`${dataDir}.fail-read`, '')
     await assert.rejects(store.get('key'), { message: /EIO/ })

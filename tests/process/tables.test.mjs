@@ -70,7 +70,7 @@ else {
   test('the tables hold whole batches after SIGKILL at any moment', async (context) => {
     const directory = await mkdtemp(join(tmpdir(), 'balsa-tables-'))
     let before = 0
-    // Run extra rounds until a replacement is reached, because on a busy machine a round may end before the first checkpoint.
+    // Run extra rounds until the writer has passed REPLACED_AT. On a busy machine, a round may end before the first checkpoint.
     for (let round = 1; round <= ROUNDS || (before <= REPLACED_AT && round <= 10 * ROUNDS); round++) {
       const promised = await writeAndKill(directory, 20 + ((round * 37) % 180))
       const backend = await open(directory)

@@ -1,5 +1,5 @@
 // @ts-check
-/** Member processes with TLS on both ports. The leader is killed, and certificates are renewed at run time. */
+/** Tests that members with TLS on both ports survive the leader's death, and reload renewed certificates while they run. */
 import assert from 'node:assert/strict'
 import { copyFile, mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 // @ts-check
-/** Directories and peers of 0.2.0, which record no kind and answer no probes. */
+/** Tests this release with 0.2.0, whose directories do not record which entry point wrote them, and whose members answer no probes. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -42,7 +42,7 @@ const PROGRAMS = {
 }
 
 for (const [name, open] of Object.entries(PROGRAMS)) {
-  test(`a directory of ${name} from 0.2.0 refuses other programs, opens, and rolls back`, LIMIT, async (context) => {
+  test(`${name}: a 0.2.0 directory opens in this release and again in 0.2.0, but not in other entry points`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
     const place = { dataDir: join(directory, 'a'), id: 'a', members: { a: members.a } }
     for (const [at, balsa] of [released, current, released].entries()) {

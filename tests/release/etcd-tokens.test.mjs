@@ -1,5 +1,8 @@
 // @ts-check
-/** Tests JWTs after release 0.2.0 has restored an etcd snapshot. It resets the auth revision to 1, below that of every JWT from etcd. */
+/**
+ * Tests JWTs after release 0.2.0 has restored an etcd snapshot. That restore resets the auth revision to 1, which is lower than the
+ * revision in any JWT that etcd issued.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createHmac, randomBytes } from 'node:crypto'

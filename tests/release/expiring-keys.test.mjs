@@ -1,4 +1,4 @@
-/** Expiring keys and locks between this client and released members, and between released clients and this member. */
+/** Tests expiring keys and locks with this client on released members, and with released clients on this member. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect } from 'balsa'

@@ -1,4 +1,4 @@
-/** Keyv 5 and 6 on the adapter, also with entries that 0.2.0 wrote. Keyv 6 is installed here: its manifest excludes Node 20. */
+/** Tests the adapter with Keyv 5 and 6, also on entries that 0.2.0 wrote. The test installs Keyv 6, whose `engines` excludes Node 20. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -67,7 +67,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     }
   })
 
-  test(`${name}: an instance may change its namespace, also after the application has added a listener`, async (t) => {
+  test(`${name}: an instance can change its namespace, even if the adapter has an error listener`, async (t) => {
     const { store, open } = await setUp(t)
     const adapter = new KeyvBalsa(store)
     const keyv = new Keyv({ store: adapter, namespace: 'before', throwOnErrors: true })
@@ -122,7 +122,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   }
 
   for (const first of ['read', 'clear']) {
-    test(`${name} with its own adapter finds what Keyv 5 stored through a shared adapter: ${first} first`, async (t) => {
+    test(`${name} finds entries that Keyv 5 stored through a shared adapter (first call: ${first})`, async (t) => {
       const { store, keys, open, share } = await setUp(t)
       const [users, cache] = share(Released, Keyv5, ['users', 'cache'])
       await open(Keyv, 'users').set('stale', 0)
@@ -138,7 +138,7 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
     })
   }
 
-  test(`${name} without a namespace finds its entries from 0.2.0, and clears no other namespace`, async (t) => {
+  test(`${name} without a namespace reads the entries that 0.2.0 wrote, and its clear() spares other namespaces`, async (t) => {
     const { open, old } = await setUp(t)
     await old(Keyv6, 'sessions').set('ann', 1)
     for (const key of ['k', 'fe80::1']) await old(Keyv).set(key, 2)
@@ -166,7 +166,7 @@ test("a key that merely starts with another namespace's prefix is not moved into
 })
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 }))
-  test(`an unprefixed key that starts with another namespace's name stays in its own namespace: ${name}`, async (t) => {
+  test(`${name}: a key such as users:1 is not mistaken for an entry of the namespace users`, async (t) => {
     const { open, old } = await setUp(t)
     await open(Keyv, 'users').set('1', 'own')
     await (Keyv === Keyv5 ? open : old)(Keyv5, 'app', { useKeyPrefix: false }).set('users:1', 'cached')
@@ -196,7 +196,7 @@ const UPGRADES = {
 }
 
 for (const [name, [Before, After, options]] of Object.entries(UPGRADES)) {
-  test(`entries of 0.2.0 are found, and stay gone after a delete or an expiry: Keyv ${name}`, async (t) => {
+  test(`reads the entries that 0.2.0 wrote, and does not revive deleted or expired ones: Keyv ${name}`, async (t) => {
     const { store, keys, open, old } = await setUp(t)
     const [before, keyv] = [old(Before, 's', options), open(After, 's', options)]
     // During a rolling deploy, the old release may write last.

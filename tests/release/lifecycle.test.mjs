@@ -25,7 +25,7 @@ async function add(balsa, options) {
   }
 }
 
-test('log segments keep their names until cluster version 4; then earlier releases refuse the directory', LIMIT, async (context) => {
+test('renames log segments only at cluster version 4, after which earlier releases refuse the directory', LIMIT, async (context) => {
   const dataDir = join((await appDirectory(context)).directory, 'a')
   const previous = await load('0.3.0')
   assert.equal(await add(previous, { dataDir }), 1)
@@ -41,7 +41,7 @@ test('log segments keep their names until cluster version 4; then earlier releas
   assert.equal(await add(current, { dataDir }), 5)
 })
 
-test('a bootstrapped cluster stops when it meets a growing 0.3.0 node, which cannot stop itself', LIMIT, async (context) => {
+test('a new cluster stops when it meets a 0.3.0 node with data, because that release cannot stop itself', LIMIT, async (context) => {
   const { directory, members } = await appDirectory(context)
   const previous = await load('0.3.0')
   const placeOf = (/** @type {string} */ id) => ({ dataDir: join(directory, id), id, members, worker: false })

@@ -1,4 +1,4 @@
-/** Release 0.2.0 cannot send its state to a peer that repairs itself, so that peer falls back to a reset. */
+/** Tests repair among 0.2.0 peers. They cannot send their state to a damaged member, so that member resets its log instead. */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -85,7 +85,7 @@ async function verifyWithUsers(cluster, expected) {
   await startWith(cluster, BALSAD)
   await using(connect({ endpoints, login }), async (store) => {
     assert.deepEqual(await contents(store), expected)
-    // The 0.1.0 client lists leases when it connects, so it must still be allowed to, although the current client is denied that call.
+    // A 0.1.0 client lists leases when it connects, so the member must allow that. The current client is denied the same call.
     const app = { endpoints, protocol: 'etcd', login: { user: 'app', password: 'other' } }
     const { id } = await store.grantLease(60_000)
     assert.deepEqual(await using(builds[0].old.connect(app), (client) => client.leases()), [id])
@@ -164,7 +164,7 @@ test('0.1.0: opens a data directory with a non-empty change buffer', async (t) =
   await using(old.connect({ endpoints }), (store) => fill(store, 5000))
   await cluster.stop(member)
 
-  // Lower the thresholds, which are not part of the format, so that hundreds of writes reach the buffer instead of millions.
+  // Lower the thresholds, so that hundreds of writes fill the change buffer instead of millions. They do not affect the file format.
   const host = join(release.root, 'packages/host/dist')
   const eager = `${member.dataDir}-balsad.mjs`
   await writeFile(

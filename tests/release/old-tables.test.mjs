@@ -1,5 +1,5 @@
 // @ts-check
-/** Tests LMDB files that the real earlier releases write or send. 0.1.0 does not update the digests that 0.2.0 stores. */
+/** Tests the conversion of LMDB files that real earlier releases write or send. A write by 0.1.0 leaves the digests of 0.2.0 stale. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -40,7 +40,7 @@ async function write(backend, step) {
   return contentOf(backend)
 }
 
-test('a file is converted whichever release wrote it last', async () => {
+test('converts a data file regardless of which earlier release wrote it last', async () => {
   /** @type {unknown} */
   let content = []
   for (const [round, release] of [first, second, first, second].entries()) {
@@ -56,7 +56,7 @@ test('a file is converted whichever release wrote it last', async () => {
   }
 })
 
-test('converts a file in which 0.1.0 merged the change buffer but stopped before it raised the unit number', async () => {
+test('converts a file in which 0.1.0 stopped after merging its buffered changes, before its last transaction', async () => {
   const backend = await open(second, 'merged')
   await write(backend, 1)
   const content = await write(backend, 20)
@@ -64,7 +64,7 @@ test('converts a file in which 0.1.0 merged the change buffer but stopped before
   await backend.close()
   await (await open(first, 'merged')).close()
   const file = (await load('0.1.0', 'lmdb/lmdb-file.js')).LmdbFile.open({ path: join(root, 'merged/tables/state-00000001.mdb') })
-  // A put with an empty key fails the job's last transaction, after the merges have committed.
+  // Make the last transaction fail with an empty key. The earlier transactions, which merge the buffered changes, have then committed.
   await assert.rejects(file.appendPacked([Uint8Array.of(1, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0)], new Set(), 3))
   await file.close()
   assert.equal(await isStale('merged'), true)

@@ -57,7 +57,10 @@ function exportsOf(checkout) {
   })
 }
 
-/** Members, with `?` when optional; `name/2` = callable with two arguments. @param {ts.TypeChecker} checker @param {ts.Symbol} exported */
+/**
+ * Lists an export's members. `?` marks an optional one, and `name/2` one that accepts two arguments.
+ * @param {ts.TypeChecker} checker @param {ts.Symbol} exported
+ */
 function factsOf(checker, exported) {
   const symbol = exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported
   /** @param {string} name @param {ts.Type} type */

@@ -1,5 +1,5 @@
 // @ts-check
-/** Clusters of `replicate` that the real 0.2.0 and 0.3.0 have written, upgraded one member at a time. */
+/** Tests upgrading `replicate` clusters from the real releases 0.2.0 and 0.3.0, one member at a time. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -75,7 +75,7 @@ async function oldCluster(context, first = OLD) {
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
       until(async () => (await ask('a', 'version')) === 4 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
-    /** Restarts a member on `release`. Only b is killed, so that it replays its log. @param {string} id @param {string} release */
+    /** Restarts a member on `release`. Member b is killed to make it replay its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
       running.get(id).child.kill('SIGKILL')
@@ -105,7 +105,7 @@ test('replicate upgrades from 0.3.0 under load, and rolls back until the cluster
   await ask('a', 'backup')
   for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: 3 } : {})
   assert.deepEqual(await askAll('version'), [3, 3, 3])
-  // The migration first runs under 0.3.0. Members of this release then serve calls while a 0.3.0 member leads.
+  // Run the migration under 0.3.0 first. During the upgrade that follows, members of this release serve calls under a 0.3.0 leader.
   const migrated = ['first']
   for (const release of [PREVIOUS, NEW]) for (const id of IDS) await deploy(id, release, { migrated })
   await switched()
@@ -152,7 +152,7 @@ for (const { name, release, snapshots } of [
   })
 }
 
-test("a member that diverged under 0.2.0 reports it, takes the majority's state and backs up its own", LIMIT, async (context) => {
+test("a member that diverged under 0.2.0 reports it, backs up its state and adopts the majority's", LIMIT, async (context) => {
   const { site, ask, askAll, deploy, switched } = await oldCluster(context)
   await ask('a', 'mark')
   assert.deepEqual(await askAll('marked'), ['majority', 'majority', 'minority'])

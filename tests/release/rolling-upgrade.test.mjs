@@ -1,4 +1,4 @@
-/** The procedure of docs/upgrading.md on real members of each release, while old and new clients write. */
+/** Follows docs/upgrading.md on real members of each release, and checks that old and new clients lose no write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect } from 'balsa'

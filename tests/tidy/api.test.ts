@@ -1,4 +1,4 @@
-/** Checks that the public API marks which names are supported, and documents them. */
+/** Checks that every exported name is either marked as deprecated or documented. */
 import { readFileSync } from 'node:fs'
 import ts from 'typescript'
 import { expect, it } from 'vitest'

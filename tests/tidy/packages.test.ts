@@ -57,7 +57,7 @@ const unsound = (packages: Readonly<Record<string, LockedPackage>>): readonly st
     return elsewhere || integrity === undefined ? [path] : []
   })
 
-it.each(['balsad.js', 'worker-source.cjs'])('%s is bundled without lazy module wrappers, which hide constants from V8', (name) => {
+it.each(['balsad.js', 'worker-source.cjs'])('%s declares its constants with `const`, so that V8 can inline them', (name) => {
   const code = read(`packages/balsa/dist/bundle/${name}`)
   expect(code.match(/^(const|var) PRIME_A\b/m)?.[1]).toBe('const')
 })
@@ -81,7 +81,7 @@ describe.each(packed)('package $name', ({ name, files }) => {
 
   it('has the licence of the project', () => expect(read(`${folderOf(name)}/LICENSE`)).toBe(read('LICENSE')))
 
-  // With `module: commonjs` the compiler reads `types` instead of `exports`, also for the packages that these types import.
+  // With `module: commonjs`, TypeScript reads `types` instead of `exports`. That also applies to the packages that these types import.
   it('declares `types` for compilers that do not read `exports`', () => expect(manifest.types).toBe(manifest.exports['.']?.['types']))
 
   it('builds before it is packed', () => expect(manifest.scripts?.['prepack']?.split(' && ')[0]).toBe('node ../../scripts/build.mjs'))

@@ -1,4 +1,4 @@
-/** How `npm test` counts results. A suite that crashed or ran no test counts as failed. */
+/** Tests how `npm test` counts results. A suite that crashed or ran no test counts as failed. */
 import { describe, expect, it } from 'vitest'
 import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.mjs'
 
