@@ -104,7 +104,10 @@ async function start(name) {
   return side
 }
 
-/** Measures a load on all applications at once. Without a load, waits until they have started. @param {Side} side @param {Load} [load] */
+/**
+ * Runs a load on all applications at once. Without `load`, it only waits until they have started.
+ * @param {Side} side @param {Load} [load]
+ */
 async function turn({ apps }, load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))

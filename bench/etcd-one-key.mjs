@@ -29,7 +29,7 @@ const KEYS = Number(flags.keys ?? 1)
 
 const SECONDS = Number(process.env['BENCH_SECONDS'] ?? 3)
 const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 3)
-/** Multiplies ROUNDS when only one call is in flight, because disk and CPU wake-up latencies vary for seconds at a time. */
+/** The factor on ROUNDS for the load with one call in flight. It needs more rounds, as disk and CPU wake-up latencies drift for seconds. */
 const SEQUENTIAL_ROUNDS = 3
 const WARM_UP_SECONDS = Number(process.env['BENCH_WARM_UP'] ?? 30)
 /** The concurrency levels to measure, as [connections, streams per connection]. */

@@ -181,7 +181,7 @@ async function measure(subject, signal) {
   const beganMs = performance.now()
   await write()
   const tookMs = performance.now() - beganMs
-  // Resume a frozen member at once, before its clients give up. Long freezes are not measured here.
+  // Resume a frozen member right after the failover, before its clients give up on it. Long freezes are not measured here.
   await subject.mend(leader, signal)
   return tookMs
 }

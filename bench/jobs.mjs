@@ -50,7 +50,7 @@ const start = (/** @type {object} */ app) =>
 const reports = (/** @type {App[]} */ apps) =>
   Promise.all(apps.map(async (app) => Number((await once(app, 'message', { signal: failed.signal }))[0])))
 
-/** Returns jobs per second. With only one job in flight, a different application adds the first job in each round. */
+/** Returns jobs per second. The applications share the `inFlight` initial jobs, and `round` rotates which ones get the remainder. */
 async function measure(/** @type {App[]} */ apps, { inFlight = 1, concurrency = 1, steps = ['circulate'] }, ms = TURN_MS, round = 0) {
   let total = 0
   for (const step of steps) {

@@ -100,7 +100,7 @@ async function endTogether(store) {
   await sleep(endMs - 1000 - performance.now())
   let slowestPutMs = 0
   while ((await store.range({ prefix: 'ending/' }, { countOnly: true })).count > 0) {
-    // Write rarely, because each command also expires some leases.
+    // Write rarely, because each put also expires some leases and would thus speed up the expiry being measured.
     await sleep(100)
     const startMs = performance.now()
     await store.put('other', '')

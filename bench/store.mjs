@@ -163,7 +163,7 @@ function waitsForCore() {
 }
 const waitedMs = waitsForCore()
 
-/** Measures event-loop delay without the time spent waiting for a CPU: the intervals of a 1 ms timer minus the run-queue wait. */
+/** Measures event-loop delay with a 1 ms timer, and subtracts the time that the thread spent waiting for a CPU. */
 function watchWork() {
   const work = createHistogram()
   let waited = 0
@@ -396,7 +396,7 @@ async function follow(member, directory, ports, alone) {
   )
   const { took, sizeBytes, cpuMs, delays: theirs } = await arrived
   const grownBytes = sizeOf(tables) - bytesBefore
-  // The follower still needs the entries written during the transfer. Had the leader compacted them, it would need another transfer.
+  // Wait for the follower to get the entries written during the transfer. If the leader has compacted them, that takes another transfer.
   const behind = await caughtUp(member, id)
   const megabytes = sizeBytes / 1e6
   console.log(
@@ -439,7 +439,7 @@ async function place(kept) {
     return { directory: mkdtempSync(join(root, '.bench-')), ports: await pickPorts(), isLoaded: false, loaded: () => undefined }
   mkdirSync(kept, { recursive: true })
   const metadataFile = join(kept, 'bench.json')
-  // Reuse the ports, because an initial member's address is part of the cluster ID.
+  // Reuse the stored ports: the cluster ID derives from the initial member's address, so other ports would not match the data.
   const found = existsSync(metadataFile) ? JSON.parse(readFileSync(metadataFile, 'utf8')) : null
   if (found !== null && found.keys !== KEYS) throw new Error(`${kept} was loaded with ${found.keys} keys`)
   const ports = found?.ports ?? (await pickPorts())

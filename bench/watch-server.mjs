@@ -131,7 +131,7 @@ async function measure(protocol, perKey) {
     await until(async () => (await ask(child, 'how far')).seen >= expected, { what: 'all events' })
     const memberMs = cpuMs() - startMs
     const { latencies, cpuMs: watcherMs } = await ask(child, 'end')
-    // Measure the baseline without watchers last, because JIT compilation would inflate it in the first ten seconds.
+    // Measure the baseline (no watchers) last. In the first ten seconds, JIT compilation would inflate its CPU time.
     child.kill('SIGKILL')
     await puts(store, keys)
     const baseStart = cpuMs()

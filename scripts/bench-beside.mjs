@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path'
 import { joinModules } from './join-modules.mjs'
 import { build, root, run, signalGroup } from './processes.mjs'
 
-/** How long each benchmark runs before the other resumes. It far exceeds the disk writes still in flight at a switch. */
+/** How long each benchmark runs before the other resumes. Disk writes that are pending at a switch take far less time than this. */
 const TURN_MS = 500
 const DEADLINE_MS = 3_600_000
 const RATES = /** @type {const} */ ([
@@ -39,7 +39,8 @@ async function prepare(checkout, options) {
 }
 
 /**
- * Runs the commands in alternating time slices and returns their outputs. A finished command keeps its slices, or the other's rate doubles.
+ * Runs the commands in alternating time slices, and returns their outputs. A finished command still gets its slices, because the other
+ * command's rate would otherwise double.
  * @param {readonly string[][]} commands @param {string} parts
  */
 async function inTurns(commands, parts) {

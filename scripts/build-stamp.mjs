@@ -1,5 +1,5 @@
 // @ts-check
-/** Tells whether a build is current, so that a command neither repeats it nor rewrites files under running tests. */
+/** Tells whether a build is up to date, so that commands skip needless builds, which would rewrite files under running tests. */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

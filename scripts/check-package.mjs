@@ -11,7 +11,7 @@ import { packTarball } from './tarball.mjs'
 const ENTRIES = ['.', './keyv', './raft', './proto/grpc-code']
 
 const MAX_UNPACKED_BYTES = 15_000_000
-/** Forbidden scripts, which npm would ask users to approve. `npm ci` and git installs build in `postprepare`, run only in a checkout. */
+/** Install scripts are forbidden, because npm would ask users to approve them. Checkouts and git installs build in `postprepare`. */
 const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 
 /** Adds up the sizes in the tar headers, as `npm pack` does. @param {string} tarball */

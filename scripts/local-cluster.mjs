@@ -299,8 +299,8 @@ export class LocalCluster {
   }
 
   /**
-   * Waits until all running members follow one leader and have applied its initial entries, which end with a clock entry. Returns the
-   * leader. The log then stays unchanged until a client writes or an election starts. The members must run this checkout's build.
+   * Waits until all running members follow one leader and have applied its initial entries, the last of which logs the wall time. Returns
+   * the leader. The log then stays unchanged until a client writes or an election starts. The members must run this checkout's build.
    */
   settledLeader() {
     const settled = async () => {

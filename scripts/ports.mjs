@@ -26,7 +26,8 @@ export const pickPorts = async () => ({ peer: await pickPort(), client: await pi
 export const freePorts = (count) => Promise.all(Array.from({ length: count }, () => pickPort()))
 
 /**
- * Reserves a TCP port by binding the same UDP port until this thread ends, so that no parallel test picks it while its member is down.
+ * Reserves a TCP port, so that no parallel test picks it while its member is down. The reservation is a bound UDP port of the same number,
+ * which lasts until this thread ends.
  * @param {number} port @returns {Promise<boolean>}
  */
 function reserve(port) {

@@ -49,7 +49,7 @@ export const fullSuites = [
     overlaps: true,
     run: vitest([...SLOW_TESTS.filter(hasVirtualTime), `--testTimeout=${BACKGROUND.deadlineMs}`], BACKGROUND),
   },
-  // Run the mutants at normal priority, because their steps would otherwise exceed their ten-minute limit.
+  // Run the mutants at normal priority. At low priority, a mutant's simulator run or tests would exceed their ten-minute limit.
   { name: 'mutants', overlaps: true, run: program(script('mutants', '--no-build', '--quick'), { deadlineMs: 25 * minutes }) },
   { name: 'releases', run: program([process.execPath, 'tests/release/released-build.mjs'], { deadlineMs: 15 * minutes }) },
   { name: 'integration', overlaps: true, run: vitest(['--exclude=packages/**', '--exclude=tests/tidy/**'], { deadlineMs: 25 * minutes }) },

@@ -54,7 +54,10 @@ async function valkeyCalls() {
   // Ignore connection errors: ioredis reconnects until the server listens, and a later failure rejects a call.
   valkey.on('error', () => undefined)
   while (((await valkey.info('replication')).match(/state=online/g)?.length ?? 0) < (options.isDurable ? 2 : 0)) await sleep(100)
-  /** The writes of one event-loop iteration share one wait for an fsync on the primary and a replica. @type {Promise<unknown> | null} */
+  /**
+   * The pending WAITAOF (fsync on the primary and a replica), shared by one event-loop iteration's writes.
+   * @type {Promise<unknown> | null}
+   */
   let barrier = null
   const synced = () =>
     (barrier ??= new Promise((resolve) => setImmediate(resolve)).then(() => {

@@ -68,7 +68,7 @@ export const SHARED_WORKER = {
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },
 }
 
-/** The code of member.worker.js. It unescapes the worker's source itself, which is several times as fast as evaluating the literal. */
+/** The code of member.worker.js. It extracts the worker's source from the string literal, which is much faster than letting V8 parse it. */
 const WORKER = `import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'

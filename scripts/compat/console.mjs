@@ -118,7 +118,7 @@ async function watches({ cluster, checks }, browser) {
         `Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }), document.dispatchEvent(new Event('visibilitychange'))`,
       )
     await hide(true)
-    // Wait until the watch request has ended, which is when the browser records its resource entry.
+    // Wait until hiding the page has ended the watch request. The browser records a resource entry only for a finished request.
     await browser.until(`performance.getEntriesByType('resource').some(({ name }) => name.endsWith('/v3/watch'))`)
     await call(first, 'kv/put', { key: b('shop/unseen'), value: b('while nobody looked') })
     await hide(false)
@@ -199,7 +199,7 @@ async function saveNew(browser, key, value) {
   await browser.click('Save')
 }
 
-/** Checks that the editor reads and writes the key that it names. @param {Context} context @param {Browser} browser */
+/** Checks that the key editor reads and writes the key whose name it shows. @param {Context} context @param {Browser} browser */
 async function rightKeys({ cluster, checks }, browser) {
   const [first = ''] = cluster.endpoints
   await checks.check('creating an existing key offers to overwrite that key', async () => {

@@ -84,7 +84,7 @@ async function migrate({ api, plane, checks, directory }) {
   const etcd = startEtcd(plane, directory, 'etcd')
   await api.start(ETCD)
   await create(api, SECRETS, 'from-etcd')
-  // Create many more revisions than keys, so that a plain copy of the keys would end at a lower revision.
+  // Create many more revisions than keys. A migration that only copied the keys would then end at too low a revision.
   for (let at = 0; at < 300; at++)
     await api.call('PUT', `${SECRETS}/from-etcd`, { metadata: { name: 'from-etcd' }, data: { n: btoa(`${at}`) } })
   const before = await api.call('GET', SECRETS)

@@ -72,7 +72,7 @@ class RequestGenerator {
   }
 
   put(keys = KEYS) {
-    // Avoid puts that can fail for two reasons at once: etcd reports one for a plain put, and the other inside a transaction.
+    // Avoid puts that can fail for two reasons at once. Which error etcd reports depends on whether the put is in a transaction.
     const lease = this.one(LEASES)
     const kept = this.one([{ ignore_value: true }, { ignore_lease: true, value: this.value() }, { ignore_value: true, ignore_lease: true }])
     return { key: this.one(keys), ...(this.rarely(5) ? kept : { value: this.value(), lease }), prev_kv: this.rarely(2) }
@@ -121,8 +121,8 @@ class RequestGenerator {
   operation(/** @type {number} */ revision, /** @type {number} */ depth) {
     const isNested = depth < DEEPEST
     const what = this.number(depth > 0 ? 10 : 9)
-    // Avoid duplicate writes that etcd fails to detect: a put that overlaps an open-ended range delete, or a delete in a later nested
-    // transaction.
+    // Avoid two kinds of conflicting writes in one transaction, which etcd fails to reject: a put that overlaps an open-ended range delete,
+    // and a put whose key is deleted in a later nested transaction.
     if (what < 4) return { request_put: this.put(isNested ? PUT_INSIDE : KEYS) }
     if (what < 6) return { request_delete_range: isNested ? { key: this.one(DELETED_INSIDE), prev_kv: true } : this.remove(CLOSED_ENDS) }
     if (what < 9) return { request_range: this.range(revision) }
@@ -144,7 +144,7 @@ class RequestGenerator {
 
   watch(/** @type {number} */ revision, /** @type {number} */ compacted) {
     const [key, rangeEnd] = [KEYS, WATCHED_ENDS].map((some) => Buffer.from(this.one(some), 'base64'))
-    // Start after the compacted revision, at which Balsa delivers more events than etcd.
+    // Start after the compacted revision, because Balsa delivers more events than etcd for that revision itself.
     const startRevision = this.rarely(3) ? 0 : Math.max(compacted + 1, revision + 4 - this.number(40))
     return { key, rangeEnd, startRevision, filters: this.some(1, () => this.number(2)), prevKv: this.rarely(2), fragment: this.rarely(2) }
   }
@@ -160,7 +160,7 @@ class RequestGenerator {
     if (what < 95) return { path: 'lease/revoke', body: { ID: this.one(LEASES.slice(3)) } }
     if (what < 97) return { path: 'lease/timetolive', body: { ID: this.one(LEASES.slice(3)), keys: true } }
     if (what < 98) return { path: 'lease/leases', body: {} }
-    // Avoid revision 0: etcd accepts it as a no-op once, before the first compaction.
+    // Never compact to revision 0, which etcd accepts as a no-op, but only before its first compaction.
     return { path: 'kv/compaction', body: { revision: String(revision - this.number(40) || 1) } }
   }
 }
@@ -322,7 +322,7 @@ async function history(store) {
     } catch (error) {
       const compacted = /before revision (\d+)/.exec(String(error))
       if (compacted === null) throw error
-      // Skip the compacted revision, at which Balsa delivers more events than etcd.
+      // Start after the compacted revision, because Balsa delivers more events than etcd for that revision itself.
       fromRevision = Number(compacted[1]) + 1
     }
   }

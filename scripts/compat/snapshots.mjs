@@ -32,7 +32,7 @@ async function memberNamed(name) {
   return { name, ...ports, ctl, login, accepts, dump }
 }
 
-/** Writes a three-level tree of keys, compacted at revision 5 of 8, and users. @param {Awaited<ReturnType<typeof memberNamed>>} member */
+/** Writes users, and enough keys for a three-level B+ tree, then compacts. @param {Awaited<ReturnType<typeof memberNamed>>} member */
 async function fill({ ctl }) {
   for (const count of [12_000, 700])
     await ctl('txn', `\n${Array.from({ length: count }, (_, at) => `put k${at} ${'v'.repeat(at % 300)}${count}\n`).join('')}\n\n`)

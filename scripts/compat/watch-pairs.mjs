@@ -107,8 +107,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until both servers have delivered all events up to `revision`, at which `key` was put, and throws if they differ. One marker
-   * watch is enough, because etcd syncs all lagging watchers together.
+   * Waits until both servers have delivered all events up to `revision`, at which `key` was put, and throws if they differ. For etcd it
+   * waits only for a new watch on `key`, because etcd catches up all lagging watchers together.
    * @param {Uint8Array} key @param {number} revision
    */
   async settle(key, revision) {
@@ -118,7 +118,7 @@ export class WatchPair {
     const [theirs, ours] = this.#streams
     for (const [watch, wanted] of theirs?.seen ?? []) {
       const found = ours?.seen.get(watch) ?? []
-      // Wait for this watch too, because Balsa serves watches round-robin. After a timeout, the comparison reports what is missing.
+      // Balsa serves watches in turn, so wait for each one separately. After a timeout, the comparison reports what is missing.
       await ours?.until(() => found.length >= wanted.length, `watch ${watch}`).catch(() => undefined)
       if (isDeepStrictEqual(found, wanted)) continue
       const at = wanted.findIndex((one, index) => !isDeepStrictEqual(one, found[index]))

@@ -10,7 +10,7 @@ import { execute, installed, succeed } from './checks.mjs'
 /** The version to install. Node.js 24 does not start under Wine 8. */
 const NODE = 'nodejs=22'
 
-/** Defines a stub of a Windows 10 library that Rust programs, such as the bundler, need. Wine 8 has its function under an older name. */
+/** A stub of a Windows 10 library that Rust programs, such as the bundler, need. It maps `ProcessPrng` to the older name in Wine 8. */
 const BCRYPT_PRIMITIVES = 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n'
 
 /** A preload that disables TCP keep-alive. Wine 8 fails a connection if keep-alive is set before it connects, as `fetch` does. */

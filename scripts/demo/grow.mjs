@@ -120,7 +120,7 @@ async function change({ cluster, say }, command, starts) {
   say(`$ balsactl ${command.join(' ')}`)
   const done = cluster.balsactl([...command, '--timeout', '40s', '--wait', '120s'])
   if (starts !== null) {
-    // Wait until all members list it. If it started earlier, the empty member could be mistaken for the member that it replaces.
+    // Start the new member only after all members list it. They could otherwise mistake it for the member that it replaces.
     await until(() => awaited(cluster, starts), { what: `all members to know of the new ${starts.name}` })
     await cluster.start(starts)
   }

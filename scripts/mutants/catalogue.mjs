@@ -68,7 +68,7 @@ export const catalogue = [
   ...storage,
 ]
 
-/** The number of entries in sections A to H: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */
+/** The number of bugs with keys A to H, not counting variants: A 22, B 20, C 20, D 19, E 13, F 15, G 12, H 9. */
 export const ENTRIES = 130
 /** The twenty most important Raft bugs. Each must be caught within 200 runs. */
 export const FIRST_TWENTY = 'A1 A2 A4 A6 B1 B2 B3 B7 B10 B17 C1 C4 C9 D1 D3 D5 E2 E3 F4 F13'.split(' ')

@@ -54,7 +54,7 @@ async function buildVariant(worker, key) {
 async function variantOf(worker, key) {
   const file = join(CACHE, `${key}.txt`)
   const inputs = hashOf([worker, ...patchedFiles(mutantOf(key)).values(), read('scripts/playground/page.mjs')].join('\n'))
-  // The hash comes last, so that a partly written file does not match.
+  // The file holds the variant, then the hash of its inputs. A partly written file lacks the hash, so it is never used.
   const [cached = '', cachedInputs] = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : []
   if (cachedInputs === inputs) return JSON.parse(cached)
   const variant = await buildVariant(worker, key)

@@ -34,7 +34,7 @@ const COUNT = `async function count() {
   return counts.join()
 }`
 
-/** The test program. It prints warnings too, so that the check fails if a member cannot start its worker thread. */
+/** The test program. It also prints warnings, so that the output differs from the expected one if a worker thread cannot start. */
 const PROGRAM = `import ${NAMES} from 'balsa'
 process.on('warning', (warning) => console.log(warning.message))
 ${COUNT}

@@ -44,7 +44,8 @@ export class ApiServer {
       'service-cluster-ip-range': '10.96.0.0/12',
       'authorization-mode': 'RBAC',
       'token-auth-file': `${pki}/tokens`,
-      // ConfigMaps bypass the watch cache, which would hide lost history. Secrets use it, and show whether it goes stale.
+      // ConfigMaps bypass the API server's watch cache, which would hide lost history. Secrets use the cache, to test that it stays
+      // current.
       'watch-cache-sizes': 'configmaps#0',
     }
     this.#running = hub.start(['kube-apiserver', ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)])

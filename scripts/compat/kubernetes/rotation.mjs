@@ -49,7 +49,7 @@ export async function rotate({ api, plane, checks }) {
     const load = async () => {
       while (!state.done) {
         written.push((await api.call('POST', ACCOUNTS, { metadata: { name: `load-${written.length}` } })).metadata.resourceVersion)
-        // Also write with curl, which needs a new TLS handshake each time. The API server keeps its connections.
+        // Also write with curl, which makes a new TLS handshake each time. The API server reuses its connections, so it tests no handshake.
         const url = `https://${nodes[written.length % nodes.length]?.host.ip}:2379/v3/kv/put`
         await curl(both, state.client, url, '-d', '{"key":"bG9hZA=="}')
       }

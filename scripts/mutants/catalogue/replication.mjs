@@ -1,8 +1,8 @@
 // @ts-check
 /** Bugs in commitment and log matching (keys B). */
 /**
- * A patch that makes the leader lower nextIndex further than necessary, which Raft allows. Balsa's leader finds the exact last matching
- * entry, so its first accepted append truncates any conflict. That would hide the bugs that use this patch.
+ * A patch that makes the leader lower `nextIndex` further than necessary, which Raft allows. Some mutants need it to show their bug.
+ * Unpatched, the leader finds the exact last matching entry, and its first accepted append truncates any conflict.
  */
 const furtherBack = [
   'raft/core/replication',
