@@ -32,7 +32,7 @@ describe('test vectors', () => {
     expect(lease.ID).toBe(-1n)
   })
 
-  it('encodes a Compare with field number 64 and a oneof that holds zero', () => {
+  it('encodes a Compare, including its field number 64 and a oneof whose value is zero', () => {
     const compare = {
       result: etcdserverpb.Compare_CompareResult.GREATER,
       target: etcdserverpb.Compare_CompareTarget.CREATE,

@@ -1,11 +1,11 @@
 /**
- * Codecs for every message that `balsad` serves over gRPC and its JSON gateway: etcd's v3 API, health, reflection and balsa.v1. Each
- * protobuf package is a namespace. A message `Name` has the interfaces `Name` (decoded, with every field) and `NameInit` (the input for
- * encoding), the functions `encodeName`, `decodeName` and `newName`, and `NameType` for generic code. A service `Name` has the method table
- * `NameService`.
+ * Codecs for every message that `balsad` serves over gRPC and its JSON gateway: etcd's v3 API, health, reflection and balsa.v1.
+ * - Each protobuf package is a namespace. A service `Foo` has the method table `FooService`.
+ * - A message `Foo` has the interfaces `Foo` (decoded, with every field) and `FooInit` (the input for encoding).
+ * - It also has the functions `encodeFoo`, `decodeFoo` and `newFoo`, and `FooType` for generic code.
  *
  * A `bytes` field is a Uint8Array, decoded as a view of the input. A 64-bit integer is a `number` or a `bigint`, as its .proto file
- * specifies. An absent message or oneof is null. An enum is an open union of numbers, with a constant that names them.
+ * specifies. An absent message or oneof is null. An enum accepts any number, and a constant names its known values.
  */
 export * as authpb from './generated/authpb.js'
 export * as balsav1 from './generated/balsa-v1.js'

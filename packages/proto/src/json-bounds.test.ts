@@ -11,7 +11,7 @@ describe('a JSON text', () => {
     expect(() => checkJsonBounds(open.repeat(200))).not.toThrow()
   })
 
-  it.each(['0', '""', '[]', '{}', '{"request_put":{"key":"YQ=="}}'])('refuses JSON with too many values such as %s', (value) => {
+  it.each(['0', '""', '[]', '{}', '{"request_put":{"key":"YQ=="}}'])('refuses a JSON list that repeats %s too many times', (value) => {
     const list = (length: number): string => `{"success":[${Array(length).fill(value).join()}]}`
     expect(() => fromJsonText(etcdserverpb.TxnRequestType, list(MAX_JSON_VALUES))).toThrow(malformed(/20000 values/))
     expect(() => checkJsonBounds(list(4000))).not.toThrow()

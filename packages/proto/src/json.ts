@@ -33,7 +33,7 @@ export function toJson<Message extends object>(type: MessageType<Message>, messa
 /** A chunk is emitted once it has this many characters. */
 const CHUNK_CHARACTERS = 32 * 1024
 
-/** Wraps a nested message that is given in parts, as the top-level message of {@link toJsonPieces} is. */
+/** A nested message that is given as a series of partial messages. See {@link toJsonPieces}. */
 export class MessageParts {
   readonly parts: Iterable<object>
 

@@ -12,5 +12,5 @@ describe('nearest', () => {
     ['log_level', 'log-level'],
   ])('matches %s to %s', (word, meant) => expect(nearest(word, known)).toBe(meant))
 
-  it.each(['', 'zzzzzzzz', 'x'.repeat(10_000)])('finds no match for a far-off word (%#)', (word) => expect(nearest(word, known)).toBeNull())
+  it.each(['', 'zzzzzzzz', 'x'.repeat(10_000)])('finds no match for a distant word (%#)', (word) => expect(nearest(word, known)).toBeNull())
 })

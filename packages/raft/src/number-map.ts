@@ -8,11 +8,11 @@ const KEPT_CAPACITY = 1024
 
 /**
  * A map from integers >= 0 to values, for tables that add and remove an entry with every request. It uses open addressing with linear
- * probing (Knuth, TAOCP vol. 3, 6.4).
+ * probing (Knuth, TAOCP vol. 3, 6.4). A removal leaves no garbage.
  *
- * V8's Map replaces its hash table after as many removals as it has slots, and each retired table points to the next. Once one of them is
- * in the old generation, all later ones survive young collections, with every value that they held. That was measured as two thirds of what
- * a leader promoted. Here a removal leaves nothing behind.
+ * V8's Map does leave garbage: it replaces its hash table after as many removals as it has slots, and each old table points to the next.
+ * Once one table is in the old generation, all later ones survive young collections, with every value that they held. On a leader, that
+ * was two thirds of all memory promoted to the old generation.
  */
 export class NumberMap<Value> {
   #keys: number[] = freeSlots(MIN_CAPACITY)

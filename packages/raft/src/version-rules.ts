@@ -33,10 +33,10 @@ export const RULE_VERSIONS = {
   historyRetention: 2,
   /** A user can be added with a bcrypt hash. */
   hashedPasswords: 2,
-  /** Members added through etcd's API get wide ids. */
+  /** Members added through etcd's API get ids that print as 16 hexadecimal digits (public-id.ts). */
   wideMemberIds: 2,
 
-  /** The state hash covers a long command by its CRC-32. */
+  /** The state hash takes in a long command's CRC-32 instead of its bytes. */
   commandChecksums: 3,
   /** The storage engine's files are the only copy of the state, and state transfer sends them. */
   engineFiles: 3,
@@ -53,7 +53,7 @@ export const RULE_VERSIONS = {
   /** The `acquire` command. */
   lockCommand: 3,
 
-  /** Log segments get a file extension that clean-up jobs do not match. Peer link: a member announces that it uses the extension. */
+  /** Log segments end in `.wal`, because clean-up jobs delete `.log` files. Peer link: a member announces that it has renamed them. */
   logExtension: 4,
   /** `replicate` runs a call only on a member whose program is compatible with both the state and the caller. */
   guardedCommands: 4,

@@ -262,7 +262,7 @@ export class Reader {
     return this.#longVarint(low, at)
   }
 
-  /** Continues a varint at its fifth byte, which spans both halves. */
+  /** Continues a varint at its fifth byte, whose bits are split between the lower and upper 32 bits of the result. */
   #longVarint(lowest: number, start: number): number {
     const bytes = this.#bytes
     let at = start

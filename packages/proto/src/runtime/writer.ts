@@ -211,7 +211,7 @@ export class Writer {
   /** Writes a varint of more than 32 bits. */
   #long(low: number, high: number): void {
     let size = 5
-    // The fifth byte holds three bits of the upper half.
+    // The fifth byte holds the lowest three bits of `high`. Each further seven bits need another byte.
     for (let rest = high >>> 3; rest > 0; rest >>>= 7) size += 1
     let at = this.#reserve(size)
     const buffer = this.#buffer

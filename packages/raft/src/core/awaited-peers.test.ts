@@ -79,7 +79,7 @@ describe('a leader sends entries immediately only to the peers that it needs for
     expect(commitBy(node, [3])).toEqual({ 3: 1 })
   })
 
-  it('the leader sends entries to both a late peer and its substitute, then prefers the faster peer', () => {
+  it('after a peer responds late, the leader sends entries to it and to its substitute, and then keeps the faster one', () => {
     const node = leading([1, 2, 3], [2])
     missOneAck(node)
     expect(commitBy(node, [2, 3])).toEqual({ 2: 1, 3: 1 })
@@ -183,7 +183,7 @@ describe('a spare peer, which the quorum does not need', () => {
       return [at + 1, entries] as const
     }).filter(([, entries]) => entries !== undefined)
 
-  it('a spare peer gets one batch every spareDelayMs', () => {
+  it('a peer outside the commit quorum gets one batch every spareDelayMs', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     expect(fedWhileWriting(node, 61)).toEqual([
       [SPARE_MS, SPARE_MS],
@@ -192,14 +192,14 @@ describe('a spare peer, which the quorum does not need', () => {
     ])
   })
 
-  it('a spare peer gets its first batch sooner after an idle period', () => {
+  it('a peer outside the commit quorum waits less for its first batch after an idle period', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     node.tick(SPARE_MS)
     node.outbox()
     expect(fedWhileWriting(node, NOTIFY_MS)).toEqual([[NOTIFY_MS, NOTIFY_MS]])
   })
 
-  it('a spare peer gets an entry early if that entry does not commit promptly', () => {
+  it('a peer outside the commit quorum gets an entry early if that entry does not commit promptly', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     node.propose('x')
     expect(fed(node)).toEqual({ 2: 1 })
@@ -207,7 +207,7 @@ describe('a spare peer, which the quorum does not need', () => {
     expect(fed(node)).toEqual({ 3: 1 })
   })
 
-  it('a spare peer gets entries immediately if it serves reads', () => {
+  it('a peer outside the commit quorum gets entries immediately if it serves reads', () => {
     const node = leading([1, 2, 3], [2], SPARE_MS)
     node.receive({ type: 'readIndexRequest', from: asMemberId(3), to: asMemberId(1), term: asTerm(1), request: 1 })
     node.outbox()
@@ -215,7 +215,7 @@ describe('a spare peer, which the quorum does not need', () => {
   })
 })
 
-it.each([{ maxInflightMessages: 1 }, { appendIntervalMs: 1 }])('a spare follower keeps up although %j splits its batches', (limits) => {
+it.each([{ maxInflightMessages: 1 }, { appendIntervalMs: 1 }])('a delayed peer keeps up even if %j splits its batches', (limits) => {
   const node = leading([1, 2, 3], [2], 20, { maxEntriesPerMessage: 1, ...limits })
   let received = 1
   for (let ms = 0; ms < 300; ms++) {

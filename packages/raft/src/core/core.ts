@@ -235,8 +235,9 @@ function receive(state: CoreState, message: Message): void {
 }
 
 /**
- * Whether a corrupt member is requesting a new term (repair/fence.ts). Ordinary responses to an outdated leader report no health. The
- * leader has no rival, so it campaigns at once, which is always safe, instead of leaving the cluster idle for an election timeout.
+ * Whether a corrupt member is requesting a new term (repair/fence.ts). Such a request is a heartbeat response that reports `slow`;
+ * ordinary responses to an outdated leader report no health. No other leader exists, so this leader campaigns at once. That is always
+ * safe, and saves the cluster an idle election timeout.
  */
 const isResetRequest = (message: Message): boolean => message.type === 'heartbeatResponse' && message.health === 'slow'
 

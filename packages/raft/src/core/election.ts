@@ -160,14 +160,14 @@ export function isSticky(state: CoreState, message: RequestVote): boolean {
   if (!state.options.checkQuorum) return false
   if (message.transfer !== null && permitsTransfer(state, message.term - 1, message.transfer)) return false
   if (state.role === 'leader') return true
-  // The former leader is exempt: its request shows that it has stepped down.
+  // The former leader may get the vote, because its vote request shows that it has stepped down.
   if (state.promisedTo === message.from) return false
   return state.nowMs < state.promisedUntilMs
 }
 
 /**
- * Whether a transfer by the leader of `leaderTerm` is still valid. A round above `untilRound` shows that the leader has aborted it. With
- * leases, a member that has just restarted permits no transfer, because it may have seen such a round before its restart.
+ * Whether a leadership transfer by the leader of `leaderTerm` is still valid. A heartbeat round above `untilRound` shows that it was
+ * aborted. With leases, a member that has just restarted permits no transfer, because it may have seen and forgotten such a round.
  */
 export function permitsTransfer(state: CoreState, leaderTerm: number, untilRound: number): boolean {
   const { leaseReads, electionTimeoutMs } = state.options
@@ -197,7 +197,7 @@ export function handleRequestVote(state: CoreState, message: RequestVote): void 
   const mayVote = message.preVote
     ? message.term > state.term
     : message.term === state.term && (state.votedFor === null || state.votedFor === message.from)
-  // Stickiness applies in the current term too: another message may have advanced the term before the promise expired.
+  // Check leader stickiness even for the current term: another message may have raised the term while stickiness still holds.
   const promised = !message.preVote && state.votedFor === null && isSticky(state, message)
   const upToDate = isUpToDate(state, message)
   if (!mayVote || promised || !upToDate) {

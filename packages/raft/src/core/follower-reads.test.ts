@@ -19,37 +19,37 @@ function ask(node: IsolatedCore, from: number, term = 1) {
 }
 
 describe('a ReadIndex request', () => {
-  it('is answered without a heartbeat round if its sender and the leader form a quorum', () => {
+  it('a ReadIndex request needs no heartbeat round if its sender and the leader form a quorum', () => {
     expect(ask(leader(), 3)).toMatchObject([{ type: 'readIndexResponse', to: 3, request: 7, index: 1 }])
   })
 
   it.each([
     ['one of four voters', configurationOf([1, 2, 3, 4])],
     ['a learner', configurationOf([1, 2, 3], [4])],
-  ])('needs a heartbeat round if its sender is %s', (_, configuration) => {
+  ])('a ReadIndex request needs a heartbeat round if its sender is %s', (_, configuration) => {
     expect(ask(leader(configuration), 4).map(({ type }) => type)).toEqual(['heartbeat', 'heartbeat', 'heartbeat'])
   })
 
-  it('is not answered until the leader has committed an entry of its term', () => {
+  it('a ReadIndex request is not answered until the leader has committed an entry of its term', () => {
     const node = new IsolatedCore().lead()
     expect(ask(node, 3)).toEqual([])
   })
 
-  it('is refused if it comes from an earlier term', () => {
+  it('a ReadIndex request from an earlier term is refused', () => {
     expect(ask(leader(undefined, 2), 3, 1)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
-  it('is refused by a member that is in the same term but does not lead', () => {
+  it('a ReadIndex request is refused by a member of the same term that does not lead', () => {
     expect(ask(new IsolatedCore({ term: 1 }), 3)).toMatchObject([{ type: 'readIndexResponse', index: 'NOT_LEADER' }])
   })
 
-  it('from a voter does not confirm the pending reads of other members', () => {
+  it("a voter's ReadIndex request does not confirm the pending reads of other members", () => {
     const node = leader(configurationOf([1, 2, 3], [4]))
     ask(node, 4)
     expect(ask(node, 3)).toMatchObject([{ type: 'readIndexResponse', to: 3 }])
   })
 
-  it('makes the leader send the commit index that the read needs', () => {
+  it('a ReadIndex request makes the leader send the commit index that the read needs', () => {
     const node = leader()
     node.propose('x')
     node.receive(ackFrom(2, 1, 2))

@@ -13,7 +13,7 @@ import { requireData } from './witness.js'
 /** The receiver's side of AppendEntries: paper, figure 2. */
 
 function recordLeaderContact(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEntries | Heartbeat): void {
-  // A term has one leader, which cannot restart within it, so this gap measures the delay of a live leader.
+  // The same term means the same leader process, so this gap between its messages is a delay and not a restart.
   if (state.heardTerm === term) state.timeout.recordGap(state.nowMs - state.heardAtMs, state.nowMs)
   state.heardAtMs = state.nowMs
   followLeader(state, from)
@@ -131,7 +131,7 @@ export function handleHeartbeat(state: CoreState, message: Heartbeat): void {
     )
   }
   state.commitTo(message.commit)
-  // The response confirms reads, so it waits for the disk only if its term is not durable yet (see CoreState.send).
+  // The leader needs this response to confirm reads, so it does not wait for the log. It waits only until its term is durable.
   const { id, term } = state
   const health = state.isDiskFull ? ({ health: 'slow', diskFull: true } as const) : { health: state.isDiskStalled ? 'slow' : state.health }
   state.send({ type: 'heartbeatResponse', from: id, to: message.from, term, round: message.round, stamp: stampOf(state), ...health })

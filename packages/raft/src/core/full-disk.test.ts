@@ -3,13 +3,13 @@ import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore } from './isolate
 import type { Message } from './messages.js'
 
 describe('a full disk', () => {
-  it('makes a follower report itself as slow', () => {
+  it('a follower with a full disk reports itself as slow', () => {
     const node = new IsolatedCore({ disk: { isFull: true } })
     node.receive(heartbeatFrom(2, 1))
     expect(node.last('heartbeatResponse').health).toBe('slow')
   })
 
-  it('makes a leader transfer leadership, but only to a voter with free space', () => {
+  it('a leader with a full disk transfers leadership, but only to a voter with free space', () => {
     const node = new IsolatedCore({ disk: { isFull: true } }).lead()
     for (const id of [2, 3]) {
       node.receive(ackFrom(id, 1, 1))

@@ -17,7 +17,7 @@ function leading(third: number | null): IsolatedCore {
 const taken = (isLogCostly = false) =>
   ({ type: 'snapshotTaken', meta: snapshotOf(5, 2), firstIndexToKeep: asIndex(6), isLogCostly }) as const
 
-describe('7 after a snapshot, the log keeps what a peer lacks', () => {
+describe('section 7: after a snapshot, the log keeps what a peer lacks', () => {
   it('compaction keeps the entries that a peer lacks until the peer has been silent for absenceMs', () => {
     const node = leading(2)
     node.tick(4999)
@@ -74,7 +74,7 @@ describe('7 after a snapshot, the log keeps what a peer lacks', () => {
     expect(node.core.firstIndex).toBe(6)
   })
 
-  it('a follower keeps no old entries if its log costs more than its state', () => {
+  it('a follower keeps no old entries if sending its log would cost more than sending its state', () => {
     const node = new IsolatedCore({ log: [1, 1, 1, 1, 1] })
     node.receive({ ...heartbeatFrom(2, 2, 5), keepFrom: asIndex(3) })
     node.step(taken(true))

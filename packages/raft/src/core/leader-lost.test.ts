@@ -71,7 +71,7 @@ describe('a lost connection to the leader', () => {
     expect(node.sentTypes()).toEqual(['requestVote', 'requestVote'])
   })
 
-  it.each([{ preVote: false }, { checkQuorum: false }])('a follower ignores a lost connection with %j', (options) => {
+  it.each([{ preVote: false }, { checkQuorum: false }])('with %j, a follower ignores a disconnect', (options) => {
     const node = new IsolatedCore({ term: 1, ...options })
     node.receive(heartbeatFrom(2, 1))
     node.step(lost(2))

@@ -128,7 +128,8 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   const { logCacheBytes, maxUncommittedBytes } = state.options
   const accepted: Proposal[] = []
   let bytes = leadership.uncommittedBytes
-  // Bound the unwritten entries, which stay in memory while followers commit without this disk. Written entries use at most half.
+  // Entries stay in memory until this leader has written them, even if the followers have committed them. Written entries fill at most half
+  // of this limit, so a cache above it means that the leader's disk is behind.
   const isDiskBehind = state.log.cacheBytes > 2 * (logCacheBytes + maxUncommittedBytes)
   for (const proposal of proposals) {
     if (full !== null && !(full === 'NO_SPACE' && isAdmittedWhenFull(state, proposal))) {
@@ -203,9 +204,9 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
 }
 
 /**
- * Chooses the followers that get entries without delay: those that acknowledged this commit. A spare follower joins them only if the commit
- * took at least `commitNotifyMs`. The late followers and their substitutes then race for the next commit, so that one slow fsync does not
- * permanently put a slower follower in the quorum.
+ * Chooses the followers that get entries without delay: those that acknowledged this commit. A follower whose entries were delayed
+ * joins them only if the commit took at least `commitNotifyMs`. It then races the late follower that it replaced for the next commit,
+ * so that one slow fsync does not permanently put a slower follower in the quorum.
  */
 function chooseAwaited(state: CoreState, leadership: Leadership, index: LogIndex): void {
   const waitedMs = state.nowMs - (leadership.uncommitted[0]?.atMs ?? -Infinity)
@@ -224,8 +225,8 @@ export function handleLeaderPersisted(state: CoreState, leadership: Leadership):
 }
 
 /**
- * Delays the entries for one more follower. Called when the followers committed an entry just before the leader's fsync ended. Once the
- * leader's disk counts, the quorum needs one follower fewer, but the followers would keep winning while all of them write at once.
+ * Delays the entries for one more follower. Called when the followers committed an entry just before the leader's fsync ended. The
+ * leader's disk could replace one follower in the quorum, but while they all write at once, the followers would keep finishing first.
  */
 function awaitOneLess(state: CoreState, leadership: Leadership): void {
   const { configuration, id } = state

@@ -26,7 +26,7 @@ export interface RoundRecord {
   readonly startedMs: number
   /** The commit index when the round started. Null if no entry of the leader's term was committed yet. */
   readonly index: LogIndex | null
-  /** The latest timestamp that each peer had sent by then. */
+  /** The latest timestamp that each peer had sent when the round started (see freshness.ts). */
   readonly stamps: readonly { readonly id: MemberId; readonly stamp: number }[]
 }
 

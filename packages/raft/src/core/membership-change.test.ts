@@ -216,7 +216,7 @@ describe('any sequence of accepted changes', () => {
     for (const one of gone) expect(after.removed).toContain(one)
   }
 
-  it('accepted changes keep quorums overlapping and enough voters with data, never reuse an id, and give every member a role', () => {
+  it('any sequence of accepted changes preserves quorum overlap, voters with data, unique ids and member roles', () => {
     fc.assert(
       fc.property(fc.array(fc.array(anyChange, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (list) => {
         let now = foundingConfiguration(ids(1, 2, 3).map((one) => member(one, { address: '', name: '' })))

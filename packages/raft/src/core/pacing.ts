@@ -1,6 +1,6 @@
 import { type LogIndex, ZERO_INDEX } from '../types.js'
 
-/** A spare follower joins the commit quorum after acknowledging before the commit this many times in a row, which is rare by chance. */
+/** A follower whose entries are delayed joins the commit quorum after this many `#wins` in a row. So many are unlikely to be chance. */
 const WINS_TO_BE_AWAITED = 8
 
 /** When the leader next sends to one follower. Pacing affects latency and message counts, never safety. */
@@ -21,7 +21,7 @@ export class Pacing {
   /** When a heartbeat must deliver a commit index that no append has carried, or Infinity. */
   notifyAtMs = Infinity
   nextHeartbeatMs: number
-  /** Consecutive acknowledgements that arrived before their entries were committed. They show that an awaited follower is slower. */
+  /** How many times in a row this follower acknowledged entries before they were committed, and so beat a follower in the commit quorum. */
   #wins = 0
 
   constructor(nowMs: number) {

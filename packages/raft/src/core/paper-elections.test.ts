@@ -189,7 +189,7 @@ describe('5.2 leader election', () => {
     expect(node.outbox()).toMatchObject([{ granted: false }])
   })
 
-  it('adopting a later term does not use up the vote', () => {
+  it('a member that adopts a later term without voting can still vote in that term', () => {
     const node = new IsolatedCore({ ...plain, log: [3] })
     node.receive(voteRequest(2, 4, { last: [0, 0] }))
     expect([node.core.term, node.core.votedFor]).toEqual([4, null])
@@ -272,7 +272,9 @@ describe('5.2 the election timer', () => {
     ['a heartbeat of an older leader', heartbeatFrom(3, 2), false],
     ['an append of an older leader', appendFrom(3, 2), false],
     ['a response from a later term', ackFrom(3, 9, 0), false],
-  ])('is reset only by the current leader or a granted vote: %s', (_name, message, resets) => expect(deadlineAfter(message)).toBe(resets))
+  ])('only the current leader or a granted vote resets the election timer: %s', (_name, message, resets) =>
+    expect(deadlineAfter(message)).toBe(resets),
+  )
 })
 
 describe('5.4.1 the election restriction', () => {
@@ -284,7 +286,7 @@ describe('5.4.1 the election restriction', () => {
     [[1, 1, 2], [9, 1], false],
     [[1, 1, 2], [0, 0], false],
     [[], [0, 0], true],
-  ] as const)('with the log terms %j, the vote for a candidate whose last [index, term] is %j is %s', (log, last, granted) => {
+  ] as const)('voter with log terms %j, candidate with last [index, term] %j: vote granted is %s', (log, last, granted) => {
     for (const preVote of [false, true]) {
       const node = new IsolatedCore({ ...plain, log })
       node.receive(voteRequest(2, 9, { last, preVote }))

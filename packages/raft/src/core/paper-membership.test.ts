@@ -45,7 +45,7 @@ const settledLeader = (voters: readonly number[] = [1, 2, 3], learners: readonly
   return node
 }
 
-describe('6 and thesis 4.1 configurations', () => {
+describe('paper section 6 and thesis 4.1: configurations', () => {
   it('a configuration and its quorum take effect as soon as its entry is appended', () => {
     const node = settledLeader()
     configure(node, configurationOf([1, 2, 3, 4]))

@@ -55,7 +55,7 @@ const readChunk = (node: IsolatedCore): void => {
   })
 }
 
-describe('7 the receiver of InstallSnapshot (figure 13)', () => {
+describe('section 7: the receiver of InstallSnapshot (figure 13)', () => {
   it('step 1: a member rejects a chunk from an earlier term, and becomes a follower for a chunk from a later term', () => {
     const node = new IsolatedCore({ ...plain, term: 5 })
     node.receive(chunkFrom(2, 4, snapshotOf(3, 3)))
@@ -284,7 +284,7 @@ describe('7 the leader', () => {
       { offset: 0, meta: state },
       { offset: 4, meta: state },
     ])
-    // The leader keeps the log after the offered state, not after the snapshot that it replaces.
+    // The leader keeps only the entries that follow the offered state, not all those that follow the earlier snapshot.
     node.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
     expect(node.core.firstIndex).toBe(7)
     node.receive(installResponse(2, 2, 6, 'installed'))
@@ -360,7 +360,7 @@ describe('7 the leader', () => {
     node.step({ type: 'tick' })
     expect(node.core.firstIndex).toBe(7)
 
-    // The time in which the peer was unreachable during the transfer does not extend how long the entries are kept.
+    // The leader keeps the entries equally long, whether or not the peer was unreachable for part of the transfer.
     for (const slow of [sent(), sent(60_000)]) {
       for (let past = 0; past < 2500; past += 500) {
         expect(slow.core.firstIndex).toBe(5)

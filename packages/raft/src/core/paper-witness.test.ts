@@ -77,7 +77,7 @@ describe('a leader with a witness', () => {
     expect([snapshot, done]).toEqual([{ ...meta, sizeBytes: 0, checksum: 0 }, true])
   })
 
-  it('a leader does not send a witness the configuration that removes it, because its vote may still be needed', () => {
+  it("a leader does not send a witness the entry that removes it, because the witness's vote may still be needed", () => {
     const node = settled(withWitness(2, [1, 2]))
     change(node, [{ type: 'remove', id: asMemberId(2) }])
     const joint = node.core.lastIndex

@@ -71,8 +71,8 @@ export class Progress {
   matchIndex: LogIndex = ZERO_INDEX
   nextIndex: LogIndex
   /**
-   * The follower has left the configuration, and gets no more entries from a handler that still holds this object. A removed witness
-   * could otherwise get the only copy of an entry, and refuse every candidate while its vote is still needed.
+   * Set when the follower leaves the configuration, so that a handler that still holds this object sends it no more entries. Otherwise
+   * a removed witness could get the only copy of an entry. It would then refuse every candidate, although its vote is still needed.
    */
   isRemoved = false
 

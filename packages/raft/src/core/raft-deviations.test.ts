@@ -185,7 +185,7 @@ describe('entries carry cluster time', () => {
     expect(times[6]).toBeGreaterThanOrEqual(200)
   })
 
-  it.each(['entries', 'a snapshot'])('cluster time forgets an entry that is replaced by %s', (by) => {
+  it.each(['entries', 'a snapshot'])('cluster time moves back when the newest entry is replaced by %s', (by) => {
     const node = new IsolatedCore({ log: [1] })
     node.receive(appendFrom(2, 1, { prev: [1, 1], entries: [{ ...command(2, 1), timeMs: 60_000 }] }))
     if (by === 'entries') node.receive(appendFrom(3, 2, { prev: [1, 1], entries: [{ ...command(2, 2), timeMs: 7 }] }))

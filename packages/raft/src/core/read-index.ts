@@ -119,8 +119,8 @@ export function handleReadIndexRequest(state: CoreState, leadership: Leadership,
 }
 
 /**
- * Whether this request alone confirms the leadership for its own reads, so that they need no round. Like a heartbeat response, it shows
- * that its sender was still in the leader's term after those reads began. That is enough if the sender and the leader are a quorum.
+ * Whether a follower's ReadIndex request can be answered without a heartbeat round. Like a heartbeat response, the request shows that
+ * the follower was still in the leader's term after its reads began. That is enough if the follower and the leader form a quorum.
  */
 function confirmsLeadership(state: CoreState, { from, request }: ReadIndexRequest): boolean {
   const hasCommittedInTerm = state.log.termAt(state.commitIndex) === state.term

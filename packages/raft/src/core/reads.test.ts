@@ -135,7 +135,7 @@ describe('reads on a follower', () => {
     expect(reads.retryAtMs(100)).toBe(Infinity)
   })
 
-  // A rounding error in the difference of two times would make the core tick forever at its own deadline.
+  // With a rounding error, the core's timer could fire forever at this deadline without ever retrying.
   it('a ReadIndex request is retried exactly at retryAtMs', () => {
     const retryAfterMs = 300
     for (let sentMs = 0; sentMs < 1000; sentMs += 0.0826811891052) {

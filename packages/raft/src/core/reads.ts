@@ -97,7 +97,7 @@ export class Reads {
 
   /** The number of a new request to the leader. Null if no read waits, or if a pending request is younger than `retryAfterMs`. */
   nextRequest(nowMs: number, retryAfterMs: number): number | null {
-    // Use `retryAtMs` itself: with different rounding, its deadline could fire repeatedly without causing a retry.
+    // Compare with `retryAtMs` itself. A formula that rounds differently could make the timer fire again and again without a retry.
     if (this.#requests.length > 0 ? nowMs < this.retryAtMs(retryAfterMs) : this.#unsent.length === 0) return null
     this.#requests.push({ request: ++this.#requestNumber, refs: this.#unsent, sentMs: nowMs })
     this.#unsent = []

@@ -27,7 +27,7 @@ export function evictApplied(state: CoreState): void {
   const { logCacheBytes, electionTimeoutMs } = state.options
   let settled: number = appliedIndex
   for (const { lastContactMs, matchIndex, sending } of leadership?.peers ?? []) {
-    // Ignore a follower that is receiving a snapshot: the entries after it will be evicted before it needs them.
+    // Keep nothing for a follower that is receiving a snapshot: the cache would evict those entries anyway before the transfer ends.
     if (sending === null && state.nowMs - lastContactMs < electionTimeoutMs) settled = Math.min(settled, matchIndex)
   }
   log.evict(asIndex(settled), Math.min(SETTLED_CACHE_BYTES, logCacheBytes))
@@ -40,8 +40,8 @@ export function replicate(state: CoreState, progress: Progress, evenEmpty: boole
 }
 
 /**
- * Delays the entries for a spare follower, and returns whether it did. They are then sent in one batch with the next commit index, which
- * leaves disk and CPU time to the followers that commits and reads wait for.
+ * Delays the entries for a spare follower (see `isSpare`), and returns whether it did. They are sent later in one batch, with the next
+ * commit index. That leaves more disk and CPU time for the followers that commits and reads depend on.
  */
 function delayIfSpare(state: CoreState, progress: Progress): boolean {
   const { nowMs, options } = state
@@ -60,8 +60,8 @@ export const commitDelayMs = (state: CoreState, progress: Progress): number =>
   isSpare(state, progress) ? Math.max(state.options.spareDelayMs, state.options.commitNotifyMs) : state.options.commitNotifyMs
 
 /**
- * Called when a follower's delay ends. While commits are timely without that follower, the delay is extended, up to `spareDelayMs` after
- * its last append. Otherwise its entries are sent. Returns whether they were.
+ * Called when the delay of a follower's entries ends. If entries still commit promptly without that follower, extends the delay, up to
+ * `spareDelayMs` after its last append. Otherwise sends the entries. Returns whether it sent them.
  */
 export function sendDelayed(state: CoreState, leadership: Leadership, progress: Progress): boolean {
   const { nowMs, options } = state
@@ -137,7 +137,7 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
     keepFrom: state.keepFrom,
     entries,
   })
-  // Postpone the heartbeat only if no earlier append is in flight: on a slow link this append might queue behind the others.
+  // An append replaces the next heartbeat only if no earlier append is in flight. On a slow link it might wait behind earlier ones.
   if (progress.inflight.count === 0) progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.pacing.lastAppendMs = state.nowMs
   progress.pacing.isBehind = lastSent < lastIndexFor(state, progress)

@@ -26,7 +26,7 @@ export function startRetryTimer(state: CoreState, progress: Progress): void {
 /** Called for each response. Records the contact, and restarts the retry timer if other requests are still in flight. */
 export function recordResponse(state: CoreState, progress: Progress): void {
   const { sending, lastContactMs } = progress
-  // The transfer's duration decides how long the log is kept afterwards, so exclude the peer's downtime.
+  // A snapshot transfer's duration decides how long the leader keeps its log afterwards. Do not count the peer's downtime in it.
   if (sending !== null && isLongGone(state, progress)) sending.beganMs += state.nowMs - Math.max(lastContactMs, sending.beganMs)
   state.leadership?.timeout.recordGap(state.nowMs - lastContactMs, state.nowMs)
   progress.lastContactMs = state.nowMs

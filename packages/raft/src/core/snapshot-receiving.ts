@@ -118,6 +118,6 @@ function needsLog(state: CoreState, progress: Progress): boolean {
     if (progress.sending !== null) return nowMs - progress.sending.advancedMs < STUCK_TIMEOUTS * options.electionTimeoutMs
     if (nowMs < progress.catchUp.keepLogUntilMs) return true
   }
-  // A new leader counts every peer as just seen, because one of them may be the former leader, restarting.
+  // For a new leader, `lastContactMs` starts at the election. It thus keeps entries for a former leader that is restarting.
   return progress.sending === null && !state.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
 }

@@ -16,9 +16,9 @@ const NOTHING = new Uint8Array(0)
  * The leader's side of InstallSnapshot (paper, section 7), with a window of chunks in flight. The follower acknowledges each chunk with the
  * offset that it expects next. If that offset stops advancing, the leader resends from there.
  *
- * A duplicate chunk gets the same response as a chunk after a gap. So, as in TCP (RFC 6582, 6298), duplicate acknowledgements signal no
- * loss while retransmissions may be in flight, and the timeout adapts to the link. Otherwise each needless retransmission would cause the
- * next.
+ * The follower repeats its acknowledgement both after a lost chunk and after a duplicate chunk. So, as in TCP (RFC 6582, 6298), the leader
+ * does not treat a repeated acknowledgement as a loss while retransmissions may be in flight, and it adapts the timeout to the link.
+ * Otherwise each needless retransmission would cause another.
  */
 
 /** The bounds of the retransmission timeout, in election timeouts. */
@@ -166,8 +166,8 @@ function storedUpTo(state: CoreState, progress: Progress, sending: SnapshotSendi
     requestChunks(state, progress)
     return
   }
-  // Rewinding for every duplicate or delayed response would double the traffic. So rewind at most once per heartbeat interval, and for a
-  // duplicate only if nothing was sent for that long.
+  // Going back to an earlier offset for every duplicate or delayed response would double the traffic. So resend at most once per heartbeat
+  // interval. After a duplicate response, resend only if nothing was sent for a whole interval.
   const { heartbeatIntervalMs } = state.options
   const sinceMs = nextOffset === sending.stored ? sending.sentMs : sending.rewoundMs
   sending.wanted = nextOffset

@@ -51,7 +51,7 @@ export interface Leadership {
   leaseAboveRound: number
   /** The cached check-quorum deadline. */
   quorumUntilMs: number
-  /** The timeout for check-quorum. It starts afresh in each term, because a paused leader measures its own pause, not the network. */
+  /** The timeout for check-quorum. It is reset in each term, because gaps measured by a paused leader say nothing about the network. */
   readonly timeout: AdaptiveTimeout
 }
 
@@ -170,7 +170,7 @@ export class CoreState {
     // Leases rely on promises that a restart loses, so grant no vote until any such promise has expired.
     if (options.leaseReads !== null) this.promisedUntilMs = nowMs + options.electionTimeoutMs
     const { hardState, snapshot } = recovered
-    // A snapshot file can become durable before the term of its last entry does. The member has then sent no vote in that term.
+    // A snapshot can become durable before its term does. Adopt that term with no vote: the member cannot have sent a vote in it yet.
     const isBehind = snapshot !== null && snapshot.term > hardState.term
     this.term = isBehind ? snapshot.term : hardState.term
     this.#durableTerm = this.term
@@ -220,7 +220,7 @@ export class CoreState {
     if (this.isWitness) return false
     if (isVoter(this.configuration, this.id)) return true
     const { membership, commitIndex } = this
-    // Check only the previous configuration: it is committed, even if a restart has reset the commit index to far below it.
+    // The previous configuration is always committed, so look no further back, even if a restart has reset the commit index.
     return membership.activeIndex > commitIndex && isVoter(membership.at(asIndex(membership.activeIndex - 1)), this.id)
   }
 

@@ -9,7 +9,7 @@ import type { Progress } from './progress.js'
 import type { CoreState, Leadership } from './state.js'
 import { isWitness } from './witness.js'
 
-/** How many round numbers a transfer reserves: more than a leader can use. Skipping past them signals that the transfer was aborted. */
+/** How many heartbeat round numbers a transfer reserves: more than a leader can use. To abort, the leader skips past all of them. */
 const ROUNDS_OF_TRANSFER = 2 ** 32
 
 /** Leadership transfer: thesis, section 3.10. The leader refuses proposals meanwhile, and aborts after one adaptive election timeout. */
@@ -71,7 +71,7 @@ export function expireTransfer(state: CoreState): void {
   const transfer = state.leadership?.transfer
   if (state.leadership !== null && transfer !== null && transfer !== undefined && state.nowMs >= transfer.deadlineMs) {
     state.leadership.transfer = null
-    // Skip the reserved rounds, so that followers ignore the transfer's delayed messages. No lease holds until a quorum sees the skip.
+    // Skip the transfer's round numbers, so that followers ignore its delayed messages. Leases resume once a quorum sees a later round.
     state.reads.skipTo(transfer.untilRound)
     state.leadership.leaseAboveRound = transfer.untilRound
     state.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })

@@ -24,7 +24,7 @@ async function onSlowLinks() {
   return { cluster, leader, follower: cluster.member((leader.id % 3) + 1), sent }
 }
 
-it.each(['in turn', 'at once'])('sends each of four forwarded 1 MB commands over a slow link only once, proposed %s', async (order) => {
+it.each(['in turn', 'at once'])('forwards four 1 MB commands over a slow link without resending any (proposed %s)', async (order) => {
   const { cluster, follower, sent } = await onSlowLinks()
   const propose = () => follower.replica.propose(VALUE)
   if (order === 'at once') await cluster.run(Promise.all([1, 2, 3, 4].map(propose)))
@@ -32,7 +32,7 @@ it.each(['in turn', 'at once'])('sends each of four forwarded 1 MB commands over
   expect(sent.bytes).toBeLessThan(1.05 * 4 * 3 * VALUE.length)
 })
 
-it('sends a large probing append over a slow link only once', async () => {
+it('sends a large append only once over a slow link, even in the probe state', async () => {
   const { cluster, leader, follower, sent } = await onSlowLinks()
   cluster.network.isolate(follower.id)
   const { index } = await cluster.run(leader.replica.propose(VALUE))

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { asIndex, asTerm, EntryType } from '../types.js'
 import { EarlyResults, MAX_EARLY_RESULTS } from './early-results.js'
 
-it('EarlyResults proves a command unapplied only while no entry was evicted, and drops results that no command awaits', () => {
+it('EarlyResults proves that a command was not applied unless it has evicted entries, and drops unneeded results', () => {
   const early = new EarlyResults<number>()
   const [ours, theirs] = [Uint8Array.of(1), Uint8Array.of(2)]
   const record = (index: number) =>

@@ -8,7 +8,7 @@ const MAX_EARLY_BYTES = 16 * 1024 * 1024
 interface EarlyResult<Result> {
   readonly entry: Entry
   readonly result: Result
-  /** Only commands with a lower sequence number had been sent when the entry was applied. */
+  /** The next unused sequence number when the entry was applied. The entry can belong only to a command with a lower number. */
   readonly nextSequence: number
 }
 
@@ -19,7 +19,7 @@ interface EarlyResult<Result> {
 export class EarlyResults<Result> {
   readonly #order = new Fifo<EarlyResult<Result>>()
   readonly #byIndex = new NumberMap<EarlyResult<Result>>()
-  /** The number of unacknowledged commands of each payload length. Entries of other lengths are not ours, and are not recorded. */
+  /** The number of unacknowledged commands per payload length. An entry of any other length is not one of them, and is not recorded. */
   readonly #lengths = new NumberMap<number>()
   #bytes = 0
   /** Commands with a lower sequence number may have been applied without being recorded. */
@@ -56,7 +56,7 @@ export class EarlyResults<Result> {
     return this.#byIndex.get(index)
   }
 
-  /** Returns a function that is true if a command was certainly not applied yet. A hash collision only makes the outcome unknown. */
+  /** Returns a function that tells whether a command is certainly still unapplied. On a hash collision it safely returns false. */
   absenceTest(): (sequence: number, payload: Uint8Array) => boolean {
     const hashes = new Set(this.#byIndex.values().map(({ entry }) => hashOf(entry.payload)))
     const completeFrom = this.#completeFrom

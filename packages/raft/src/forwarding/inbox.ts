@@ -9,7 +9,7 @@ import { NumberMap } from '../number-map.js'
 import type { MemberId, Term } from '../types.js'
 import type { Forward, ForwardOutcome, ForwardResponse } from '../wire/replica-messages.js'
 
-/** How many streams per sender keep their outcomes. Older streams, from before the sender's restarts, keep only their `floor`. */
+/** How many streams (one per run of the sender) keep their outcomes. An older stream keeps only its `floor`. */
 const LIVE_STREAMS = 2
 
 interface Stream {

@@ -1,13 +1,14 @@
 /**
- * The origin's side of forwarding, for one leader in one term. Synchronous and free of I/O: time and events come in as arguments.
+ * The side of forwarding that sends commands to the leader, for one leader in one term. Synchronous and free of I/O: time and events come
+ * in as arguments.
  *
- * The leader appends each command at most once, only in this term, and acknowledges it with its index. The origin reports:
+ * The leader appends each command at most once, only in this term, and acknowledges it with its index. The sender reports:
  * - applied, when it applies an entry with that index and term;
  * - refused, when the leader refused it, or when the applied log shows that it is not and never will be there;
  * - unknown otherwise: a snapshot skipped the index, or no leader emerged in time to settle the log.
  *
- * An unacknowledged command may be lost, or still be crossing a slow link. To find out, the origin sends a numbered barrier behind it on
- * the same lane. It retransmits the command only if the barrier returns and the acknowledgement does not.
+ * An unacknowledged command may be lost, or still be crossing a slow link. To find out, the sender follows it with a barrier: a numbered
+ * message on the same lane, which the leader answers. It retransmits the command only if the barrier returns and no acknowledgement does.
  */
 import { BalsaError, invariant } from '../errors.js'
 import { Fifo } from '../fifo.js'
@@ -19,7 +20,7 @@ import { EarlyResults } from './early-results.js'
 /** The window of unacknowledged commands. One command may always be in flight, whatever its size. */
 export const MAX_UNACKNOWLEDGED = 4096
 const MAX_UNACKNOWLEDGED_BYTES = 8 * 1024 * 1024
-/** How far sequence numbers may run ahead of the oldest unacknowledged one: the leader remembers every outcome in between. */
+/** The largest gap between the newest and the oldest unacknowledged sequence number. The leader must store every outcome in between. */
 const MAX_SEQUENCE_SPAN = 256 * 1024
 const MAX_MESSAGE_BYTES = 256 * 1024
 /** A command's outcome becomes unknown if the current leader does not acknowledge it within this time. */

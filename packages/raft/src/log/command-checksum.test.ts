@@ -3,7 +3,7 @@ import { asIndex, asTerm, crc32, EntryType } from '../index.js'
 import { commandChecksum, LONG_COMMAND_BYTES } from './command-checksum.js'
 import { BATCH_HEADER_BYTES, BatchEncoder, decodeBatchHeader, decodeRecord, peekRecordBytes } from './record.js'
 
-test.each([[[100_001]], [[5, LONG_COMMAND_BYTES, 70_000, 0]], [[33_333, 9, 20_000]]])('commands of %j bytes are hashed once', (lengths) => {
+test.each([[[100_001]], [[5, LONG_COMMAND_BYTES, 70_000, 0]], [[33_333, 9, 20_000]]])('hashes commands of %j bytes once', (lengths) => {
   let hashed = 0
   const counting = (data: Uint8Array, previous?: number) => {
     hashed += data.length

@@ -124,7 +124,7 @@ describe('a crash at every storage operation', () => {
     surplus.set(mode, unacknowledged)
   })
 
-  it('recovers unsynced data most often in mode kept, and least often in mode lost', () => {
+  it('unsynced data survives most often in crash mode "kept", and least often in crash mode "lost"', () => {
     expect(surplus.get('lost')).toBeLessThan(surplus.get('torn') ?? 0)
     expect(surplus.get('torn')).toBeLessThan(surplus.get('kept') ?? 0)
   })

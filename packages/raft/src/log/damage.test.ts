@@ -86,7 +86,7 @@ describe('corruption at rest', () => {
     }
   })
 
-  it('random overwrites are detected or harmless, except that hitting the sync marker may lose the last batch', async () => {
+  it('random overwrites are detected or harmless, but one on the sync marker may lose the last batch', async () => {
     const disk = await smallLog()
     const sound = await recoveredState(await openStorage(disk.fork(), OPTIONS))
     const withoutLast = { ...sound, hardState: hardStateOf(2), entries: sound.entries.filter(({ index }) => index <= 20) }
@@ -259,7 +259,7 @@ describe('missing files', () => {
     const storage = await openStorage(disk, options)
     const FIRST_PAYLOAD_AT = 1024 + 56 + 32 + 41
     const payload = new Uint8Array(2400)
-    // Each sector guesses a different future segment number for this file.
+    // The value imitates three sync markers. Each guesses another segment number that the file may get when it is recycled.
     for (const [guess, offset] of [2048, 2560, 3072].entries()) {
       const mark = encodeMark(crc32, BatchKind.synced, { segment: 3 + guess, salt: 0, number: 1e9, offset, nextSequence: 1 })
       payload.set(mark.subarray(0, 56), offset - FIRST_PAYLOAD_AT)

@@ -68,7 +68,7 @@ export class EntryCache {
 
   #dropFirst(): void {
     this.#bytes -= this.#sizes[this.#start] ?? 0
-    // Release the payload now. Under load the cache is never empty, so a whole group of large payloads would stay in memory.
+    // Release the payload now. The array is trimmed only every `DROP_GROUP` entries, so that many large payloads would stay in memory.
     this.#entries[this.#start] = undefined
     this.#start += 1
     if (this.#start === this.#entries.length) this.#clear()

@@ -44,8 +44,9 @@ export interface ResetPoint {
 }
 
 /**
- * `lost`: the log must not be used. `reset`: it is being replaced. `catchUp`: the new log has no entry of `term` yet. `restored`: the
- * directory is a copy taken in `term`, and has no entry of a new leader yet (repair/accept-rollback.ts).
+ * The stage of a repair.
+ * - `lost`: the log must not be used. `reset`: the log is being replaced. `catchUp`: the new log has no entry of `term` yet.
+ * - `restored`: the directory is a copy taken in `term`, and has no entry of a new leader yet (repair/accept-rollback.ts).
  */
 export type RepairRecord =
   | { readonly stage: 'lost' }

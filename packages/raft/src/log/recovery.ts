@@ -21,7 +21,7 @@ export interface RecoveryOptions {
   readonly crc32: Crc32
   readonly cacheBytes: number
   readonly snapshot: SnapshotMeta | null
-  /** For a repair that will supply the snapshot: accepts a log that starts at any index. */
+  /** Accepts a log that starts at any index. Used by a repair that will fetch the missing snapshot. */
   readonly startsAnywhere?: boolean
 }
 
@@ -286,7 +286,7 @@ class Recovery {
     const headConfiguration = this.#headConfiguration
     if (headConfiguration === null) throw new BalsaError('CORRUPT', `no configuration in ${this.#end.path}`)
     const snapshot = this.#options.snapshot
-    // Take the tail before `#dropUnanchored` compacts the state, because the writer's next head must match the log as written.
+    // Read the log's end before `#dropUnanchored` drops an entry, because the next segment's head record must match the files.
     const tail = tailOf(state)
     const discard = snapshot !== null && !this.#holds(state, snapshot)
     if (!discard) this.#dropUnanchored(state, snapshot)
@@ -315,7 +315,7 @@ class Recovery {
     return state.termAt(snapshot.index) === asTerm(snapshot.term)
   }
 
-  /** Drops the first entry if the preceding term, which the consistency check needs, is unknown. The snapshot must cover that entry. */
+  /** Drops the first entry if the term before it is unknown, because AppendEntries needs that term. The snapshot must cover the entry. */
   #dropUnanchored(state: LogState, snapshot: SnapshotMeta | null): void {
     if (state.previousTerm !== null || this.#options.startsAnywhere === true) return
     if (snapshot === null || state.firstIndex > snapshot.index) {

@@ -307,8 +307,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Durably creates the next segment, with room for `bytes` after its head, or with the rewritten batch `redo`. `gap` skips segment
-   * numbers, which makes recovery ignore all earlier segments.
+   * Durably creates the next segment. It has room for `bytes` after its head record, or holds the rewritten batch `redo`. `gap` skips
+   * segment numbers, which makes recovery ignore all earlier segments.
    */
   async startSegment(
     head: LogHead,
@@ -362,8 +362,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Retires the segments whose entries are all below `firstIndex` or replaced. A durable snapshot must cover them. Recovery needs the log
-   * only from the last segment whose head is below `firstIndex`.
+   * Retires the segments whose entries are all below `firstIndex` or replaced. A durable snapshot must cover them. The newest segment
+   * that began below `firstIndex` is kept, because recovery reads the log from there.
    */
   async compact(firstIndex: LogIndex): Promise<void> {
     const { fileSystem, directory, segmentBytes, spares } = this.#options

@@ -94,7 +94,7 @@ export class FileSnapshotStore implements SnapshotStore {
   #receiving: Receiving | null = null
   /** The received snapshots that are not installed yet, by file name. The core may install one while chunks of another arrive. */
   readonly #received = new Map<string, SnapshotMeta>()
-  /** For each directly transferred state, by file name: the metadata of the file that refers to it. */
+  /** The metadata of the reference file for each state that a peer sent directly (not as a snapshot file), by file name. */
   readonly #adopted = new Map<string, SnapshotMeta>()
   /** Serializes all changes to the files. */
   #lastOperation: Promise<unknown> = Promise.resolve()

@@ -12,14 +12,14 @@ import { isSpareName, spareName } from './segment.js'
  */
 const SYNCED_BYTES = 256 * 1024
 /**
- * The buffer for each write of zeros. It is small because Linux caches one write as one folio, and a later small write or fsync visits all
- * of that folio's blocks. With writes of 1 MiB, that costs a sixth more CPU time.
+ * The buffer for each write of zeros. It is small because Linux caches each write as one unit (a folio), and every later small write or
+ * fsync walks all blocks of that unit. With writes of 1 MiB, that costs a sixth more CPU time.
  */
 const ZEROS = new Uint8Array(16 * 1024)
 /** The most retired segments that are kept for reuse; the rest are deleted. One compaction can retire several. */
 const MAX_SPARES = 4
 
-/** Files that fail on a full disk instead of waiting, so that a partial file does not keep the last free space. */
+/** A file system that fails on a full disk instead of waiting, so that a partly written file does not hold the last free space. */
 export interface NonWaitingFiles {
   readonly fileSystem: FileSystem
   /** Repeats `attempt` until it finds space. */
@@ -44,7 +44,9 @@ export class SparePool {
   #ready: string[] = []
   #nextNumber = 1
   #preparing: Promise<void> | null = null
-  /** Whether preparing a spare has failed, probably on a full disk. It stops retries, which would briefly take other files' space. */
+  /**
+   * Whether preparing a spare has failed, probably on a full disk. If so, `prepare` stops trying: each try briefly takes the free space.
+   */
   #hasFailed = false
 
   constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, nonWaiting?: NonWaitingFiles) {

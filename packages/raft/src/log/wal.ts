@@ -261,7 +261,7 @@ export class Wal {
   }
 
   async #runTask({ work, resolve }: Task): Promise<void> {
-    // Write a sync marker, because the last group wrote none if other effects were queued behind it.
+    // Write a sync marker first. The previous batch may have none, because the marker is skipped while more work is queued.
     this.#writer.mark()
     await work()
     this.#tasks.shift()
@@ -273,9 +273,9 @@ export class Wal {
   }
 
   /**
-   * Replaces a log whose segments were destroyed with a snapshot and an empty log. `take` must make a snapshot durable at or above the last
-   * written index. Every acknowledged entry is then in the snapshot, or conflicts with a committed one. The hard state is kept. Afterwards
-   * the log refuses all writes with `ended`.
+   * Replaces the log with a snapshot and an empty log, after its segments were destroyed. `take` must make a snapshot durable at or above
+   * the last written index. Every acknowledged entry is then in the snapshot, or conflicts with a committed one. The hard state is kept.
+   * Afterwards the log refuses all writes with the error `ended`.
    */
   replace(take: (lastIndex: LogIndex) => Promise<SnapshotMeta>, ended: BalsaError): Promise<void> {
     return this.#exclusively(async () => {

@@ -24,7 +24,7 @@ export interface AddressKeeperOptions {
 const FIRST_RETRY_MS = 500
 const LONGEST_RETRY_MS = 30_000
 const CALL_DEADLINE_MS = 10_000
-/** Failed updates before this member frees its old address. The holder of the new address may have moved without updating its entry. */
+/** After this many failed updates, the member frees its old address, in case it has swapped addresses with another member. */
 const FAILURES_BEFORE_VACATING = 2
 
 /** Returns the entry that the configuration should have for this member. Null if it is current, or if this is not a member. */
@@ -32,7 +32,7 @@ export function addressUpdate({ status, name: ownName, advertisePeer, advertiseC
   const { id, configuration } = status()
   const own = configuration.members.find((member) => member.id === id)
   if (own === undefined) return null
-  // Leave an empty client address empty, because peers exchange it in every handshake. Correct it only if it is set.
+  // Correct the client address only if the entry has one. An empty one can stay, because peers learn the address in every handshake.
   const clientAddress = own.clientAddress === '' ? '' : advertiseClient
   const name = ownName || own.name
   if (own.address === advertisePeer && own.clientAddress === clientAddress && own.name === name) return null
@@ -79,8 +79,8 @@ export class AddressKeeper {
   }
 
   /**
-   * Frees this member's old peer address by temporarily listing its client address instead. Addresses must be unique, so members that have
-   * swapped addresses would otherwise deadlock. Not called if the other member has not moved: then this member is misconfigured.
+   * Frees this member's old peer address by temporarily listing its client address instead. Addresses must be unique, so two members
+   * that have swapped addresses would otherwise deadlock. Called only if the other member has moved. If not, this member is misconfigured.
    */
   async #vacate(member: Member): Promise<void> {
     const { admin, advertiseClient } = this.#options

@@ -2,9 +2,10 @@ import type { Configuration } from '../types.js'
 import type { MemberPorts } from './options.js'
 
 /**
- * Returns the logged configuration, with this member's new address if a running peer lists the member there. A member that was down when
- * its address changed still has the old one in its log, so under a new name its directory looks like a copy of another member's. It really
- * is a copy if the member still responds at the old address. Peers are probed only if the name would otherwise be refused.
+ * Returns the configuration from the log, but with this member's new address if a running peer confirms that address.
+ *
+ * A member whose address changed while it was down still has the old address in its log. If its name changed too, its directory looks
+ * like a copy of another member's, and would be refused. Only then are peers probed. If the old address responds, it really is a copy.
  */
 export async function withAnnouncedAddress(
   { identity, name, network, discovery }: Pick<MemberPorts, 'identity' | 'name' | 'network' | 'discovery'>,

@@ -23,8 +23,8 @@ export interface StartPlan {
   /** If true, the member only joins an existing cluster and never bootstraps one. */
   readonly joins: boolean
   /**
-   * How long to wait for a majority before starting from `initial` anyway; Infinity for never. Starting is harmless, because a minority
-   * elects no leader, and the next start decides again for a directory that has seen no election.
+   * How long to wait for a majority before starting from `initial` anyway; Infinity for never. Starting is harmless: a minority elects no
+   * leader, and until the directory has seen an election, every startup makes this decision again.
    */
   readonly aloneAfterMs: number
   /** How long a majority waits for the remaining members before it bootstraps, in case one brings data. May be Infinity. Default 0. */
@@ -36,7 +36,7 @@ export interface Peer extends Pick<Member, 'name' | 'address'> {
   readonly state: PeerState | null
 }
 
-/** The caller acts on `outcome` only after it has been stable for `afterMs`: a peer may be about to start or to see a membership change. */
+/** The caller acts on `outcome` only once it has been unchanged for `afterMs`, as a peer may soon start or see a membership change. */
 export interface Decision {
   readonly outcome: StartingPoint | BalsaError
   readonly afterMs: number
@@ -78,7 +78,7 @@ function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, p
   const opening = unheard.find(({ state }) => state?.type === 'starting' && state.hasData === true)
   if (opening !== undefined) return { ...decision, afterMs: Infinity, reason: `${describePeer(opening)} is opening its data directory` }
   const isMajority = present.size + 1 > new Set(unheard.map(({ name }) => name)).size
-  // If no member may start alone, a running peer has already waited. Do not wait again, or that peer may time out finding a quorum.
+  // If no member may start alone, a running peer has already done the waiting. Waiting again could make it time out without a quorum.
   const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
   if (unheard.length === 0 || !isMajority || hasPeerWaited || waitForAllMs === 0) return decision
   const reason = `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
@@ -93,7 +93,7 @@ export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMembe
   const { name } = plan
   const isHere = ({ address }: Member): boolean => isOwnAddress(plan, address)
   const named = members.filter((member) => member.name === name)
-  // Prefer the last non-voter: the newest entry is last, and a new witness has the same role as the witness that it replaces.
+  // A replacement is listed last and is not a voter yet. The role alone cannot identify it: an old and a new witness have the same role.
   const fresh = named.filter(({ role }) => role !== 'voter')
   // Fall back to the address, because etcd's API adds members without a name.
   return fresh.findLast(isHere) ?? fresh.at(-1) ?? named.at(-1) ?? members.find((member) => member.name === '' && isHere(member))
@@ -104,7 +104,7 @@ function asListed(plan: StartPlan, running: readonly Running[]): Decision | null
   const entries = running.flatMap(({ state }) => {
     const entry = ownEntry(plan, state)
     if (entry === undefined) return []
-    // A voter that has never run is an initial member. It must start with the initial configuration, which is in no log entry.
+    // A voter that has never run is an initial member, not an added one. It needs the initial configuration, which no log entry holds.
     const isAdded = entry.role !== 'voter' || entry.met === true
     const isHere = entry.id === initial.memberId || isOwnAddress(plan, entry.address)
     const isOwn = plan.joins || state.clusterId === initial.clusterId || (isAdded && isHere)
@@ -117,7 +117,7 @@ function asListed(plan: StartPlan, running: readonly Running[]): Decision | null
     return { outcome: diskReplaced({ ...plan, id: own.id }, false), afterMs: SETTLE_MS, reason }
   const isInitial = own.clusterId === initial.clusterId && own.id === initial.memberId
   const outcome = isInitial ? initial : { clusterId: own.clusterId, memberId: own.id, members: [] }
-  // A member that is listed as a voter has usually run before, so wait: the entry for its replacement may be about to appear.
+  // A joining member that is listed as a voter has probably lost its data. Wait, in case its replacement is about to be listed.
   return { outcome, afterMs: plan.joins && own.role === 'voter' && own.met === undefined ? SETTLE_MS : 0, reason }
 }
 

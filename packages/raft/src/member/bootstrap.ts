@@ -40,13 +40,13 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
 
 const PROBE_INTERVAL_MS = 100
 const POLL_MS = 50
-/** How long a member that once found a second cluster waits, on startup, for that cluster's members to report that they have left it. */
+/** After a stop caused by a second cluster, how long startup waits for that cluster's members to report that they have left it. */
 const RIVAL_WAIT_MS = 10_000
 
 /** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH, CORRUPT (the identity file), or what `onWaiting` throws. */
 export async function findStartingPoint(options: BootstrapOptions): Promise<StartingPoint> {
   const { initial, peers } = options
-  // Listen on the peer port only if the caller has locked the directory. Otherwise another process may hold the lock and need the port.
+  // Answer probes on the peer port only if the directory is already locked. Otherwise the lock's owner may need that port.
   const stopAnnouncing = peers.length > 0 && options.lock === undefined ? await options.announceData?.() : undefined
   try {
     const found = await fromDirectory(options)
@@ -166,7 +166,7 @@ async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unu
   if (logged !== undefined && logged.name !== options.name) return null
   const peers = await Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
   const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, peers)
-  // Do not fail here: only the peer handshake can tell whether the peers know this directory or another one.
+  // Keep the stored identity instead of failing. Only the handshake can tell whether the peers know this directory or a different one.
   if (outcome instanceof BalsaError) return null
   // A directory that was created to join must not turn into a new cluster because its peers are down.
   if (afterMs > 0 && (options.joins || logged === undefined)) return null

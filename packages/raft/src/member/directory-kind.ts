@@ -27,7 +27,7 @@ export interface KindOptions extends StoreOptions {
 export interface Label {
   readonly kind: string
   readonly incarnation: number
-  /** The options that last passed the ownership check. If they are unchanged, startup skips the check and its extra read of the log. */
+  /** A record of the options that last passed the ownership check. If they are unchanged, startup skips the check and its log read. */
   readonly owner: string
 }
 
@@ -39,7 +39,7 @@ const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
 ])
 
 export const REPLICATE_TAG = sessionTag('BALSARP1')
-/** The encoding of `['announce',`. */
+/** The first bytes of the `announce` command that `replicate` writes: the encoding of `['announce',`. */
 const REPLICATE_ANNOUNCEMENT = Uint8Array.from([14, 2, 7, 10, ...new TextEncoder().encode('"announce"')])
 /** The range of format numbers that the first byte of a store command can have. */
 const STORE_FORMATS = { min: 9, max: 13 }
@@ -70,7 +70,8 @@ export async function isSingleNodeDirectory(store: StoreOptions): Promise<boolea
 }
 
 /**
- * Checks, without writing, that the directory can hold `kind`. If `isCertain` is false, a label might lock out the real owner.
+ * Checks, without writing, that the directory can hold `kind`. If `isCertain` is false, the kind was only guessed, and writing the `kind`
+ * file might lock out the program that really owns the directory.
  * @throws DATA_DIRECTORY, naming both kinds.
  */
 export async function requireKind(
@@ -101,7 +102,7 @@ async function recognize(store: KindOptions, stored: StoredIdentity): Promise<re
   const fitsStore =
     snapshot === null ? format >= STORE_FORMATS.min && format <= STORE_FORMATS.max : sample[3] === 0 && STORE_BLOCKS.includes(sample[4])
   if (!fitsStore || (snapshot === null && !hasTables && store.isStoreCommand?.(sample) === false)) return ['replica']
-  // Without tables, both kinds are possible: a custom state machine may use any bytes, and a restored store has no tables yet.
+  // Only tables prove a store. Without them, this may be a freshly restored store, or a custom state machine with similar bytes.
   if (hasTables) return ['store']
   return stored.home > 0 ? ['store', 'replica'] : ['replica', 'store']
 }

@@ -46,7 +46,7 @@ export class FileWatch implements FileSystem {
   #restoring: Promise<void> | null = null
   #losses: Promise<unknown> = Promise.resolve()
   #waitsOutShortages = true
-  /** Whether the whole directory is gone. `stop` does not reset it, because the run writes its last checkpoint afterwards. */
+  /** Whether the whole directory is gone. `stop` keeps it set, so that the final checkpoint, which comes later, is refused too. */
   #isGone = false
 
   constructor(ports: Ports) {
@@ -234,7 +234,7 @@ export class FileWatch implements FileSystem {
           await this.#changing(from, () => this.#inner.rename(from, to))
           if (file === undefined || !this.#files.delete(from)) return
           file.path = to
-          // A lost temporary file matters once it gets its final name, so let the next inspection report it again.
+          // A temporary file's lost bytes were ignored. They matter under its final name, so let the next inspection report the loss.
           if (file.isLost) file.isIgnored = false
           this.#files.set(to, file)
         }),
@@ -253,7 +253,7 @@ export class FileWatch implements FileSystem {
     }
   }
 
-  /** Closes the held descriptor, then unlinks. Windows cannot replace an open file, and elsewhere a later close would free the blocks. */
+  /** Closes the watch's descriptor, then unlinks. Windows cannot replace an open file, and elsewhere an open file keeps its blocks. */
   async #unlinking(path: string, operation: () => Promise<void>): Promise<void> {
     this.#requireDirectory(path)
     const file = this.#files.get(path)
@@ -266,7 +266,7 @@ export class FileWatch implements FileSystem {
     }
   }
 
-  /** Runs the member's own change to `path`. A concurrent open must not start watching the path, or the watch would undo the change. */
+  /** Runs the member's own change to `path`. No open starts watching the path meanwhile, or the watch would undo the change. */
   async #changing(path: string, operation: () => Promise<void>): Promise<void> {
     this.#inFlight.push(path)
     try {

@@ -108,7 +108,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     await stop?.()
   }
 
-  /** The facade of the newest run. It is closed while the member repairs itself. */
+  /** The object that serves callers in the newest run. It is closed while the member repairs itself. */
   get front(): Front {
     return this.#current.front
   }

@@ -96,7 +96,7 @@ export interface Meters {
   transport?(inner: Transport): Transport
 }
 
-/** The facade that serves callers on top of one replica. */
+/** The object that serves callers from one replica. */
 export interface MemberFront {
   /** Called with null before a graceful stop transfers leadership, or with the fatal error. May be called more than once. */
   stopping?(error: BalsaError | null): void

@@ -1,7 +1,7 @@
 /**
  * The file `other-cluster`: JSON { clusterId, peers: [{ name, address }] }. A member writes it when it stops because these peers run
- * another cluster (rivals.ts). It does not serve with them in its member list until each has responded from outside that cluster, so a
- * restart during a partition does not bring the second cluster back.
+ * another cluster (rivals.ts). While its member list names them, it serves again only once each has reported that it left that cluster.
+ * A restart during a partition therefore does not bring the second cluster back.
  */
 import { BalsaError } from '../errors.js'
 import { readFile, replaceFile } from '../log/replace-file.js'

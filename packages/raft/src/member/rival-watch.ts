@@ -8,7 +8,7 @@ import { recordRivals, rivalError } from './rival-record.js'
 import { isLastVoter, isProvisional, verdictOf, peersToProbe, type OwnCluster, type Verdict } from './rivals.js'
 
 const INTERVAL_MS = 1000
-/** How many failed probes make a peer from another cluster count as a rival. One is not enough: the peer may be reopening its port. */
+/** A peer that connected from another cluster stops this member after this many failed probes. One could be just a port reopening. */
 const SILENT_PROBES = 2
 
 type Ports = MemberPorts & { readonly discovery: Discovery }
@@ -49,8 +49,8 @@ export class RivalWatch {
   }
 
   /**
-   * Called when the transport refuses a member of another cluster. This is the only evidence if probes fail, as with a one-way firewall or
-   * a peer at release 0.1.0. It counts only if that cluster's id is the one that this member list would bootstrap.
+   * Called when the transport refuses a member of another cluster. If probes fail, as with a one-way firewall or a peer at release 0.1.0,
+   * this is the only sign of that cluster. The call is ignored unless the cluster's id is the one that this member list would bootstrap.
    */
   onForeignHello({ clusterId, memberId }: Identity): void {
     const { growth, members } = this.#ports

@@ -37,7 +37,7 @@ it("stops a growing node if a listed peer is in another cluster, and names that 
   expect(verdictOf(portsOf(grown, SINGLE), growing, [at(b, growingView)])).toBeNull()
 })
 
-it('lets a node grow if the other members have held no election, unless they are a majority', () => {
+it('lets a single node grow despite members of a cluster without an election, unless they are a majority', () => {
   const [atB, atC] = [at(b, { ...bootstrapped, established: false }), at(c, { ...bootstrapped, established: false })]
   expect(verdictOf(portsOf(grown, SINGLE), growing, [atB])).toBeNull()
   expect(verdictOf(portsOf(grown, SINGLE), growing, [atB, atC])).toMatchObject({ type: 'rival' })
@@ -50,7 +50,7 @@ it('distinguishes a second single node from a lagging learner, although both hav
   expect(verdictOf(portsOf(grown, SINGLE), ownCluster([member('default', 9)]), [named('default')])).toMatchObject({ type: 'rival' })
 })
 
-it('stops a bootstrapped cluster only if the rival is a growing node that does not stop itself', () => {
+it('stops a bootstrapped cluster for a growing single node only if that node will not stop itself', () => {
   const verdict = (view: Partial<ClusterView>) => verdictOf(portsOf(b, LISTED), ownCluster([a, b, c]), [at(a, view)])
   expect(verdict({ ...growingView, yields: true })).toBeNull()
   expect(verdict(growingView)).toEqual({ type: 'rival', peers: [a] })

@@ -2,15 +2,14 @@
  * Decides which of two clusters with the same member list stops. Two clusters arise when empty members bootstrap without having heard from
  * a node that has data, or when two nodes have data.
  *
- * A cluster is provisional while its voters are not a majority of the list. Each listed member is in only one cluster, so at least one of
- * the two is provisional. Members of a provisional cluster stop when they find the other cluster. Releases up to 0.3.0 do not stop, and
- * show this by omitting `yields`; the bootstrapped cluster then stops instead.
+ * - A cluster is provisional while its voters are not a majority of the list. Each listed member is in only one cluster, so at least one
+ *   of the two is provisional. Its members stop when they find the other cluster.
+ * - Releases up to 0.3.0 never stop, and show this by omitting `yields`. The bootstrapped cluster then stops instead.
+ * - A member that was recovered after a lost quorum has removed the others, so it is not provisional. It stops if it finds a cluster that
+ *   has never seen its directory, but not if it finds the cluster that it was recovered from.
  *
- * A recovered member has removed the others, so it is not provisional. It stops if it finds a cluster that has never seen its directory,
- * but not if it finds the cluster that it was recovered from.
- *
- * Only a response from a listed address counts. Unless this member is a growing single node, the other cluster must also list it by name
- * and address, so a node of an unrelated cluster cannot stop it.
+ * Only a response from a listed address counts. The other cluster must also list this member by name and address, so that an unrelated
+ * cluster cannot stop it. That last check is skipped for a single node that is growing into a cluster.
  */
 import type { Configuration, Identity, MemberId } from '../types.js'
 import type { Peer } from './bootstrap-decision.js'
@@ -39,14 +38,14 @@ type Running = ListedPeer & { readonly state: ClusterView }
 
 const namesOf = (peers: readonly ListedPeer[]): ReadonlySet<string> => new Set(peers.map(({ name }) => name))
 
-/** Whether the voters are not a majority of the member list. False once a member has been removed, because the list is then outdated. */
+/** Whether this cluster's voters are at most half of the configured member list. Always false after a removal, which outdates the list. */
 export function isProvisional({ identity, discovery }: RivalPorts, { members, voters, removed }: Configuration): boolean {
   const listed = namesOf(discovery.peers)
   const voting = members.filter(({ id, name }) => voters.includes(id) && (id === identity.memberId || listed.has(name)))
   return voters.length > 0 && removed.length === 0 && 2 * voting.length <= listed.size + 1
 }
 
-/** Whether this member is the only voter after removals, as `recover` leaves it. */
+/** Whether this member is the only voter and other members were removed, as after the `recover` command. */
 export const isLastVoter = ({ identity }: RivalPorts, { voters, removed }: Configuration): boolean =>
   removed.length > 0 && voters.length === 1 && voters.includes(identity.memberId)
 
@@ -93,8 +92,8 @@ export function verdictOf(ports: RivalPorts, ownCluster: OwnCluster, peers: read
   }
   const expecting = established.flatMap((peer) => {
     const entry = entryIn(ports, peer.state)
-    // Skip a cluster that has seen this member's directory: the member was recovered from it. If an old release omits `met`, assume that it
-    // has not seen the directory only during growth.
+    // Skip a cluster that has seen this member's directory (`met`): the member was recovered from it. Old releases omit `met`. The
+    // directory then counts as unseen only if the member is listed as a learner or may grow from a single node.
     const isUnmet = entry?.met === false || (entry?.met === undefined && (entry?.role === 'learner' || ports.growth !== undefined))
     return entry !== undefined && isUnmet ? [{ ...peer, entry }] : []
   })

@@ -210,7 +210,7 @@ export class Run implements RunContext {
     const fitting = {
       [NON_WAITING]: logSpace !== undefined && !isDurable ? { fileSystem: metered, retry: this.space.retry } : undefined,
       [IS_SPACE_SHORT]: isLow,
-      // An in-memory state keeps large segments: their unused part is its only room for commands that free space.
+      // Shrink segments only for a durable state. With an in-memory state, a segment's unused part is the only room for freeing space.
       ...(isDurable && isLow() && { segmentBytes: SMALL_SEGMENT_BYTES }),
     }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
@@ -253,7 +253,7 @@ export class Run implements RunContext {
     const reason = await replica.closed
     if (this.#recording !== null) await this.#recording
     if (this.#files !== null) await this.#stopWatchingFiles()
-    // A shortage error during close is a clean stop: closing aborts the blocked write, and no acknowledgement depends on that write.
+    // Running out of disk space or descriptors during `close` counts as a clean stop: no acknowledgement depends on the aborted write.
     if (reason === null || (this.#closing !== null && isShortage(reason))) return null
     const { fileSystem, directory } = this.#ports
     // Check whether the directory is gone, because a write may fail before the directory watch notices.

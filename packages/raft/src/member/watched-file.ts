@@ -46,9 +46,13 @@ export class WatchedFile {
   writer: FileHandle | null = null
   #size = 0
   #contents: Uint8Array | null = null
-  /** The first bytes of the last two writes. Two are kept because the log's last write is a sync marker that the next batch overwrites. */
+  /**
+   * The first bytes of the last two writes. One write is not enough: the log's last write is a sync marker, which the next batch replaces.
+   */
   #recent: Extent[] = []
-  /** Samples of the contents from before the last inspection. They detect a swap for an older copy, even one that was written to since. */
+  /**
+   * Pieces of the contents from before the last inspection. They reveal a swap for an older copy, even if that copy was written to since.
+   */
   #samples: Extent[] = []
   /** The writes made while `relink` copies the file. Null at other times. */
   #journal: Extent[] | null = null
@@ -150,7 +154,7 @@ export class WatchedFile {
       await syncOrFail(copy)
       isComplete = true
       if (await fileSystem.exists(path)) await fileSystem.rename(path, path + QUARANTINE_SUFFIX)
-      // Renaming before the journal is replayed is safe: the copy lacks only writes whose sync is still waiting.
+      // It is safe to rename before replaying the journal: the copy lacks only writes whose sync has not returned yet.
       await fileSystem.rename(temporary, path)
       for (const { position, bytes } of journal) copy.write(position, bytes)
       if (this.writer !== null) [spare, this.writer] = [this.writer, copy]

@@ -24,7 +24,7 @@ export class MemoryFile {
   /** The number of writes that are no longer pending. */
   #settled = 0
 
-  /** The number of writes so far, all of which a sync that starts now covers. */
+  /** The number of writes so far. A sync that starts now covers all of them. */
   get writeCount(): number {
     return this.#settled + this.pending.length
   }

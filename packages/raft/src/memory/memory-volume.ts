@@ -13,7 +13,7 @@ interface Directory<File> {
   readonly live: Map<string, File>
   readonly durable: Map<string, File>
   pending: NameChange<File>[]
-  /** The number of changes before the pending ones. */
+  /** The number of earlier changes that are no longer pending. */
   settled: number
 }
 
@@ -84,7 +84,7 @@ export class MemoryVolume<File extends MemoryFile> {
     this.#change(path, { from: nameOf(path), to: null })
   }
 
-  /** The number of changes in a directory so far, all of which a sync that starts now covers. */
+  /** The number of changes in a directory so far. A sync that starts now covers all of them. */
   changeCount(path: string): number {
     const directory = this.directory(path)
     return directory.settled + directory.pending.length
@@ -100,7 +100,7 @@ export class MemoryVolume<File extends MemoryFile> {
     const files = new Set<File>()
     for (const { durable, live, pending } of this.directories.values()) {
       for (const file of [...durable.values(), ...live.values()]) files.add(file)
-      // A file that was created and removed again is only in the pending changes.
+      // Include files that were created and removed again, which appear only in the pending changes.
       for (const { to } of pending) if (to !== null) files.add(to.file)
     }
     const unsynced = [...files].filter(({ pending }) => pending.length > 0).length

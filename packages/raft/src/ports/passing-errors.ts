@@ -9,7 +9,7 @@ export interface RetryPolicy {
   readonly limitMs: number
 }
 
-/** Retries a change that Windows refuses, also on shared drives, while a virus scanner, indexer or backup tool has the file open. */
+/** Retries a change that Windows refuses while a virus scanner, indexer or backup tool has the file open. Shared drives do this too. */
 export const REFUSED_CHANGE: RetryPolicy = { codes: ['EPERM', 'EACCES', 'EBUSY'], limitMs: 30_000 }
 export const REFUSED_OPEN: RetryPolicy = { codes: ['EBUSY'], limitMs: 30_000 }
 /** Retries a failed read. The limit is short: a bad sector gives the same error, and a synchronous read blocks the event loop. */

@@ -34,7 +34,7 @@ it.each([1, 2])('members with older copies wait for the newest copy, and the clu
   for (const { store, repairs } of cluster.members) expect([(await surveyStore(store)).identity.repair, repairs]).toEqual([undefined, []])
 })
 
-it('accepting a rollback works after a failed start, whose error suggests it', async () => {
+it('a start from old copies fails and suggests --accept-rollback, which then works', async () => {
   const cluster = await restored(3)
   cluster.start()
   await cluster.clock.advanceAsync(20_000)

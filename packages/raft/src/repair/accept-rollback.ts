@@ -17,7 +17,7 @@ export async function acceptRollback(store: StoreOptions): Promise<void> {
   const { fileSystem, directory, crc32, identity } = files
   const { repair } = identity
   const survey = await surveyStore(store).catch(nullIfDamaged)
-  // A copy taken during a reset keeps its vote floor, which also keeps it from campaigning.
+  // Leave the repair record of a copy taken during a reset. Its vote floor (fence.ts) already keeps it from campaigning.
   const isBeingReset = repair?.stage === 'reset' || (repair?.stage === 'catchUp' && (survey?.lastTerm ?? 0) < repair.term)
   if (survey !== null && !isBeingReset) {
     await writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'restored', term: survey.hardState.term } }, crc32)

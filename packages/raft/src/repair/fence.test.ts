@@ -17,7 +17,7 @@ const answer = (term: number, request = NONCE, index: number | 'NOT_LEADER' = 9)
 })
 
 describe('Fence', () => {
-  it('completes only after ReadIndex has confirmed a leader, and then a leader of a later term', () => {
+  it('a fence completes only after ReadIndex has confirmed a leader, and then a leader of a later term', () => {
     const fence = new Fence(SELF, NONCE)
     expect(fence.next(true)).toBeNull()
     fence.receive(heartbeatFrom(2, 4))
@@ -36,7 +36,7 @@ describe('Fence', () => {
   })
 })
 
-it('a leader that is deposed by a fence campaigns immediately', () => {
+it('a leader campaigns immediately when a member under repair forces a new term', () => {
   const node = new IsolatedCore().lead()
   const fence = new Fence(asMemberId(3), NONCE)
   fence.receive(heartbeatFrom(1, 1))
@@ -45,7 +45,7 @@ it('a leader that is deposed by a fence campaigns immediately', () => {
   expect([node.core.role, node.core.term]).toEqual(['preCandidate', 2])
 })
 
-it('the leader does not count a fencing member toward the ReadIndex quorum', () => {
+it('the leader does not count a member under repair toward the ReadIndex quorum', () => {
   const node = new IsolatedCore().lead()
   node.receive(ackFrom(2, 1, 1))
   node.outbox()
@@ -65,7 +65,7 @@ describe('a member with a vote floor', () => {
   it.each([
     [5, false],
     [6, true],
-  ])('with vote floor 6, a candidate whose log ends in term %i gets the vote: %s', (term, granted) => {
+  ])('after a reset in term 6, a candidate whose log ends in term %i gets the vote: %s', (term, granted) => {
     const node = afterReset()
     node.receive(voteRequest(3, 7, { last: [100, term] }))
     expect(node.last('requestVoteResponse').granted).toBe(granted)
@@ -74,7 +74,7 @@ describe('a member with a vote floor', () => {
   it.each([
     [5, 'follower'],
     [6, 'preCandidate'],
-  ])('with vote floor 6, a member whose log ends in term %i is a %s after an election timeout', (term, role) => {
+  ])('after a reset in term 6, a member whose log ends in term %i is a %s after an election timeout', (term, role) => {
     const node = afterReset()
     node.receive(appendFrom(2, 6, { terms: [term] }))
     node.tick(10_000)

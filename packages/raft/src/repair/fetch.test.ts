@@ -30,7 +30,7 @@ describe('a member with a damaged state and an intact log', () => {
   it.each([
     ['the third member is down', 2],
     ['the third member is damaged too', 3],
-  ])('fetches the state from the only healthy member, even if its log is shorter, when %s', async (_, running) => {
+  ])('fetches the state from the only healthy member, despite its shorter log, when %s', async (_, running) => {
     const cluster = await written()
     const [good, ...damaged] = cluster.three
     await good.stop()

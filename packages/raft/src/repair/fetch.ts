@@ -46,7 +46,8 @@ export async function findIntactLog(files: MemberFiles): Promise<IntactLog | nul
   const { state, place } = log
   const { term } = state.hardState
   const position = { term, sequence: place.nextSequence }
-  // After a truncation, the oldest segment head may be past the first entry, and the term before that entry may be unknown.
+  // The first index at which the log can continue a state. A truncation can leave the oldest segment's head past the first entry, and the
+  // term before that entry may be unknown.
   const start = Math.max(1, state.firstIndex - (state.previousTerm === null ? 0 : 1), place.segments[0]?.headLastIndex ?? 0)
   if (snapshot === undefined) return { position, need: { term, minIndex: asIndex(start), committedTerm: ZERO_TERM } }
   if (log.discard || start >= snapshot.index) return { position, need: { term, minIndex: snapshot.index, committedTerm: snapshot.term } }

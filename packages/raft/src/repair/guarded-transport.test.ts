@@ -6,7 +6,7 @@ import { RepairCluster } from './cluster.test-support.js'
 import { locateFiles } from './files.js'
 import { resetLog } from './rebuild.js'
 
-it('the vote floor survives restarts until the member has an entry of that term', async () => {
+it("a reset member keeps its voting restriction across restarts, until it has an entry of the reset's term", async () => {
   const cluster = new RepairCluster(3)
   const [reset, lagging, complete] = cluster.three
   cluster.start()
@@ -22,7 +22,7 @@ it('the vote floor survives restarts until the member has an entry of that term'
     { term: lastTerm, leader: complete.id, configuration },
     { quarantineState, segmentBytes: 8192 },
   )
-  // This test skipped the fence, so delete the peer's record of the old log, or the peer would report a rollback.
+  // This test reset the log without fence.ts. Delete the peer's record of the old log, or the peer would report a rollback.
   await complete.fileSystem.remove('/data/peer-positions')
   for (let starts = 0; starts < 2; starts++) {
     cluster.start([reset, lagging])

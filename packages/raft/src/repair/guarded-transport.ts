@@ -26,7 +26,7 @@ const MAX_HELD_MESSAGES = 8
 
 /** Whether the log has advanced far enough to lift the voting restriction that a repair recorded in the identity file. */
 function isRedundant(repair: RepairRecord | undefined, { term, lastTerm }: DurablePosition): boolean {
-  // The first entry of the vote floor's term is committed, so it is never truncated.
+  // One entry of `repair.term` is enough: that term's first entry is committed, so it is never truncated.
   if (repair?.stage === 'catchUp') return lastTerm >= repair.term
   return repair?.stage === 'restored' && lastTerm === term && term > repair.term
 }

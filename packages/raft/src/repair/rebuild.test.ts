@@ -33,7 +33,7 @@ it.each([
   [100, 6, 'snapshot'],
   [6, 1, 'log'],
   [6, 6, null],
-])('with a snapshot of %i bytes and a log from %i, the state is rebuilt from: %s', async (bytes, first, source) => {
+])('with a snapshot of %i bytes and a log that starts at index %i, the state is rebuilt from: %s', async (bytes, first, source) => {
   expect(await findRebuildSource(await locateFiles({ ...OPTIONS, fileSystem: await written(bytes, first) }))).toBe(source)
 })
 

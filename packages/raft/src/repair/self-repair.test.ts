@@ -68,7 +68,7 @@ describe('SelfRepair', () => {
     expect(events).toEqual([])
   })
 
-  it('stops with a hint, and keeps the leader, if the only stored membership is corrupt at cluster version 1', async () => {
+  it('a member with a corrupt membership at cluster version 1 stops with a hint, without deposing the leader', async () => {
     const cluster = new RepairCluster(3)
     for (const each of cluster.members) each.maxClusterVersion = 1
     cluster.start()

@@ -98,7 +98,7 @@ export class SelfRepair {
   ): Promise<Opened> {
     let mayReopen = true
     for (let found = damage; ; ) {
-      // Reopen only once: corruption that survives reopening is not in the data written after the checkpoint.
+      // Try the `reopen` repair only once. It fixes only data written after the checkpoint, so corruption that remains is elsewhere.
       if (found !== undefined && (await this.#repair(found, mayReopen, signal)) === 'reopen') mayReopen = false
       try {
         return await open()
@@ -158,8 +158,8 @@ export class SelfRepair {
     const options = this.#options
     const { fileSystem, directory, crc32, clock } = options
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
-      // Refuse: this may be an interrupted first startup, but also a store that has lost its files and must not be replaced by an empty
-      // one.
+      // Refuse to repair. This may be an interrupted first startup, but it may also be a store that has lost its files. Such a store must
+      // not be replaced by an empty one.
       const otherwise = options.createTransport === null ? '' : ' A member of a cluster needs balsactl member replace.'
       const hint = `${this.#fallbackHint} If this member has never finished starting, move the directory away and start it again.${otherwise}`
       throw unrepairable(damage, 'the identity file is missing', hint)
@@ -249,7 +249,7 @@ export class SelfRepair {
       const chunks = session.states.chunks(peer, log.need, signal)
       isInstalled ||= await installState(files, log, chunks, this.#options, (step) => this.#withSpace(step, signal))
     }
-    // Record a rollback that a peer reported during the transfer, because the new term would hide it from the next startup.
+    // A peer may have reported a rollback during the transfer. Record it now: the newly stored term would hide it at the next startup.
     await this.#withSpace(() => this.#markLost(session.rollback), signal)
     return isInstalled
   }

@@ -139,7 +139,7 @@ export class RepairSession {
     return [...this.#agreed].filter((peer) => this.#peers.get(peer)?.isDamaged === false && !this.states.unsupported.has(peer))
   }
 
-  /** Whether a reset must wait. An intact log is discarded only if a majority works without it and no peer sends a usable state. */
+  /** Whether to delay a reset. An intact log is kept until a majority has worked without it for several rounds and no peer sent a state. */
   get #keepsLog(): boolean {
     if (this.#position === null || this.rollback !== null) return false
     const mayFetch = [...this.#agreed].some((peer) => !this.states.unsupported.has(peer))
@@ -167,7 +167,7 @@ export class RepairSession {
     if (newest === null || newest.voters.length === 0 || this.#fence.hasMajority) return false
     const healthy = new Map([[this.#id, false]])
     for (const [peer, answer] of this.#peers) {
-      // A peer outside of the configuration shows that the configuration is out of date.
+      // A peer that the configuration does not list shows that the configuration is outdated, so its majority cannot be judged.
       if (answer === null || !newest.members.some(({ id }) => id === peer)) return false
       healthy.set(peer, !answer.isDamaged)
     }
@@ -203,8 +203,8 @@ export class RepairSession {
   }
 
   /**
-   * The base configuration for a reset, from this member or any peer. If the membership has never changed, all are equal. Otherwise the
-   * entries or the snapshot that lift the vote floor replace it, and until then the member does not campaign.
+   * The configuration that the empty log starts with after a reset, from this member or any peer. If the membership has never changed,
+   * all copies are equal. Otherwise the leader's entries or snapshot replace it, and the member does not campaign before they arrive.
    */
   get #base(): Configuration | null {
     return this.#membership.base ?? [...this.#peers.values()].find((answer) => answer?.base)?.base ?? null

@@ -5,7 +5,7 @@
  * is the damaged part). The state is then what it was, at its own applied index, however far the peer has advanced.
  */
 export interface StatePatcher {
-  /** Scans the closed state for corrupt values. Returns null if there are none, or if the corruption is of another kind. */
+  /** Scans the state's files, while no replica has them open, for corrupt values. Null if there are none, or for other corruption. */
   findDamage(): Promise<StateDamage | null>
   /** Returns this member's intact copies of the values that a peer requests. The local state may be corrupt or open. */
   copiesFor(request: Uint8Array): Promise<Uint8Array>

@@ -124,7 +124,7 @@ export class StateSource {
     return next.value
   }
 
-  /** Handles a failed snapshot. A non-fatal BalsaError ends only the transfer, because this member may have the only intact state. */
+  /** Handles a failed snapshot. A non-fatal BalsaError does not stop this member, which may have the only intact state. */
   #failed(error: unknown): undefined {
     if (!(error instanceof BalsaError)) this.#driver.fail(machineFailure('snapshot', error))
     else if (error.family === 'fatal') this.#driver.fail(error)

@@ -2,10 +2,10 @@
  * Lets the only member of a cluster drop a damaged part of its log that its state or snapshot already covers.
  *
  * Safety: records are numbered without gaps, so the scan knows how many are unreadable and the highest index that they can hold. If the
- * state covers that index, and every later record is intact, no write is lost. The new term is at least any term in a lost record, and
- * a vote promises nothing where there is no other member.
+ * state covers that index, and every later record is intact, no write is lost. The new term is at least any term in a lost record. A lost
+ * vote does not matter, because there is no other member.
  *
- * The new log is one segment, written atomically, whose number leaves a gap. Recovery ignores the segments before a gap.
+ * The new log is one segment, written atomically. Its segment number leaves a gap, and recovery ignores the segments before a gap.
  */
 import { DEFAULT_SEGMENT_BYTES } from '../log/durable-storage.js'
 import {
@@ -115,7 +115,7 @@ export async function planTrim(files: MemberFiles, appliedIndex: number): Promis
   const configuration = changed?.configuration ?? snapshot?.configuration ?? tail.headConfiguration
   if (index === 0 || segment === null || configuration === null || !tail.isComplete) return null
   const { members, removed } = tail.configurations.findLast((each) => each.index > index)?.configuration ?? configuration
-  // An unreadable entry may have added a member. If that member has ever connected, it is in this table.
+  // An unreadable entry may have added a member, so also check the table of peers that have ever connected.
   const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
   if (members.length !== 1 || members[0]?.id !== identity.memberId || peers.hasOthersThan(removed)) return null
   const hasSnapshot = snapshot?.index === index

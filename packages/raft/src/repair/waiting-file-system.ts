@@ -36,7 +36,10 @@ export function waitingForDescriptors(inner: FileSystem, descriptors: Shortage):
   }
 }
 
-/** Queues writes while the disk is full, since `write` cannot wait. Other calls wait for the queue. Writers sync at least every few MiB. */
+/**
+ * Queues writes while the disk is full, because `write` cannot wait. Other calls wait for the queue. The queue stays small, because
+ * writers sync at least every few MiB.
+ */
 class WaitingHandle implements FileHandle {
   readonly path: string
   /** Reads directly from the file, and so does not see queued writes. */

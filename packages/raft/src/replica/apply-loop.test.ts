@@ -96,7 +96,7 @@ describe('apply loop', () => {
       expect(machine.words).toEqual(words)
     })
 
-    it('counts non-command entries as applied up to the first remaining command', async () => {
+    it('an interrupted batch counts non-command entries as applied, up to the next command', async () => {
       inMemory('', 'costly', '', 'dear', '')
       core.memory = core.memory.map((entry) => (entry.payload.length === 0 ? { ...entry, type: EntryType.noop } : entry))
       commit(5)
@@ -123,7 +123,7 @@ describe('apply loop', () => {
       expect(machine.words).toEqual(['restored', 'd', 'e'])
     })
 
-    it('fails if the machine skips commands before the time of the current batch is up', async () => {
+    it('fails if the state machine leaves commands unapplied although its time slice has not ended', async () => {
       inMemory(...words)
       commit(7)
       machine.apply = () => [1]
@@ -326,7 +326,7 @@ describe('apply loop', () => {
     expect(machine.words).toEqual(['w', 'x'])
   })
 
-  it('offers snapshot points only between batches', async () => {
+  it('runs a whenIdle callback only between batches', async () => {
     let open = (): void => undefined
     const cuts: (SnapshotPoint & { readonly words: number })[] = []
     const cut = (at: SnapshotPoint): void => void cuts.push({ ...at, words: machine.words.length })

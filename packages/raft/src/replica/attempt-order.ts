@@ -48,7 +48,7 @@ export class AttemptOrder {
     options: Options,
     attempt: (options: Options) => Promise<Value>,
   ): Promise<Value> {
-    // A new command waits while any command is held, because the receiver would refuse it as out of order.
+    // A new command waits while an earlier one waits for its retry, because the receiver would refuse it as out of order.
     const mustWait = turn.previous !== null && (turn.isHeld ? turn.previous.isHeld : this.#held > 0)
     const limited = mustWait ? await this.#wait(turn, options) : options
     this.#setHeld(turn, false)

@@ -106,7 +106,7 @@ describe('automatic transfer', () => {
     await cluster.close()
   })
 
-  it('never moves leadership when slowness is null', async () => {
+  it('never moves leadership if the slowness option is null', async () => {
     const seen = await observed({ slowness: null })
     seen.cluster.slowSyncs(seen.leader, 200)
     await seen.work(60_000)

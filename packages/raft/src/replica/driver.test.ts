@@ -95,7 +95,7 @@ describe('one iteration of the driver', () => {
     expect(core.inputs[0]).toMatchObject({ proposals: [{ ref: 1 }, { ref: 2 }, { ref: 3 }] })
   })
 
-  it('gatherMs delays proposals until the batch is as large as the previous one, but delays no other input', async () => {
+  it('gatherMs delays only proposals, until the batch is as large as the previous one', async () => {
     await replica.close()
     await openNew({ gatherMs: 1 })
     core.onStep = (input) => {
@@ -230,7 +230,7 @@ describe('one iteration of the driver', () => {
     expect(transport.peers).toHaveLength(2)
   })
 
-  it('a follower with watchers sends up to two ReadIndex requests per heartbeat, to get entries sooner', async () => {
+  it('a follower with watchers sends up to two ReadIndex requests per heartbeat, so that its entries are not delayed', async () => {
     const applied = async (index: number): Promise<void> => {
       core.memory.push(entryOf(index, 'a'))
       core.script.push({ commitIndex: asIndex(index) })

@@ -97,7 +97,7 @@ describe('a durable state', () => {
     await cluster.run(leader.replica.close())
   })
 
-  it('a durable state sets the initial commit index, so that a snapshot never exceeds the commit index', async () => {
+  it("a restart sets the commit index to the durable state's index, so that no snapshot is ahead of it", async () => {
     const durables = new Durables()
     const cluster = await durables.open(3, { maxLogBytes: -1, trailingEntries: 0 })
     const leader = await cluster.leader()
@@ -264,7 +264,7 @@ describe('a direct transfer of a durable state', () => {
     await cluster.close()
   })
 
-  it('sends a snapshot file even if the leader has applied nothing since it received the state itself', async () => {
+  it('a leader can send a snapshot file even if it has applied nothing since it received the state', async () => {
     const cluster = await new Durables(true).open(5, SMALL_LOG)
     const leader = await cluster.leader()
     const [next, away, other, last] = cluster.members.filter((member) => member !== leader) as [

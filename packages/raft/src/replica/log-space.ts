@@ -13,9 +13,9 @@ import type { DiskSpace } from '../repair/disk-space.js'
 export const LOG_SPACE: unique symbol = Symbol('log space')
 
 const MIB = 1024 * 1024
-/** The smallest log that is worth a snapshot. It is a quarter of a segment, so a full disk is noticed while the log still has room. */
+/** The lowest log size limit. It is a quarter of a segment, so that a snapshot finds the disk full while the log still has room. */
 const MIN_LOG_BYTES = 4 * MIB
-/** The log may use the free space divided by this, because it keeps growing during a snapshot and is freed only in whole segments. */
+/** The log may use 1/4 of the free space. It needs the margin because it grows during a snapshot, and is freed only in whole segments. */
 const FREE_SPACE_DIVISOR = 4
 /** With less free space, spare segments of the default size would take a large share of it. */
 const LOW_FREE_BYTES = 256 * MIB
@@ -75,7 +75,7 @@ export class LogSpace {
     if (this.#bytesSinceSample >= MIB) this.sample(snapshotBytes)
   }
 
-  /** Recomputes the limit. Also called after each snapshot, because a sample taken during it has counted its partial file as used. */
+  /** Recomputes the log size limit. Also called after each snapshot, because the snapshot's partial file lowered earlier results. */
   sample(snapshotBytes: number): void {
     this.#bytesSinceSample = 0
     const freeBytes = this.#freeBytes() ?? Number.POSITIVE_INFINITY

@@ -35,7 +35,7 @@ interface Parts {
 
 interface Peer {
   readonly outgoing: CallTable<Uint8Array>
-  /** For each of the peer's streams, the newest sequence number seen in each slot of the duplicate window. */
+  /** Detects duplicate calls. For each run of the peer, a ring of `DUPLICATE_WINDOW` slots holds the latest sequence numbers. */
   readonly seen: Map<number, number[]>
   /** Handlers that are running for this peer. */
   running: number

@@ -36,7 +36,7 @@ describe('a restarted member', () => {
   it.each([true, false])('refuses stale reads after a power loss until it has caught up (has record: %s)', async (hasRecord) => {
     const { cluster, restart, kill } = await crashed({ hasRecord })
     await restart('second')
-    // Another crash must not make it trust its record.
+    // A second crash, this time without a power loss, must not make the member trust its `applied` file.
     await kill()
     const replica = await restart('second')
     expect(() => replica.query('length')).toThrow(expect.objectContaining({ code: 'TOO_STALE' }))

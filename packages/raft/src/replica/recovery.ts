@@ -41,7 +41,7 @@ export async function planRecovery(record: AppliedRecord | null, storage: Storag
   const point = record?.recovered ?? null
   const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity }
   if (point === null) return { ...plan, shownIndex: record === null ? 0 : lastIndex }
-  // The record is outdated. An earlier release, which keeps no record, may have taken the snapshot and applied the rest of the log.
+  // The record is older than the snapshot. An earlier release, which keeps no record, may have run since and applied the whole log.
   if (point.index < start.index) return { ...plan, shownIndex: Math.max(plan.shownIndex, lastIndex) }
   if (point.index === start.index) return plan
   // Check that the entry is in the log, because a member may apply an entry that only its peers have synced.
@@ -150,7 +150,7 @@ export class Recovery {
     const { core, stalls } = this.#parts.driver
     const { index, term } = this.#applying
     if (stalls.current !== null) {
-      // A write to a stalled disk may block the event loop, so the record is marked as inexact and then left alone.
+      // A write to a stalled disk may block the event loop. So write only once more, to mark the record as inexact.
       if (record.last.isExact) record.write({ ...record.last, isExact: false })
     } else if (index >= (this.#plan.committed?.index ?? 0)) {
       record.write({ index, term, memberTerm: core.term, isExact: isExact || index >= this.#plan.shownIndex })

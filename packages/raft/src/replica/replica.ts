@@ -233,7 +233,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     if (refusal !== null) return Promise.reject(refusal)
     if (consistency === 'stale') {
       const read = () => this.#driver.reads.addStale(options, () => this.#readStale(query, maxStaleMs ?? Infinity))
-      // A finite `maxStaleMs` need not wait for the recovery: a state whose age is known has already recovered.
+      // A read with a finite `maxStaleMs` need not wait for the recovery, because the state's age is unknown until the recovery ends.
       const mayRead = this[RECOVERY].isComplete || (maxStaleMs ?? Infinity) < Infinity || DURING_RECOVERY in options
       return mayRead || this.#driver.core.isWitness ? read() : this[RECOVERY].wait(options).then(read)
     }

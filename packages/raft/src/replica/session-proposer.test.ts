@@ -48,7 +48,7 @@ describe('exactlyOnce', () => {
   it.each<[ErrorCode, string]>([
     ['NO_LEADER', 'applied'],
     ['LEADERSHIP_LOST', 'OUTCOME_UNKNOWN'],
-  ])('renews an evicted session only if no attempt can have been applied (first error: %s)', async (code, expected) => {
+  ])('after its session is evicted, retries a command only if it cannot have been applied (first error: %s)', async (code, expected) => {
     const clock = new ManualClock()
     const place = { index: asIndex(9), term: asTerm(1) }
     let attempts = 0

@@ -89,7 +89,7 @@ describe('snapshots on a disk that is short of space', () => {
     expect(inputs.map(({ meta, firstIndexToKeep }) => meta.index + 1 - firstIndexToKeep)).toEqual([kept])
   })
 
-  it('takes no second snapshot because the first one used space while it was written', async () => {
+  it('does not take another snapshot just because free space was low while the first was written', async () => {
     freeMib = 10
     await applyEntries()
     taker.applied(20 * MIB)
@@ -143,7 +143,7 @@ describe('snapshots triggered by log size', () => {
     Object.defineProperty(storage, 'logBytes', { value: 1_000_000 })
     write(...Array.from({ length: 40 }, () => 'abcdefgh'))
     await settle()
-    // Each entry counts 40 bytes, and a snapshot needs half of the limit in new entries.
+    // Each entry counts as 40 bytes, and each snapshot needs 50 new bytes (half of `maxLogBytes`), so there are at most 20.
     expect(inputs.length).toBeGreaterThan(5)
     expect(inputs.length).toBeLessThanOrEqual(20)
   })

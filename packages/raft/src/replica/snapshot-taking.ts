@@ -52,9 +52,9 @@ const LOG_COST = 4
  * Takes local snapshots, one at a time. The state is captured synchronously between two batches, then streamed to storage while later
  * commands are applied. The log is compacted only when the file is durable.
  *
- * A durable state machine is flushed instead of copied, and the snapshot is a reference to it. A whole snapshot is written only when a peer
- * or the service needs one, or while the state `needsWholeSnapshots`. A reference is placed one entry below the applied index, so that a
- * whole snapshot can always follow it.
+ * A durable state machine is flushed instead of copied, and the snapshot only refers to its files. A whole snapshot (a full copy) is
+ * written only when a peer or the service needs one, or while `needsWholeSnapshots` is set. A reference is placed one entry below the
+ * applied index, so that a whole snapshot can always be taken at the applied index.
  */
 export class SnapshotTaker<Result> {
   readonly #core: ConsensusCore
@@ -111,8 +111,8 @@ export class SnapshotTaker<Result> {
   }
 
   /**
-   * Estimates the log bytes that a durable state machine applied before this start, in proportion to the entries. Without them, a member
-   * that restarts often would never take a snapshot.
+   * Estimates how many log bytes a durable state machine applied before this startup, from its share of the entries. Without this
+   * estimate, a member that restarts often would never take a snapshot.
    */
   #bytesAppliedBeforeStart(): number {
     const { firstIndex, lastIndex } = this.#storage.recovered
@@ -133,7 +133,7 @@ export class SnapshotTaker<Result> {
     if (this.#durable === null || this.#isWhole(meta)) return null
     return this.take().then((latest) => {
       if (this.#isWhole(latest)) return latest
-      // Replace the reference at the applied index: this leader may be unable to commit a later entry until the peer catches up.
+      // Overwrite the reference with a whole snapshot at the same index. A later index may not commit until the peer has caught up.
       this.#mayReplace = true
       return this.#awaitWhole(latest.index)
     })
@@ -146,7 +146,7 @@ export class SnapshotTaker<Result> {
   /** Called after a snapshot from the leader has replaced the state. */
   restored(meta: SnapshotMeta): void {
     this.#covered(meta, meta.form === 'state' ? 'reference' : 'whole')
-    // Even a reference resolves the waiters: no other snapshot can be taken until another entry is applied.
+    // Resolve pending snapshot requests even if this is only a reference. No other snapshot can be taken until another entry is applied.
     this.#serve(meta)
     this.#bytesSince = 0
   }
@@ -206,9 +206,9 @@ export class SnapshotTaker<Result> {
     const maxLogBytes = this.#maxLogBytes
     if (maxLogBytes < 0) return false
     const { logBytes } = this.#storage
-    // A snapshot frees neither uncommitted entries nor those kept for followers, so also require half the limit in newly applied bytes.
+    // Also require that half of `maxLogBytes` was newly applied: a snapshot frees neither uncommitted entries nor those kept for followers.
     if (logBytes <= maxLogBytes || this.#bytesSince < maxLogBytes / 2) return false
-    // A durable state can be far larger than the limit. Copying it at fixed intervals would make the total I/O quadratic.
+    // A durable state can be far larger than `maxLogBytes`. Wait until as many bytes were applied, or the total I/O would be quadratic.
     if (this.#durable?.needsWholeSnapshots === true && this.#bytesSince < (this.#storage.snapshots.latest?.sizeBytes ?? 0)) return false
     const sending = this.#core.peers().some((peer) => peer.state === 'snapshot')
     return !sending || logBytes > TRANSFER_LOG_FACTOR * this.#policy.maxLogBytes
@@ -336,7 +336,7 @@ export class SnapshotTaker<Result> {
     const entryBytes = this.#storage.logBytes / Math.max(1, this.#core.lastIndex + 1 - this.#core.firstIndex)
     const fitting = Math.floor(this.#maxLogBytes / 2 / Math.max(1, entryBytes))
     if (!this.#isSpaceShort) return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, fitting))
-    // Keep some if possible. A follower's disk is probably short too, and a snapshot needs more of it than these entries.
+    // Keep some entries if possible. A lagging follower's disk is probably short of space too, and a snapshot would need more.
     return this.#space?.isExhausted === true ? 0 : Math.min(trailingEntries, fitting)
   }
 

@@ -126,7 +126,7 @@ export class SnapshotSender {
         .then((offered) => (offered === null ? again() : input({ type: 'snapshotOffered', peer, meta: offered })))
     }
     const whole = this.#hooks.wholeInsteadOf(meta)
-    // Offer a snapshot explicitly if it replaced another at the same index, because the core does not notice that.
+    // The core does not notice a new snapshot at the same index, so offer such a snapshot to it explicitly.
     const offer = (taken: SnapshotMeta): void =>
       taken.index === meta.index && !isSameSnapshot(taken, meta) ? input({ type: 'snapshotOffered', peer, meta: taken }) : again()
     return whole === null ? null : whole.then(offer, again)
@@ -139,7 +139,8 @@ export class SnapshotSender {
       const data = await chunk.data
       if (data !== null && !paid) await this.#limiter.take(data.length)
       if (this.#stopped) return
-      // If a retransmitted chunk is now first in the queue, send it on this chunk's rate allowance, or retries could starve the transfer.
+      // A retransmitted chunk may now be first in the queue. Send it without waiting for the rate limit again, or retries could starve the
+      // transfer.
       paid = chunk !== waiting[0]
       if (paid) continue
       waiting.shift()

@@ -17,7 +17,7 @@ import type { ReadTable } from './reads.js'
 const CHECK_MS = 500
 /** The checks without progress that count as a stall. Checks are counted, not time, so that a process pause is not mistaken for one. */
 const STALLED_AFTER_CHECKS = 4
-/** The extra age at which a stalled follower's state counts as behind, on top of the usual three heartbeat intervals. */
+/** A stalled follower counts as behind once its state is older than three heartbeat intervals plus this margin. */
 const MAX_LAG_MS = 1000
 
 /** The peer call that reports a stall. It is not a Raft message, because a member that cannot persist its term may not send one. */

@@ -64,7 +64,7 @@ it('keeps a complete state until the machine has reached its index, because the 
   expect(events).toEqual(['begin 5', '10 bytes', 'whole', 'begin 9', '4 bytes'])
 })
 
-it('accepts a new transfer once non-command entries reach the index of the previous complete state', async () => {
+it("accepts a new transfer once the applied index reaches the previous transfer's state, even without commands", async () => {
   const { receiving } = setUp()
   await receiving.receive(stateOf(5), 0, new Uint8Array(10))
   receiving.applied(asIndex(4))

@@ -41,7 +41,7 @@ export class StateReceiving {
     return receiving.size < meta.sizeBytes ? receiving.size : this.#finish(receiving)
   }
 
-  /** Forgets a complete but uninstalled state once `index` reaches it. The state machine's own index would miss non-command entries. */
+  /** Forgets a received but uninstalled state once the log is applied to its index. `index` also counts entries that are not commands. */
   applied(index: LogIndex): void {
     if (this.#complete !== null && this.#complete.index <= index) this.#complete = null
   }

@@ -74,7 +74,7 @@ export class StateSharing {
     }
     if (this.#stopped) return null
     if (meta === null) {
-      // Advance the state's index if the log is compacted past it. Waiting for a new command could deadlock: its commit may need this peer.
+      // If the log is compacted past the state's index, advance that index now. A new command would too, but may need this peer to commit.
       if (state.index < this.#core.firstIndex) await this.#catchUp()
       return null
     }

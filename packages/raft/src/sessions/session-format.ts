@@ -19,9 +19,9 @@ export interface SessionCommand {
   /** A random number, drawn once by each proposing process. */
   readonly session: number
   readonly sequence: number
-  /** The proposer waits for no result below this sequence number. */
+  /** The proposer no longer waits for results with a lower sequence number. */
   readonly floor: number
-  /** Every copy of this command has a higher log index. */
+  /** A log index from before the command was first proposed. Every copy of the command in the log has a higher index. */
   readonly sinceIndex: number
   readonly command: Uint8Array
 }

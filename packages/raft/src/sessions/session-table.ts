@@ -1,8 +1,8 @@
 /**
  * Which commands were applied, and with what result (Raft thesis, section 6.3). Part of the replicated state.
  *
- * A session begins with its first command, and the least recently used one is evicted. Eviction never lets a duplicate through: a command
- * that was first proposed before an evicted session's last entry, and so may have been in it, is not applied.
+ * A session begins with its first command, and the least recently used session is evicted. Eviction never lets a duplicate through. A
+ * command that was first proposed before an evicted session's last entry may have belonged to that session, so it is not applied.
  *
  *   table    evictedIndex | count | session*
  *   session  id | floor | lastIndex | horizon | count | (sequence | index | term | boolean hasResult | bytes result, if it has one)*
@@ -28,7 +28,7 @@ type Applied<Result> =
   | { readonly index: LogIndex; readonly term: Term }
   | { readonly index: LogIndex; readonly term: Term; readonly result: Result }
 
-/** `forgotten`: this copy was skipped, and the table cannot tell whether an earlier one was applied. */
+/** The outcome of a session's command. `forgotten` means that it was skipped, and the table cannot tell if an earlier copy was applied. */
 export type SessionOutcome<Result> = Applied<Result> | 'forgotten'
 
 interface Session<Result> {
@@ -60,7 +60,7 @@ export class SessionTable<Result> {
     return session?.applied.has(sequence) !== true
   }
 
-  /** Whether this command is next in its session: its predecessor was applied, or is below the floor. Changes nothing. */
+  /** Whether this command is next in its session: the previous command was applied, or is no longer awaited. Changes nothing. */
   isNext({ session: id, sequence, floor }: SessionCommand): boolean {
     const session = this.#sessions.get(id)
     return sequence <= Math.max(floor, session?.floor ?? 0) || session?.applied.has(sequence - 1) === true

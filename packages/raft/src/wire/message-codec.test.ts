@@ -330,7 +330,7 @@ describe('the same entries for several peers', () => {
       expect(sent({ entries })).toMatchObject({ entries })
   })
 
-  it("cached entries are encoded again for another prevLogTerm, and still checked against the message's index and term", () => {
+  it('cached entries are re-encoded if prevLogTerm differs, and are still validated against the message', () => {
     const later = letters.map((from) => ({ ...from, term: asTerm(2), index: asIndex(from.index + 10) }))
     for (const prevLogTerm of [1, 2, 1].map(asTerm))
       expect(sent({ entries: later, prevLogIndex: asIndex(10), prevLogTerm })).toMatchObject({ prevLogTerm, entries: later })

@@ -63,8 +63,8 @@ const COPY_LIMIT_BYTES = 16 * 1024
 const scratch = new ByteWriter(COPY_LIMIT_BYTES)
 
 /**
- * Returns the queue that a message belongs in. Appends and their responses share one, which keeps them in order. The response to a snapshot
- * chunk is small and rare, and needs no connection of its own.
+ * Returns the lane (queue and connection) for a message. Appends and their responses share a lane, which keeps them in order. The
+ * response to a snapshot chunk is small and rare, so it does not use the snapshot lane.
  */
 export function laneOf(message: Message): Lane {
   switch (message.type) {
@@ -205,7 +205,7 @@ function remember(message: AppendEntries, bytes: Uint8Array): void {
   if (entries.length >= MIN_REPEATED) last = { entries, prevLogTerm, bytes: bytes.subarray(entriesStart) }
 }
 
-/** Returns the cached encoding if these are the last message's entries, or null. Each is compared, since a witness gets stripped ones. */
+/** Returns the cached encoding if the last message had the same entries, or null. Compares every entry, as a witness gets other ones. */
 function remembered({ entries, prevLogTerm, prevLogIndex, term }: AppendEntries): Uint8Array | null {
   const count = entries.length
   if (last === null || count < MIN_REPEATED || last.entries.length !== count || last.prevLogTerm !== prevLogTerm) return null

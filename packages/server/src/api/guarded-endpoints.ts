@@ -19,8 +19,8 @@ type Table = ReadonlyMap<string, Endpoint>
 /** The method that authorizes each watch instead of the stream, as in etcd. Clients would silently reopen a refused stream forever. */
 const AUTHORIZES_ITSELF = '/etcdserverpb.Watch/Watch'
 /**
- * The method that accepts expired tokens. A client may only renew leases for months, and some clients log in again only for other calls, so
- * they would lose their leases on a reconnect. etcd requires no login for this method.
+ * The only method that accepts expired tokens; etcd requires no login for it. A client may do nothing but renew leases for months.
+ * Some clients log in again only for other calls, so after a reconnect an expired token would cost them their leases.
  */
 const OUTLIVES_TOKENS = '/etcdserverpb.Lease/LeaseKeepAlive'
 

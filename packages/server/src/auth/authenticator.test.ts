@@ -26,7 +26,7 @@ it("keeps a peer authenticated until the cluster's auth secret changes", async (
   const pass = await prove()
   await change({ type: 'addRole', role: 'keys' })
   expect(authenticator.stillHolds(pass)).toBe(true)
-  // A new secret ends the peer's login, because the peer could be an attacker who had obtained the old secret.
+  // A new secret ends the peer's login, in case the peer is an attacker who stole the old secret.
   await change(secretOf(2))
   expect(authenticator.stillHolds(pass)).toBe(false)
   expect(authenticator.stillHolds(await prove())).toBe(true)

@@ -88,9 +88,10 @@ export class Authenticator {
   }
 
   /**
-   * Returns the value to which the auth revision is raised before a password change or user deletion, or null without JWTs. A JWT from etcd
-   * or a release before 0.3.0 is tied to a password only by its revision, which may exceed the cluster's after a restore. The value is the
-   * time in milliseconds, which exceeds every counted revision and is not rolled back by a restore.
+   * Returns the value to which the auth revision is raised before a password change or user deletion, or null without JWTs.
+   *
+   * The raise invalidates JWTs from etcd and from releases before 0.3.0. Only its revision ties such a JWT to a password, and after a
+   * restore that revision may exceed the cluster's. The value is therefore the time in ms: it is higher, and no restore rolls it back.
    */
   revisionAboveTokens(): number | null {
     return this.#options.jwtTokens === undefined ? null : Math.max(Math.floor(this.#now()), RAISED_REVISIONS_FROM)
@@ -124,7 +125,7 @@ export class Authenticator {
     if (claim === null) throw unauthenticated('authentication failed: the token is invalid')
     const { user, endsMs, isJwt = false } = claim
     const hasEnded = endsMs < now
-    // Ignore `mayHaveEnded` if the operator has configured a token lifetime.
+    // `mayHaveEnded` admits an expired token only if the operator has not configured a token lifetime.
     if (hasEnded && !(mayHaveEnded && this.#options.tokenTtlMs === undefined))
       throw unauthenticated('authentication failed: the token has expired')
     if (!isForCurrentPassword(claim, guard.state))
@@ -169,7 +170,7 @@ export class Authenticator {
     return (this.#options.today ?? Date.now)()
   }
 
-  /** Derives the member token as a proof for the empty address, which no member has. */
+  /** Derives the token that logged-in members get. It is a `memberProof` for the empty address, so it differs from every real proof. */
   #passOfNow(): string {
     return memberProof('', this.#nonce, this.#key)
   }
@@ -188,7 +189,7 @@ function isForCurrentPassword({ user: name, passwordRevision, fingerprint, isJwt
   const user = state.users.get(name)
   if (user === undefined || (fingerprint !== undefined && fingerprint !== fingerprintOf(user.passwordHash))) return false
   if (!isJwt) return passwordRevision === user.passwordRevision
-  // After a password change, reject a JWT without a fingerprint that claims a future revision, as an external issuer's may.
+  // An external issuer's JWT has no fingerprint and may claim a future revision. Reject such a JWT once the password has changed.
   const isBounded = fingerprint === undefined && user.passwordRevision >= RAISED_REVISIONS_FROM && user.passwordHash.length > 0
   return passwordRevision >= user.passwordRevision && !(isBounded && passwordRevision > state.revision)
 }

@@ -48,7 +48,7 @@ export class FairQueue<Work> {
     return taken
   }
 
-  /** Evicts the newest work of the owner with the most. `last`, the owner that just added work, loses a tie. */
+  /** Evicts the newest work of the owner with the longest queue. On a tie, it evicts from `last`, the owner that just added work. */
   #evict(last: string): Work | null {
     let longest = this.#byOwner.get(last) ?? []
     for (const work of this.#byOwner.values()) if (work.length > longest.length) longest = work

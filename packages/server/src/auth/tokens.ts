@@ -48,7 +48,7 @@ function isSame(given: string, expected: string): boolean {
 
 /** Encodes and signs a claim. A token is sent in headers, so it holds only letters, digits, `-`, `_` and `.`. */
 export function makeToken({ user, passwordRevision, endsMs, fingerprint }: Claim, key: TokenKey): string {
-  // Append the fingerprint to the expiry, because older members accept only four parts. They read it as a fraction of a millisecond.
+  // Older members accept only four-part tokens, so the fingerprint is appended to the expiry. They read it as a fraction of a ms.
   const end = fingerprint === undefined ? endsMs : `${endsMs}${fingerprint}e-15`
   const claim = `${Buffer.from(user).toString('base64url')}.${passwordRevision}.${end}`
   return `${claim}.${codeOf('token', claim, key)}`

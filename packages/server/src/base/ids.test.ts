@@ -39,7 +39,8 @@ describe('ids', () => {
     expect(new Set([id, ...others]).size).toBe(4)
   })
 
-  it('derives another member ID if the token/name boundary moves', () => expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
+  it('derives different member IDs for token "ab" with name "c" and token "a" with name "bc"', () =>
+    expect(memberIdOf('ab', 'c')).not.toBe(memberIdOf('a', 'bc')))
 
   it.each(['', '0', 'xyz', '-1', 'ffffffffffffffff', '1 '])('refuses %j as an ID', (text) =>
     expect(() => parseId(text)).toThrow(/is not an id/),

@@ -156,7 +156,7 @@ function ownAddress(settings: Settings, listed: Cluster, advertised: readonly Ur
   const candidates = advertised.map(({ at: { host, port } }) => (port === 0 ? parseAddress(DEFAULT_IDENTITY.peerAddress) : { host, port }))
   if (listed.size === 0) return address
   if (own.length > 0 && candidates.some((at) => isSameAddress(at, wanted))) return mainAddress(own)
-  // If the ports match and either host is a DNS name, both may be the same host. The daemon resolves them before it bootstraps.
+  // If the ports match and either host is a DNS name, both may name one machine. Accept that: balsad resolves them before bootstrap.
   const mayBeAlias =
     own.length > 0 && candidates.some(({ host, port }) => port === wanted.port && (isIP(host) === 0 || isIP(wanted.host) === 0))
   if (mayBeAlias) return address

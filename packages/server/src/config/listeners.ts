@@ -42,7 +42,7 @@ function withoutCovered(urls: readonly Url[]): readonly Url[] {
   return urls.filter((url) => (widestFirst.find((other) => other.tls === url.tls && overlaps(other.at, url.at)) ?? url) === url)
 }
 
-/** Merges an https URL into the http URL of the same flag and address, so that the checks for a plain listener apply. */
+/** If a flag lists one address as both http and https, keeps only the http URL and sets `alsoTls`. Plain-listener checks then apply. */
 function withSharedPorts(urls: readonly ListenUrl[]): readonly ListenUrl[] {
   return urls.flatMap((url): readonly ListenUrl[] => {
     const isOtherScheme = ({ flag, at, tls }: ListenUrl): boolean =>

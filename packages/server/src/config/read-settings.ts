@@ -10,8 +10,8 @@ export type Environment = Readonly<Record<string, string | undefined>>
 const VARIABLES_OF_BALSACTL = ['BALSA_ENDPOINTS', 'BALSA_USER', 'BALSA_PASSWORD']
 
 /**
- * Reads all settings. The command line overrides BALSA_ variables, which override ETCD_ variables. As in etcd, a config file replaces
- * etcd's flags and variables, so that a deployment with both gets the same data directory and listeners. Throws CONFIG.
+ * Reads all settings, or throws CONFIG. The command line overrides `BALSA_` variables, which override `ETCD_` variables. As in etcd, a
+ * config file replaces etcd's flags and variables. A deployment that has both thus gets the data directory and listeners that etcd used.
  */
 export function readSettings(args: readonly string[], environment: Environment): Settings {
   const warnings: string[] = []
@@ -31,7 +31,7 @@ export function readSettings(args: readonly string[], environment: Environment):
   return new Settings([...readConfigFile(file, warnings), ...given.filter(applies)], warnings)
 }
 
-/** Refuses a value with a line break instead of trimming it: an earlier start may have used a directory name that ends in one. */
+/** Refuses a value that contains a line break. Trimming is unsafe: an existing data directory's name may end in that line break. */
 function requireCleanText({ name, text, source }: Setting): void {
   // Lists are trimmed item by item, so they may span lines.
   if (!isFlagName(name) || FLAGS[name].value.endsWith('...') || !/[\r\n]/.test(text)) return

@@ -112,7 +112,7 @@ function requiresCertificate(settings: Settings, side: Side, urls: readonly Url[
     return false
   }
   if (side === 'peer' || restriction !== undefined || settings.path('config-file') !== null) return true
-  // As in etcd, a CA alone requires client certificates, except on loopback or with --insecure, where release 0.1.0 required none.
+  // As in etcd, setting a CA turns on client certificate checks. Loopback and --insecure are exempt, as they were in release 0.1.0.
   if (!settings.boolean('insecure') && urls.some(({ at }) => !isLocalListener(at))) return true
   if (!settings.has(demand))
     settings.warnings.push(

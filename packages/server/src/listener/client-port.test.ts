@@ -406,7 +406,7 @@ describe('limits', () => {
     await until(() => native.partialFrames.bytes < 100_000)
   })
 
-  it('prefers to disconnect a client that has held a partial frame for seconds', async () => {
+  it('disconnects the client with the older partial frame when the memory for partial frames runs out', async () => {
     const address = await open({ maxPartialBytes: 100_000, frameTimeoutMs: 20_000 })
     const [silent, late] = [await client(address, 'balsa'), await client(address, 'balsa')]
     silent.send(header(1_000_000, 60_000))

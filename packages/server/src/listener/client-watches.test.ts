@@ -152,7 +152,7 @@ describe('watches on the client port', () => {
     expect(seen(1).at(-1)).toBe(3)
   })
 
-  it('fails watches on compacted history, a long time without a leader, shutdown and the watch limit', async () => {
+  it('ends a watch with an error after compaction, leader loss or shutdown, and above the watch limit', async () => {
     await open({ maxWatchesPerConnection: 2 })
     put('a')
     put('b')

@@ -136,7 +136,7 @@ it('ignores an h2c upgrade offer, and keeps serving the connection over HTTP/1.1
 describe('an Expect header', () => {
   beforeEach(() => open(undefined, { handle: (_path, _query, request, response) => request.pipe(response) === response }))
 
-  it('closes a connection with an unknown Expect header, because Node would send thousands of responses at once', async () => {
+  it('closes the connection, without a response, on an unknown Expect header', async () => {
     const client = await RawClient.connect(address)
     client.send('GET / HTTP/1.1\r\nHost: x\r\nExpect: wonders\r\n\r\n'.repeat(3))
     await client.until(() => client.isClosed || client.text !== '')

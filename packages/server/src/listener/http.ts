@@ -104,7 +104,7 @@ export function createHttpServer(
       connectionsCheckingInterval: limits.checkIntervalMs,
       maxHeaderSize: MAX_HEADER_BYTES,
       insecureHTTPParser: false,
-      // The handler below checks the Host header instead, because Node would respond to thousands of pipelined requests at once.
+      // The handler below checks the Host header instead. Node's own check would reject thousands of pipelined requests without yielding.
       requireHostHeader: false,
       joinDuplicateHeaders: false,
     },
@@ -122,7 +122,7 @@ export function createHttpServer(
   enforceTimeouts(server, answers)
   // There is no 'upgrade' listener, so a client that offers h2c, as Java's does, gets an HTTP/1.1 response.
   server.on('connect', (_request, socket) => socket.destroy())
-  // Close the connection on an unknown Expect header. By default Node would respond to thousands of pipelined requests at once.
+  // Close the connection on an unknown Expect header. By default Node would reject thousands of pipelined requests without yielding.
   server.on('checkExpectation', ({ socket }: IncomingMessage) => socket.destroy())
   // Emit 'listening' by hand, because Node enforces the timeouts above only after this event.
   server.emit('listening')

@@ -12,7 +12,10 @@ const MAX_MESSAGE_BYTES = 48 * 1024
 const TAKES_MANY_REQUESTS = /\/(?:watch|lease\/keepalive)(?:\?|$)/
 const INTERNAL_ERROR = 1011
 
-/** Detects a WebSocket request from its first bytes. An 'upgrade' listener would also capture h2c offers, which need a plain response. */
+/**
+ * Detects a WebSocket request from its first bytes. Node's 'upgrade' event is not used, because it also takes over requests that
+ * offer h2c (HTTP/2 without TLS), and those need a normal HTTP/1.1 response.
+ */
 export function isWebSocketRequest(head: Buffer): boolean {
   const text = head.toString('latin1', 0, 16 * 1024)
   const end = text.indexOf('\r\n\r\n')

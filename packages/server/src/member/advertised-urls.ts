@@ -12,11 +12,11 @@ const ATTEMPTS = 20
 const RETRY_MS = 500
 const isTexts = (value: unknown): value is string[] => Array.isArray(value) && value.every((item) => typeof item === 'string')
 
-/** Changes http URLs to https if all listeners use TLS. A program may add certificates to options parsed from flags without TLS. */
+/** Changes http URLs to https if all listeners use TLS. This is needed when a program parses plain flags and adds certificates later. */
 const withScheme = (hasTls: boolean, listeners: readonly Listener[], urls: readonly string[] = []): readonly string[] =>
   hasTls && listeners.every(({ plain }) => plain !== true) ? urls.map((url) => url.replace(/^http:/, 'https:')) : urls
 
-/** Exchanges URL lists with peers, and returns a lookup by member ID. It lacks 0.1.0 members and peers that have not yet connected. */
+/** Exchanges URL lists with peers, and returns a lookup by member ID. The lookup omits 0.1.0 members and peers not yet connected. */
 export function exchangeUrls(
   replica: Pick<Replica, 'id' | 'on' | 'callPeer' | 'handlePeerCalls'>,
   connected: ReadonlySet<MemberId>,

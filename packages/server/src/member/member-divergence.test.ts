@@ -75,7 +75,7 @@ it.each(['leader', 'follower'] as const)('a %s that diverges from the majority s
   await eventually(() => cluster.members.every(({ divergence }) => divergence === null))
 })
 
-it('two diverged members both report it and verify their data, and the corrupt one repairs itself', async () => {
+it('when two members diverge, both report it and verify their data, and the corrupt member repairs itself', async () => {
   await start(2)
   const [good, bad] = [cluster.leader(), cluster.follower()]
   let findDamage = (): void => undefined

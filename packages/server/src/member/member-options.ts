@@ -47,7 +47,7 @@ export interface MemberOptions extends Partial<RequestLimits> {
   readonly members: readonly ConfiguredMember[]
   /** The advertised peer `host:port`. Default: this member's entry in `members`, or the listen address. */
   readonly advertisePeer?: string
-  /** Which ports to open; the other listen address is ignored. Only a cluster of one works without a peer port. Default 'all'. */
+  /** Which ports to open. An unopened port's listen address is ignored. Only a cluster of one works without a peer port. Default 'all'. */
   readonly ports?: 'all' | 'peer' | 'client' | 'none'
   /** Whether to poll the network instead of sleeping while a single read waits for peers. Default true. */
   readonly busyPolling?: boolean

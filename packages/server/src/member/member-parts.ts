@@ -1,4 +1,4 @@
-/** Runs the store on the member lifecycle: adds the tables, the state machine, the listeners and the metrics. */
+/** Starts a store member: plugs the tables, state machine, listeners and metrics into the member lifecycle of `@balsa/raft`. */
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { crc32, type DataDirectory, openDataDirectory, TcpTransport } from '@balsa/host'
@@ -74,7 +74,7 @@ export interface StartedMember {
   readonly lock: DataDirectory
 }
 
-/** The metrics and transport of the `Parts` being opened. The lifecycle creates the transport separately, so both are shared here. */
+/** The latest metrics and transport. The lifecycle creates the transport and the `Parts` in separate callbacks, which share this. */
 interface Newest {
   metrics?: MemberMetrics
   transport?: TcpTransport
@@ -100,7 +100,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
     return {
       ...host,
       fileSystem,
-      // Use `holdFile` only with the default file system, because a custom one may not use real files.
+      // Pass `holdFile` only with the default file system, because a custom file system may not use real files.
       holdFile: options.fileSystem === undefined ? holdFile : undefined,
       kind: 'store',
       isStoreCommand,
@@ -187,7 +187,7 @@ function networkOf({ options, clock, random }: MemberHost, newest: Newest): Memb
   const { advertisePeer } = options
   const clientAddress = hasClientPort(options) ? advertisedClientAddress(options) : ''
   return {
-    // Only an explicitly advertised address may override the one in the log. A listen address may not.
+    // Pass on only an explicitly advertised address, because it overrides the address in the log. A listen address must not do that.
     advertise: advertisePeer === undefined ? undefined : { peer: advertisePeer, client: clientAddress },
     mayRename: (configuration) => options.allowRename === true && mayRename(configuration, options),
     aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, advertisedPeerAddress(options)),

@@ -11,21 +11,24 @@ const COMMAND_OVERHEAD_BYTES = 1024
 /** The most entries applied in one batch, at about 20 µs each. A slow batch yields to the event loop earlier. */
 const MAX_APPLY_ENTRIES = 256
 
-/** The group commit delay, set to the timer's minimum. Most batches fill sooner, and a wait that gains nothing is rarely tried again. */
+/**
+ * How long a write may wait for others to share its fsync: the timer's minimum. Most batches fill sooner. If waiting gathers no more
+ * writes, the replica rarely waits again.
+ */
 const GROUP_COMMIT_MS = 1
 /**
  * How long appends may be delayed to a follower that the quorum does not need. With three members and one sequential writer, that follower
  * then idles three quarters of the time. A read or watch on it makes it catch up at once.
  */
 const SPARE_DELAY_MS = 20
-/** How long the leader retains log entries for an unreachable follower. That covers a restart, and costs less than a full snapshot. */
+/** How long the leader keeps log entries for an unreachable follower: long enough that a restarted follower needs no full snapshot. */
 export const ABSENCE_MS = 10_000
 /** The snapshot chunk size. Handling one chunk takes less than a millisecond of the event loop. */
 const SNAPSHOT_CHUNK_BYTES = 1024 * 1024
 /** The snapshot bytes in flight: enough that the round-trip time does not limit a transfer of gigabytes. */
 const SNAPSHOT_WINDOW_BYTES = 16 * 1024 * 1024
 
-/** A late-bound reference for the replica's callbacks into the service, which can only be created after the replica. */
+/** Lets the replica's callbacks reach the service. The service is created after the replica, so `service` is null at first. */
 export interface ReplicaHooks {
   service: Pick<MemberService, 'firstCommand'> | null
 }

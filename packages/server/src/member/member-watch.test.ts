@@ -8,7 +8,7 @@ import { createMemberMetrics } from '../base/metrics/member-metrics.js'
 const id = asMemberId(0xabc)
 
 describe('watchReplica', () => {
-  /** A fake replica that emits the events that the test gives it. */
+  /** Returns a fake replica, and `tell`, which makes the replica emit an event. */
   function recordingLogger() {
     const listeners = new Map<string, (event: never) => void>()
     const configuration = foundingConfiguration([{ id: asMemberId(77_777), name: 'n2', address: '', clientAddress: '' }])

@@ -42,7 +42,7 @@ const http = async (member: Member, path: string) => {
   return { code: response.status, text: await response.text() }
 }
 
-/** Waits until a new leader has written its wall-clock entry, after which it appends nothing on its own. */
+/** Waits until a new leader has logged its wall-clock time. After that, the leader appends no entries on its own. */
 const untilIdle = (member: Member) =>
   eventually(async () => sampleOf((await http(member, '/metrics')).text, 'balsa_downtime_counted') === 1)
 

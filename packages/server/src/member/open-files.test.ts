@@ -37,7 +37,7 @@ describe('withinOpenFiles', () => {
     expect(warning).toMatch(/may open 1024 files: clients get 672 connections .*ulimit -n/)
   })
 
-  it("takes extra file descriptors from the peer port's share, so that the client limit stays as in 0.3.0", () => {
+  it('reserves extra file descriptors by lowering the peer connection limit, not the client limit', () => {
     for (const [files, clients, peers] of [
       [128, 16, 16],
       [129, 17, 16],

@@ -4,7 +4,7 @@ import type { ClientLimits } from '@balsa/service'
 
 /** Descriptors reserved for the log, snapshots, tables, outgoing peer connections and the runtime. */
 const MIN_OWN_FILES = 96
-/** The descriptors to reserve if possible. A large store has about a hundred data files, and the file watch opens each a second time. */
+/** The descriptors to reserve if possible. A large store has about 100 data files, and the check for removed files opens each again. */
 const OWN_FILES = 320
 /** The lowest connection limit per port, so that an operator can still connect and diagnose the member. */
 const MIN_CONNECTIONS = 16
@@ -48,7 +48,7 @@ export function withinOpenFiles(limits: ClientLimits, openFiles: number | null):
   const total = openFiles ?? Number.POSITIVE_INFINITY
   const peerShare = Math.min(MAX_PEER_CONNECTIONS, Math.max(MIN_CONNECTIONS, Math.floor((total - MIN_OWN_FILES) / 2)))
   const allowed = Math.max(MIN_CONNECTIONS, total - MIN_OWN_FILES - peerShare)
-  // Take the extra descriptors for OWN_FILES from the peer port's share, which members never use up, and not from the clients' share.
+  // To reserve all of `OWN_FILES`, lower the peer port's limit and not the clients'. Members never use up the peer port's share.
   const left = Number.isFinite(total) ? total - Math.min(allowed, limits.maxConnections) - OWN_FILES : total
   const peerConnections = Math.min(peerShare, Math.max(ENOUGH_PEER_CONNECTIONS, left))
   if (limits.maxConnections <= allowed) return { limits, peerConnections, warning: null }

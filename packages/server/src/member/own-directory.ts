@@ -13,9 +13,10 @@ const HEARD_WITHIN_MS = DEFAULT_LIMITS.maxBackoffMs + 1000
 /**
  * Returns how long a member that is alone in its configuration waits before it leads. `address` is its peer address.
  *
- * A member that bootstrapped a cluster alone bootstraps again after losing its disk, even if the cluster has grown since. Writes that it
- * then acknowledged would be lost once the other members reject it, so it waits for them to connect. It skips the wait if its log is not
- * empty or its address is local, unless it has met a peer that is not in its configuration.
+ * A member that founded a cluster alone founds it again after losing its disk, even if the cluster has grown since. The other members
+ * will reject it, and any writes that it has acknowledged are then lost. It therefore waits for them to connect.
+ * - It always waits if it has met a peer that is not in its configuration.
+ * - Otherwise it waits only if its log is empty and its address is not local.
  */
 export function aloneAfterMs(storage: Recovered, memory: Pick<IncarnationTable, 'hasOthersThan'>, address: string): number {
   const { members } = configurationIn(storage)

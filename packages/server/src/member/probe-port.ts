@@ -25,7 +25,7 @@ function metricsText(source: StorageHealth, dataDir: string): string {
   return metrics.registry.render().match(KNOWN_SERIES)?.join('') ?? ''
 }
 
-/** Responds to all other paths with one JSON body that is valid as etcd's health page, as a gateway error and as a short status. */
+/** Handles every path outside `SERVED_AS_USUAL`. One JSON body serves as etcd's health page, as a gateway error and as a short status. */
 const unavailable = (source: StorageHealth): HttpFront => ({
   handle(path, query, _request, response) {
     if (SERVED_AS_USUAL.has(path)) return false

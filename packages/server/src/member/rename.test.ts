@@ -7,7 +7,7 @@ it.each([
   [3, 'new', '[0:0:0:0:0:0:0:1]:1', true],
   [3, 'new', '[::1]:2', false],
   [3, 'n2', '[::1]:1', false],
-])('in a cluster of %i, renaming the first member to %s at the address %s is allowed: %s', (size, name, advertisePeer, expected) => {
+])('cluster of %i, new name %s, address %s: mayRename returns %s', (size, name, advertisePeer, expected) => {
   const members = [1, 2, 3].slice(0, size).map((id) => ({ id: asMemberId(id), name: `n${id}`, address: `[::1]:${id}`, clientAddress: '' }))
   expect(mayRename({ members }, { name, advertisePeer, memberId: asMemberId(1), members: [] })).toBe(expected)
   expect(mayRename({ members }, { name, advertisePeer, memberId: asMemberId(1), members })).toBe(false)

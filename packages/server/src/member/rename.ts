@@ -3,8 +3,8 @@ import type { Configuration } from '@balsa/raft'
 import type { MemberOptions } from './member-options.js'
 
 /**
- * Whether the member may take a new name from its flags, as etcd does at every start and restore runbooks expect. In a cluster, a new name
- * together with a new address is refused: the directory is probably a copy of a running member's, which would vote twice.
+ * Whether the member may take a new name from its flags. etcd allows that at every start, and restore procedures rely on it. In a
+ * cluster, changing both name and address is refused: the directory is probably a copy, and the copied member would then vote twice.
  */
 export function mayRename(
   { members }: Pick<Configuration, 'members'>,

@@ -26,7 +26,7 @@ export const CONSOLE_HTML = `<!doctype html>
 
 const hashOf = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
-/** The policy allows only the page's script and style, and connections to this member. It forbids framing and markup from strings. */
+/** Allows only the page's own script and style, and connections to this member. Forbids framing, and building HTML from strings. */
 const CONTENT_SECURITY_POLICY = [
   `default-src 'none'`,
   `script-src ${hashOf(SCRIPT)}`,

@@ -103,7 +103,7 @@ describe("a role's permission", () => {
   })
 })
 
-describe('a JWT without a fingerprint, as etcd issues it', () => {
+describe("a JWT without Balsa's password fingerprint, as etcd issues it", () => {
   const { UserAdd, UserChangePassword, UserDelete, RoleAdd } = AuthMethods.methods
 
   async function clusterAt(clusterVersion: number) {
@@ -134,7 +134,7 @@ describe('a JWT without a fingerprint, as etcd issues it', () => {
     expect(authenticator.principalOf(tokenAt(store.machine.guard.state.revision))).toBe('ann')
   })
 
-  it("accepts a new user's JWT with a fixed auth revision if earlier changes had no token to invalidate", async () => {
+  it('accepts a JWT with a fixed auth revision after only a user without a password was deleted', async () => {
     const { authenticator, tokenAt } = await clusterAt(4)
     const add = (name: string) => call(UserAdd.path, { name, options: { noPassword: true } })
     await add('bob')

@@ -76,7 +76,7 @@ export class AuthService {
 
   async status(): Promise<AuthStatusResponseInit> {
     const { authenticator, guard } = this.#member
-    // Catch up without the caller's store if auth is enabled: this call needs no login, so the caller may lack read permission.
+    // This call needs no login, so the caller may lack the permission that `synchronise` needs. With auth on, use `catchUp` instead.
     await (authenticator.enabled ? authenticator.catchUp() : this.#member.synchronise())
     const { enabled, revision } = guard.state
     return { header: this.#member.header(), enabled, authRevision: revision }
@@ -147,7 +147,8 @@ export class AuthService {
     if (revision === null || !hasRule(this.#member.clusterVersion(), 'raisedAuthRevision')) return this.#change(change)
     await this.#member.synchronise()
     const user = this.#member.guard.state.users.get(change.user)
-    // Raise the auth revision only to protect a password: a raise locks later users out if an external JWT issuer claims a fixed revision.
+    // Raise the auth revision only if a password is involved. An external JWT issuer may put one fixed revision in all its tokens, and
+    // after a raise those tokens would be refused for every user created later.
     if (user !== undefined && (change.type === 'setPassword' || user.passwordHash.length > 0))
       await this.#change({ type: 'raiseRevision', revision })
     return this.#change(change)

@@ -87,7 +87,7 @@ export class ElectionService {
     }
   }
 
-  /** Runs `observe`, and aborts it explicitly at the end: a stream that ends for lack of a Raft leader does not abort the sink's signal. */
+  /** Runs `observe` with its own abort signal, because the sink's signal does not fire if the stream ends for lack of a Raft leader. */
   async #observeUntilEnd(request: LeaderRequest, sink: Sink<LeaderResponseInit>): Promise<void> {
     const end = new AbortController()
     await whileUpToDate(this.#member, sink, this.observe(request, sink, end.signal)).finally(() => end.abort())
@@ -146,7 +146,7 @@ const leaderAt = ({ key }: KeyEntry, revision: number): WatchRequest => ({
   noDelete: false,
 })
 
-/** Returns the leader's latest value, or null if its key was deleted, even if it was created again. */
+/** Returns the leader's latest value in `change`. Returns null if `change` deletes the leader's key, even if it then recreates the key. */
 function proclaimed(change: Change | null): { readonly revision: number; readonly kv: KeyValueInit } | null {
   const last = change?.events.at(-1)
   if (change === null || last === undefined || last.record === null || change.events.some(({ type }) => type === 'delete')) return null

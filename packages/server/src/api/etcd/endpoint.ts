@@ -93,7 +93,10 @@ function decode(type: MessageType, bytes: Uint8Array, maxFields = MAX_REQUEST_FI
   }
 }
 
-/** The size limit for a streamed request, which needs at most two keys. An idle stream retains its last request outside any budget. */
+/**
+ * The size limit for a streamed request. It is small because an idle stream keeps its last request, which no memory budget counts.
+ * Such a request holds at most two keys.
+ */
 const MAX_STREAMED_REQUEST_BYTES = 32 * 1024
 
 const streamedTooLarge = (): GrpcError =>

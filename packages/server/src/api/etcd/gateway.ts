@@ -17,7 +17,7 @@ import { JsonSplitter } from './json-stream.js'
 
 /** The limit for a request body: gRPC's 2 MiB, plus room for base64. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024
-/** The limit for a streamed request: the gRPC limit plus base64 overhead. An idle stream retains its last request outside any budget. */
+/** The size limit for a streamed request: gRPC's limit plus base64 overhead. No memory budget counts an idle stream's last request. */
 const MAX_STREAMED_BYTES = 48 * 1024
 /** The memory limit for all incomplete request bodies together. */
 const MAX_HELD_BYTES = 128 * 1024 * 1024

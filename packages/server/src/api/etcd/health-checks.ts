@@ -67,7 +67,7 @@ export class HealthChecks {
     try {
       return check((await this.#member.store.readWithAge({ type: 'stats' }, { consistency, untilMs: this.#member.untilMs() })).answer)
     } catch (error) {
-      // A witness passes the check with its "no data" error, which it returns only after a quorum has confirmed the read.
+      // A witness has no data, so its read fails with UNAVAILABLE. That counts as a pass: a quorum has confirmed the read by then.
       return this.#member.isWitness && error instanceof BalsaError && error.code === 'UNAVAILABLE' ? null : statusOfError(error).message
     }
   }

@@ -32,9 +32,9 @@ import {
   txnToModel,
 } from './txn.js'
 
-/** A range is encoded in one step only if it has at most this many pairs. A pair with a large value can take 6 ms. */
+/** The most pairs in a range that is encoded in one step. It is low because encoding one pair with a large value can take 6 ms. */
 const SHORT_RANGE_PAIRS = 4
-/** The largest transaction result that is encoded in one step, in pairs plus KiB of values. It takes a few milliseconds. */
+/** The largest transaction result that is encoded in one step of a few milliseconds. Each pair counts 1, plus 1 per KiB of value. */
 const SHORT_TXN_WEIGHT = 4096
 /** The memory limit for all large responses being built. Above it, a request gets "too many requests", unless it is the only one. */
 const MAX_ANSWERS_BYTES = 2 ** 31

@@ -30,7 +30,7 @@ const MAX_RENEWALS = 256
 /** The size limit for the keys or lease IDs in one response, which is built in memory. */
 const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 
-/** Builds a list response from `head`, the encoded `pages` and the `last` page. As objects, a million keys would fill a small heap. */
+/** Joins `head`, `pages` and `last` into one response. The pages stay encoded, because a million key objects would fill a small heap. */
 function joined<Init extends object>(
   type: MessageType<object, Init>,
   head: Init,
@@ -128,7 +128,7 @@ export class LeaseService {
     }
   }
 
-  /** For Balsa's 0.1.0 client, which lists leases to connect, returns the leases that its user may read instead of "permission denied". */
+  /** Balsa's 0.1.0 client lists leases when it connects. Gives that client the leases its user may read, instead of "permission denied". */
   #leasesForOldClient(error: unknown, caller: Caller): LeaseLeasesResponseInit {
     if (caller.header('user-agent') !== 'balsa' || statusOfError(error).code !== GrpcCode.PERMISSION_DENIED) throw error
     const { guard, principal, store } = this.#member

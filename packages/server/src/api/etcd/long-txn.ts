@@ -11,7 +11,7 @@ import { ByteWriter, invariant } from '@balsa/raft'
 import { EncodedAnswer } from './endpoint.js'
 import { encodePairs } from './range.js'
 
-/** The total `weightOf` the pairs that are encoded in one time slice, which takes a millisecond or two. */
+/** The most encoding work per time slice, as the sum of `weightOf` over the pairs. This much takes a millisecond or two. */
 const PART_WEIGHT = 1024
 
 /** Protobuf field numbers: `TxnResponse.responses`, and the range and transaction cases of `ResponseOp`. */

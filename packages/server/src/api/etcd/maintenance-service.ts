@@ -75,7 +75,7 @@ export class MaintenanceService {
     }
   }
 
-  /** Waits for the periodic quota check to clear the alarm, so that the caller's next write succeeds if there is space again. */
+  /** Waits for the periodic quota check to clear the alarm, so that the caller's next write succeeds. Gives up if still over quota. */
   async #untilQuotaChecked(isIt: (entry: AlarmMember) => boolean): Promise<void> {
     const { clock, disk } = this.#member
     const isRaised = async (): Promise<boolean> => (await this.#member.alarms(false)).some(isIt)

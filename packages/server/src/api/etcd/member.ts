@@ -38,7 +38,7 @@ export interface EtcdMemberOptions {
   readonly authenticator: Authenticator
   /** The user whose rights `store` has. Default: null, an unauthenticated caller. */
   readonly principal?: Principal
-  /** Another EtcdMember of the same member, with which this one shares its stop signal, counters and response memory. */
+  /** An existing `EtcdMember` for the same store. The new object shares its stop signal, counters and response memory budget. */
   readonly sameAs?: EtcdMember
   readonly clock: Clock
   readonly random: Random
@@ -236,7 +236,7 @@ export class EtcdMember {
       if (!serializable) this.counters.countRead(this.untilMs() - options.untilMs)
       return answerOf(answer)
     }
-    // Wait out an election, as etcd does and as writes do, because many clients do not retry.
+    // If the read fails because of an election, wait for the new leader, as etcd does. Many clients would not retry the read.
     const outliveElection = (error: unknown): Promise<Answer> =>
       isElection(error)
         ? this.store

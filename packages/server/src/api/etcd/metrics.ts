@@ -48,7 +48,7 @@ export function etcdMetrics(figures: EtcdFigures): string {
   const { leaderId, memberId, commitIndex, appliedIndex, members } = status
   const { usedBytes, totalBytes = usedBytes } = disk
   const isLearner = members.some(({ id, role }) => id === memberId && role === 'learner')
-  // Without a quota, report the data file plus the free disk space as the limit, so that low-space alerts still fire.
+  // Without a quota, the reported limit is the data file's size plus the free disk space, so that low-space alerts still fire.
   const limitBytes = Number.isFinite(quotaBytes) ? quotaBytes : totalBytes + (diskFreeBytes ?? Infinity)
   const rows: readonly Row[] = [
     ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', Number(leaderId !== null)],

@@ -22,7 +22,7 @@ import { resultOf } from './range.js'
 export interface Place {
   readonly key: Uint8Array
   readonly createRevision: number
-  /** The revision at which this call wrote the key. If it is above `createRevision`, the lease already had a place. */
+  /** The revision at which this call wrote the key. If it is above `createRevision`, an earlier call had already queued this lease. */
   readonly modRevision: number
   readonly lease: bigint
 }

@@ -65,7 +65,7 @@ describe('locks', () => {
     expect(t((await third).key)).toBe('l/abc')
   })
 
-  it('drops a cancelled retry from the lock queue, unless its key is at the head', async () => {
+  it('removes a retried lock call from the queue when it is cancelled, unless its key is first in the queue', async () => {
     const askAgain = async (): Promise<void> => {
       const again = caller()
       await leaves(again, lock(2n, again), new GrpcError(GrpcCode.DEADLINE_EXCEEDED, 'too late'))
@@ -125,7 +125,7 @@ describe('locks', () => {
     expect(t((await lock(0n)).key)).toMatch(/^l\/[0-9a-f]+$/)
   })
 
-  it('retries a lost unlock, unless the caller has given up and locked again', async () => {
+  it('retries an unlock after a leader failure, unless the caller has cancelled it and locked again', async () => {
     const { key } = await lock(1n)
     const lost = new BalsaError('LEADERSHIP_LOST', 'he died')
     const losing = vi.spyOn(store, 'execute').mockRejectedValueOnce(lost)

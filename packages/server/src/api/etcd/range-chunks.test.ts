@@ -35,7 +35,7 @@ async function filled(keys: number, valueBytes: number) {
 }
 
 describe('RangeStream', () => {
-  it('reads and holds one chunk for each client that does not read', async () => {
+  it('reads only one chunk ahead for each stalled client', async () => {
     const { store, clock, member, stream } = await filled(64, MIB / 4)
     const query = vi.spyOn(store.machine, 'query')
     const streams = [1, 2, 3].map(() => stream({}, true))

@@ -7,7 +7,7 @@ import { rethrow } from './errors.js'
 import type { EtcdMember } from './member.js'
 import { resultOf } from './range.js'
 
-/** A chunk ends with the pair that brings it to this size, so it stays below the 4 MiB that gRPC clients accept by default. */
+/** A chunk ends as soon as it reaches this size. That keeps it below the 4 MiB that gRPC clients accept by default. */
 const CHUNK_BYTES = 1024 * 1024
 /** The most pairs in a chunk, which is encoded in one time slice. */
 const CHUNK_PAIRS = 1000

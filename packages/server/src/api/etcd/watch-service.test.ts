@@ -187,7 +187,7 @@ describe('a watch', () => {
     expect(await seen(one, 3)).toEqual([`${id} r1 created`, `${id} r1 canceled`, `${-id} r1 created`])
   })
 
-  it('creates and then cancels a watch that starts before the compacted revision, but serves one that starts at it', async () => {
+  it('confirms and then cancels a watch that starts before the compacted revision, but serves a watch from that revision', async () => {
     for (const value of ['1', '2', '3']) await put('a', value)
     await store.execute({ type: 'compact', stamp: null, revision: 3 })
     const one = client().create({ ...ALL, startRevision: 2 })
@@ -352,7 +352,7 @@ describe('progress', () => {
     expect(sent[3]).toBe('-1 r2')
   })
 
-  it('reports progress without polling each watch if none lags, and waits for a watch that starts in the future', async () => {
+  it('reports progress without polling up-to-date watches, and delays it for a watch that starts at a future revision', async () => {
     const { watches } = store
     let polls = 0
     const counted: MemberStore['watches'] = {

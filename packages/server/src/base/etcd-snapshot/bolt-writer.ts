@@ -96,7 +96,7 @@ export class BoltWriter {
     const level = (levels[depth] ??= { elements: [], bytes: 0 })
     level.elements.push(element)
     level.bytes += bytesOf([element])
-    // Keep two elements for the next branch page, because bbolt panics when it deletes below a branch with one child.
+    // Carry two elements over to the next branch page, because bbolt panics on a delete under a branch page that has only one child.
     const kept = depth === 0 ? 1 : 2
     if (HEADER_BYTES + level.bytes <= PAGE_BYTES || level.elements.length < 2 * kept) return
     const full = level.elements.splice(0, level.elements.length - kept)

@@ -4,7 +4,7 @@ import type { StateExport } from '@balsa/kv/internal'
 import { authpb, mvccpb } from '@balsa/proto'
 import type { BoltEntry } from './bolt-writer.js'
 
-/** Added to the exported auth revision. etcd refuses a JWT with a lower revision, so this revokes even those issued after the backup. */
+/** Added to the exported auth revision. etcd refuses JWTs with a lower revision, so this revokes even JWTs issued after the backup. */
 const AUTH_REVISION_BUMP = 1_000_000_000
 
 const entry = (key: string, value: Uint8Array): BoltEntry => [Buffer.from(key), value]

@@ -339,7 +339,7 @@ export class GrpcCall implements StreamingCall, StreamConsumer, RequestHolder {
     if (this.#done) return
     const status = error instanceof GrpcError ? error : this.#host.statusOf(error, this.path)
     this.#answer(status)
-    // Cancel a failed stream, or its handler's background work would keep reading requests that no limit counts.
+    // Cancel a failed stream. Otherwise its handler's background work could keep reading requests, whose memory is no longer counted.
     if (this.#method.kind !== 'unary' && this.#method.kind !== 'unaryMessage') this.#cancel(status)
   }
 

@@ -321,8 +321,8 @@ describe.each([
   })
 })
 
-it('processes large requests in order when every time slice is used up', async () => {
-  // With this clock, every time slice is over by the second check.
+it('processes large requests in order even if every time slice expires at once', async () => {
+  // This clock jumps 21 ms on every reading, so each time slice ends at once.
   let skippedMs = 0
   const real = new NodeClock()
   const clock = { now: () => real.now() + (skippedMs += 21), setTimer: real.setTimer.bind(real), defer: real.defer.bind(real) }
@@ -341,7 +341,7 @@ it('processes large requests in order when every time slice is used up', async (
   listener.close()
 })
 
-it.each([10, 3_600_000])('closes the connection with the most unread responses at the shared limit (sweep every %i ms)', async (ms) => {
+it.each([10, 3_600_000])('closes the slowest reader when all unread responses exceed their limit (checked every %i ms)', async (ms) => {
   const server = createGrpcServer({
     methods: METHODS,
     clock: new NodeClock(),
@@ -404,7 +404,7 @@ it('counts a fixed cost per stream toward the response memory limit, but only on
 
   for (let count = 0; count < 200; count++) call(idle, '/t.T/Hang', '')
   await expect.poll(() => server.openCalls, { timeout: 30_000 }).toBe(200)
-  // Leave room for 200 empty responses, but not for their fixed per-stream cost. The server checks the total after each MiB.
+  // Fill the limit until 200 empty responses fit only without their fixed cost per stream. The server checks the total after each MiB.
   await ask(15 * MIB)
   await ask(MIB - 16 * 1024)
   clock.advance(limits.sweepIntervalMs)

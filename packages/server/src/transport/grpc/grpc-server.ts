@@ -217,7 +217,7 @@ class OwnGrpcServer implements GrpcServer, Http2Handler, TransportEvents {
     if (queued <= this.#limits.maxAllQueuedBytes) return
     for (const transport of [...this.#transports].sort((a, b) => this.#weightOf(b.connection) - this.#weightOf(a.connection))) {
       const { connection } = transport
-      // Allow a single oversized response if the other connections have little queued. They always have a few bytes.
+      // Allow one oversized response if the other connections have little queued. Requiring zero would fail: they always have a few bytes.
       const isOneAnswer = connection.openStreams === 1 && queued - this.#weightOf(connection) < this.#slackBytes
       if (queued <= this.#limits.maxAllQueuedBytes || isOneAnswer) return
       queued -= this.#weightOf(connection)

@@ -24,7 +24,7 @@ export interface GrpcLimits extends Http2Limits {
   readonly maxOpenCallsPerAddress: number
   /** The time limit for receiving a single-message request. */
   readonly requestTimeoutMs: number
-  /** The server stops reading from a connection whose socket is full once this many response bytes are queued. */
+  /** When a connection's socket is full and this many response bytes are queued, the server stops reading from the connection. */
   readonly pauseAboveBytes: number
   /** A client that reads nothing of its queued responses for this long is disconnected. */
   readonly slowReaderTimeoutMs: number

@@ -6,7 +6,7 @@ interface Waiting {
   readonly reject: (error: GrpcError) => void
 }
 
-/** The approximate memory overhead of a queued message. It is counted because an empty message takes only five bytes on the wire. */
+/** The approximate memory overhead of a queued message. Without it, a flood of empty messages would count as almost no memory. */
 const MESSAGE_BYTES = 200
 
 const DONE: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined }

@@ -23,7 +23,7 @@ describe('the refusal of a request', () => {
     expect(peer.connection.openStreams).toBe(0)
   })
 
-  it.each([0, 3])('delays a refusal until END_STREAM arrives in a separate frame after %i bytes', (bytes) => {
+  it.each([0, 3])('waits for END_STREAM in a separate frame before it refuses a request with a %i-byte body', (bytes) => {
     const peer = refused(['content-length', String(bytes)])
     expect(frameTypes(peer.send(data(bytes)))).toEqual([])
     expect(frameTypes(peer.send(data(0, Flag.END_STREAM)))).toEqual([FrameType.HEADERS])

@@ -5,9 +5,9 @@ import type { Http2Stream } from '../http2/stream.js'
 export const REFUSAL_TIMEOUT_MS = 5000
 
 /**
- * Responds to a request that will not be served. A response that completes before its request is followed by RST_STREAM (RFC 9113 8.1),
- * which makes curl 7.88 discard it and report "Stream error in the HTTP/2 framing layer". So a body with a content-length is read and
- * dropped first. gRPC clients send no length and may be waiting for the response, so they get it at once.
+ * Responds to a request that will not be served. If the request has a content-length, its body is read and dropped first. An earlier
+ * response would be followed by RST_STREAM (RFC 9113 8.1), and curl 7.88 would discard it with "Stream error in the HTTP/2 framing
+ * layer". gRPC clients send no length and may be waiting for the response, so they get it at once.
  */
 export function refuse(stream: Http2Stream, answer: FlatFields, nowMs: number): void {
   const respond = (): void => stream.respond(answer, false, true)

@@ -34,5 +34,5 @@ export function encodeGrpcMessage(message: string): string {
   return trimmed(encoded)
 }
 
-/** Escapes a leading or trailing space, which RFC 9113 8.2.1 forbids. Only the outermost is escaped, because ` +$` takes quadratic time. */
+/** Escapes a space at either end, which RFC 9113 8.2.1 forbids. Escapes only one, because the regex ` +$` takes quadratic time. */
 const trimmed = (text: string): string => text.replace(/^ | $/g, '%20')

@@ -417,7 +417,7 @@ describe('flow control', () => {
     expect(sent(peer, 1)).toBe(200)
   })
 
-  it('6.9.1 fails a client that exceeds its window', () => {
+  it('6.9.1 sends FLOW_CONTROL_ERROR to a client that exceeds its window', () => {
     const peer = Peer.greeted({ streamWindowBytes: 10 })
     peer.send(peer.headers(1, { end: false }), data(1, 'x'.repeat(11)))
     expect(peer.verdict()).toBe(RST(1, Code.FLOW_CONTROL_ERROR))

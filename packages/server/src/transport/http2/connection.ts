@@ -484,7 +484,7 @@ export class Http2Connection implements FrameSink, StreamOwner {
     }
     const settings = parseSettings(bytes, start, end, this.#sender.peer)
     this.#gotSettings = true
-    // Charge more against the rate limit for a new window size, because it must be applied to every stream.
+    // A new initial window size costs more of the control frame rate limit, because it must be applied to every stream.
     this.#control(settings.initialWindowBytes === this.#sender.peer.initialWindowBytes ? 1 : 1 + this.#streams.size / 100)
     if (!this.#sender.applySettings(settings, this.#streams.values())) throw flowControlError('SETTINGS make a window too large')
     writeFrameHeader(this.#sender.out, 0, FrameType.SETTINGS, Flag.ACK, 0)

@@ -20,7 +20,7 @@ export interface Http2Limits {
   /** The rate limit on stream resets, whether sent by the client or caused by its errors: a burst size, and a rate per second. */
   readonly resetBurst: number
   readonly resetsPerSecond: number
-  /** The rate limit for frames that advance no request: a burst, and a rate per second. Sent responses earn credit. */
+  /** The rate limit for control frames, such as PING, as a burst size and a rate per second. Sending responses raises the allowance. */
   readonly controlBurst: number
   readonly controlsPerSecond: number
   /** The time limit for the client's preface and SETTINGS. */

@@ -24,7 +24,7 @@ const MIN_CREDITED_BYTES = 256
 export interface SenderEvents {
   /** The server's side of the stream has ended. */
   ended(stream: Http2Stream): void
-  /** Called for a sent DATA frame that entitles the client to send more control frames. */
+  /** Called after a DATA frame is sent that is large enough to raise the client's allowance of control frames. */
   paid(): void
 }
 

@@ -10,7 +10,7 @@ export interface StreamConsumer {
    * means that the client has ended its side. The consumer must call the stream's `consumed`, or the client runs out of window.
    */
   onData(bytes: Buffer, start: number, end: number, last: boolean): void
-  /** The client has ended its side without content, perhaps with trailers. */
+  /** Called when the client ends the request without further data, possibly with trailers. */
   onEnd(trailers: HeaderBlock | null): void
   onWritable(): void
   /** Called on every timeout sweep. */

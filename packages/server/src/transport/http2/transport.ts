@@ -5,7 +5,7 @@ import { ReadThrottle } from '@balsa/service'
 import type { Http2Connection } from './connection.js'
 
 export interface TransportLimits {
-  /** The server stops reading from a connection whose socket is full once this many response bytes are queued. */
+  /** When a connection's socket is full and this many response bytes are queued, the server stops reading from the connection. */
   readonly pauseAboveBytes: number
   /** A client that reads nothing of its pending output for this long is disconnected. */
   readonly slowReaderTimeoutMs: number
@@ -14,7 +14,7 @@ export interface TransportLimits {
 }
 
 export interface TransportEvents {
-  /** The transport has output to write at the end of this tick. */
+  /** Called when the transport has output to write at the end of this tick. */
   needsFlush(transport: Http2Transport): void
   /** The socket is closed. Called once. */
   closed(transport: Http2Transport): void

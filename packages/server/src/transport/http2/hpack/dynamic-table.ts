@@ -55,7 +55,7 @@ export class DynamicTable {
     this.#evict(maxSize)
   }
 
-  /** Returns the index of an exact match, -2 - index if only the name matches, or -1 if nothing matches. */
+  /** Returns the index of an exact match, `-2 - index` if only the name matches, or -1 if nothing matches. */
   find(name: string, value: string): number {
     let found = -1
     for (let at = this.#names.length - 1; at >= this.#first; at--) {

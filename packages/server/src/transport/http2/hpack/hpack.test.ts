@@ -66,7 +66,7 @@ describe('RFC 7541 C.1 and C.2', () => {
     expect(hpack.table.maxSize).toBe(10)
     decode('3f9a0a')
     expect(hpack.table.maxSize).toBe(1337)
-    // A string of 42 octets has its length in seven bits.
+    // The length 42 (0x2a) fits in the string's seven-bit length prefix.
     expect(decode(`0001612a${'62'.repeat(42)}`)).toEqual(['a', 'b'.repeat(42)])
   })
 
@@ -142,7 +142,7 @@ describe('limits', () => {
     expect(decode('be')).toEqual(['a', 'b'])
   })
 
-  it('decodes an HPACK bomb as null', () => {
+  it('returns null for a small block that expands beyond the list limit (HPACK bomb)', () => {
     const value = '63'.repeat(100)
     const { decode } = decoder({ maxListBytes: 16_384 })
     expect(decode(`40016164${value}${'be'.repeat(60_000)}`)).toBeNull()

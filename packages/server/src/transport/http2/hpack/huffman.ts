@@ -121,7 +121,7 @@ export function huffmanEncode(text: string, out: ByteOutput): void {
     const symbol = text.charCodeAt(at) & 0xff
     let code = codes[symbol] as number
     let length = lengths[symbol] as number
-    // Up to 7 bits are pending, so a code above 24 bits is split to fit into 32.
+    // Write a code of more than 24 bits in two parts. With up to 7 bits still pending, it might not fit in a 32-bit integer.
     if (length > 24) {
       const upper = length - 24
       held = (held << upper) | (code >>> 24)
