@@ -9,7 +9,7 @@ const id = asMemberId(0xabc)
 
 describe('watchReplica', () => {
   /** Returns a fake replica, and `tell`, which makes the replica emit an event. */
-  function recordingLogger() {
+  function fakeReplica() {
     const listeners = new Map<string, (event: never) => void>()
     const configuration = foundingConfiguration([{ id: asMemberId(77_777), name: 'n2', address: '', clientAddress: '' }])
     const replica = {
@@ -27,7 +27,7 @@ describe('watchReplica', () => {
   }
 
   it('logs repeated failed elections once, but counts them all', () => {
-    const { replica, tell } = recordingLogger()
+    const { replica, tell } = fakeReplica()
     const logged: object[] = []
     const metrics = createMemberMetrics()
     watchReplica(replica, metrics, { ...SILENT_LOGGER, info: (fields) => void logged.push(fields) })
@@ -40,7 +40,7 @@ describe('watchReplica', () => {
   })
 
   it('logs why a slow leader transfers its leadership, and counts the outcomes', () => {
-    const { replica, tell } = recordingLogger()
+    const { replica, tell } = fakeReplica()
     const logged: object[] = []
     const metrics = createMemberMetrics()
     watchReplica(replica, metrics, { ...SILENT_LOGGER, warn: (fields, message) => void logged.push({ ...fields, message }) })
