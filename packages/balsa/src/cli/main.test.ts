@@ -235,13 +235,16 @@ describe('endpoint defrag', () => {
     for (const { afterBytes } of rows) expect(afterBytes).toBeGreaterThan(0)
   })
 
-  it('gives a hint when a member lacks the disk space', async () => {
-    const refusal = new BalsaError('UNAVAILABLE', 'the data file was not copied: no room')
-    const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
-    onTestFinished(() => defragment.mockRestore())
-    const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
-    expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(/no room\nNext: .*free disk space/)])
-  })
+  it.each(['not enough free disk space to rewrite the data files', 'the data file was not copied: no room'])(
+    'gives a hint when a member lacks the disk space: %s',
+    async (message) => {
+      const refusal = new BalsaError('UNAVAILABLE', message)
+      const defragment = vi.spyOn(DiskBackend.prototype, 'defragment').mockRejectedValueOnce(refusal)
+      onTestFinished(() => defragment.mockRestore())
+      const { code, out, err } = await balsactl('endpoint', 'defrag', '-o', 'json')
+      expect([code, JSON.parse(out).length, err]).toEqual([1, 2, expect.stringMatching(`${message}\nNext: .*free disk space`)])
+    },
+  )
 
   it('reports an unreachable endpoint and continues with the others', async () => {
     const [closed = 0] = await freePorts(1)

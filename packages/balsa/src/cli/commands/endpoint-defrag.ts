@@ -34,7 +34,8 @@ async function requireListener(endpoint: string, options: CommonOptions): Promis
 
 /** Adds the hint about disk space to a failed defragmentation, because gRPC errors do not carry the member's hint. */
 function withHint(error: BalsaError): BalsaError {
-  if (!error.message.includes('the data file was not copied')) return error
+  // The second text is that of releases 0.1 and 0.2.
+  if (!/to rewrite the data files|the data file was not copied/.test(error.message)) return error
   const hint = 'the member is unchanged; free disk space (enlarge the disk, or delete keys and compact), then run this again'
   return new BalsaError(error.code, error.message, { cause: error, hint })
 }
