@@ -38,12 +38,12 @@ export class DurableWordList extends WordList {
   refuses = false
   readonly #waiting: (() => void)[] = []
 
-  constructor(stored: StoredState, flushChance: () => boolean = () => false, transfers = false) {
+  constructor(stored: StoredState, shouldFlush: () => boolean = () => false, transfers = false) {
     super()
     this.stored = stored
     this.words = [...stored.words]
     this.#index = stored.index
-    this.#shouldFlush = flushChance
+    this.#shouldFlush = shouldFlush
     const appliedIndex = (): number => this.#index
     this.durable = {
       get appliedIndex() {

@@ -115,20 +115,20 @@ export class SnapshotSender {
 
   /** Prepares a state that can be sent, and reports it to the core. Null if the snapshot file can be sent as it is. */
   #prepare({ peer, meta }: SnapshotRead): Promise<void> | null {
-    const input = (input: Input): void => {
+    const report = (input: Input): void => {
       if (!this.#stopped) this.#hooks.input(input)
     }
     // The core restarts the transfer with the latest snapshot.
-    const again = (): void => input({ type: 'snapshotReadFailed', peer })
+    const again = (): void => report({ type: 'snapshotReadFailed', peer })
     if (this.#sharing?.isEnabled() === true) {
       return this.#sharing
         .open(peer)
-        .then((offered) => (offered === null ? again() : input({ type: 'snapshotOffered', peer, meta: offered })))
+        .then((offered) => (offered === null ? again() : report({ type: 'snapshotOffered', peer, meta: offered })))
     }
     const whole = this.#hooks.wholeInsteadOf(meta)
     // The core does not notice a new snapshot at the same index, so offer such a snapshot to it explicitly.
     const offer = (taken: SnapshotMeta): void =>
-      taken.index === meta.index && !isSameSnapshot(taken, meta) ? input({ type: 'snapshotOffered', peer, meta: taken }) : again()
+      taken.index === meta.index && !isSameSnapshot(taken, meta) ? report({ type: 'snapshotOffered', peer, meta: taken }) : again()
     return whole === null ? null : whole.then(offer, again)
   }
 

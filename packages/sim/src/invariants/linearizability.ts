@@ -65,9 +65,9 @@ function checkList(world: World, key: string, operations: readonly Each[], final
       if (furthest === null || next.place > furthest.place) furthest = next
     }
     if (furthest !== null && furthest.place > each.place) {
-      const notify = ({ operation }: { readonly operation: Each }): string =>
+      const describe = ({ operation }: { readonly operation: Each }): string =>
         `${registerModel.describe(operation.input, operation.output)} (${operation.calledMs}..${operation.returnedMs})`
-      violate(world, name, `${key}: ${notify(each)} began after ${notify(furthest)} had ended, but precedes it in ${finalValue}`)
+      violate(world, name, `${key}: ${describe(each)} began after ${describe(furthest)} had ended, but precedes it in ${finalValue}`)
     }
   }
 }
