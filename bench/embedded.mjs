@@ -24,7 +24,11 @@ const failed = new AbortController()
 const start = (/** @type {object} */ options) =>
   fork(join(root, 'bench/load/app.mjs'), [JSON.stringify(options)]).once('exit', () => failed.abort())
 
-/** Returns the total rate and mean resident MiB. Without a load, waits for startup. @param {App[]} apps @param {object} [load] */
+/**
+ * Runs `load` in every app process. Returns their combined operations per second and their mean resident memory in MiB. If `load` is
+ * omitted, it waits for the report that each app sends on startup.
+ * @param {App[]} apps @param {object} [load]
+ */
 async function measure(apps, load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))

@@ -1,5 +1,8 @@
 // @ts-check
-/** Compares sequential puts on a member that has its own file I/O threads with one that uses Node's thread pool, alternately. */
+/**
+ * Compares the rate of sequential puts on two members: one has its own file I/O threads, and the other uses Node's thread pool. Each round
+ * measures one member and then the other.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'

@@ -1,5 +1,5 @@
 // @ts-check
-/** A cluster of Balsa or etcd with default settings and mutual TLS, and load on it from etcd's Go client. */
+/** Starts a Balsa or etcd cluster with default settings and mutual TLS, and puts it under load with etcd's Go client. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, readFileSync } from 'node:fs'

@@ -1,5 +1,8 @@
 // @ts-check
-/** The mutants: deliberate bugs, each a small patch of built code. Keys A to H follow known Raft bugs; the others are specific to Balsa. */
+/**
+ * The mutants: deliberate bugs, each a small patch of built code. Each has a key, such as `A4`. Mutants whose keys start with A to H
+ * follow known Raft bugs. The others are specific to Balsa.
+ */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { applications } from './catalogue/applications.mjs'

@@ -1,5 +1,8 @@
 // @ts-check
-/** A Vitest configuration that replaces each source file that a mutant changes with the patched built file. */
+/**
+ * The Vitest configuration that runs tests against the mutant named in `BALSA_MUTANT`. Mutants patch built files, but tests import source
+ * files. So when a test imports an affected source file, a plugin loads the patched built file instead.
+ */
 import { fileURLToPath } from 'node:url'
 import { mergeConfig } from 'vitest/config'
 // @ts-expect-error Vitest loads it, whatever its ending.

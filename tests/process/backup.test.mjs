@@ -1,5 +1,8 @@
 // @ts-check
-/** Runs the commands of docs/backup.md on a real member. Only file names and members are replaced. */
+/**
+ * Checks that the `balsactl` commands in docs/backup.md work on a real member. Each command runs as documented, but with this test's paths,
+ * and with added flags such as the member list.
+ */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -37,7 +37,10 @@ function firstName(node: ts.Expression): string | undefined {
   return ts.isIdentifier(current) ? current.text : undefined
 }
 
-/** Returns the constant options, such as `{ skip: true }`, that drop a test. A computed value is a condition, which is allowed. */
+/**
+ * Returns the test options that unconditionally keep tests from running, such as `{ skip: true }`. An option with a computed value, such as
+ * `{ skip: isWindows }`, is allowed and is not returned.
+ */
 function skipOptions(argument: ts.Expression): readonly ts.PropertyAssignment[] {
   if (!ts.isObjectLiteralExpression(argument)) return []
   return argument.properties.filter(ts.isPropertyAssignment).filter((property) => {

@@ -155,7 +155,10 @@ export class KeyvBalsa extends EventEmitter {
     return new Entries(this.#root, areasOf(namespace, this.#major ?? 5))
   }
 
-  /** Records that a namespace's keys lack Keyv 5's `NS:` prefix, so that they are not moved as misplaced. Call it before writing `key`. */
+  /**
+   * Call this before writing `key`. If the namespace's keys lack Keyv 5's `NS:` prefix, it records that in the store. Otherwise
+   * `collectMisplaced` could mistake a key such as `a:b` for an entry of namespace `a`, and move it there.
+   */
   async #mark(namespace: string, key: string): Promise<void> {
     if (namespace === '' || this.#shared.size > 0) return
     if (this.#major === 6) await once(this.#marked, namespace, () => markIfUnprefixed(this.#root, namespace))

@@ -151,7 +151,8 @@ export class ClusterBackend implements StoreBackend {
       onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, pinned !== null, isChange)),
     })
     if (request.type === 'write') pinger.writeSent()
-    // Sending on an idle connection updates `lastProgressMs`. Read the clock afterwards, so that this does not look like a response.
+    // Read the clock after sending. A `lastProgressMs` later than `beganMs` means that the member has responded, but sending on an idle
+    // connection also sets `lastProgressMs` to the current time.
     const beganMs = this.#options.clock.now()
     const leaving = { own: commandBytes(request), all: connection.commandBytes }
     let hasTimedOut = false

@@ -248,7 +248,7 @@ describe.each([
     return { fileSystem, patcher: new EnginePatcher(filesOf(fileSystem)) }
   }
 
-  test('restores a corrupt value from a peer that has other damage and newer data, but only if the value is identical', async () => {
+  test('restores a corrupt value only from a peer that holds the same value, even if its other values are damaged or newer', async () => {
     const own = await member({ a: 'apple', b: 'berry', c: 'cocoa' }, 'apple')
     const damage = await own.patcher.findDamage()
     const patchFrom = async (peer: typeof own) => damage?.patch([await peer.patcher.copiesFor(damage.request)])

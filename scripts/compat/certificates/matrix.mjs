@@ -5,7 +5,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
- * A certificate to issue. `by` names the issuer. `with` overrides extensions, and an empty string removes one.
+ * The description of a certificate to issue. `by` is the issuing CA, as a key of `AUTHORITIES`. `with` maps X.509 extension names to
+ * values that replace the defaults. An empty value omits that extension.
  * @typedef {{ by?: string, cn?: string, key?: string, sign?: string, days?: number, with?: Record<string, string> }} Spec
  *
  * A test case. `trust` lists the CA file's certificates (`leaf` is the certificate itself), and `send` the chain sent after the leaf.

@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in clients and sessions (keys G), and in liveness, overload and operations (keys H). */
+/** Bugs in clients and sessions (mutant keys that start with G), and in liveness, overload and operations (keys that start with H). */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const clients = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in durability and the handling of storage faults (keys F). */
+/** Bugs in durability and the handling of storage faults. These mutants' keys start with F. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const durability = [
   {

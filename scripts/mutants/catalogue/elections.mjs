@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in elections and votes (keys A). */
+/** Bugs in elections and votes. These mutants' keys start with A. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const elections = [
   {

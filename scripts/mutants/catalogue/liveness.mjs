@@ -1,5 +1,5 @@
 // @ts-check
-/** Liveness bugs (keys L), which lose no data but stall or slow down the cluster. */
+/** Liveness bugs, which lose no data but stall or slow down the cluster. These mutants' keys start with L. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const liveness = [
   {

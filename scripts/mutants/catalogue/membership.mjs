@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in membership changes (keys D). */
+/** Bugs in membership changes. These mutants' keys start with D. */
 const oneHalf = 'return Math.min(majorityValue(configuration.voters, valueOf), majorityValue(configuration.votersOutgoing, valueOf));'
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const membership = [

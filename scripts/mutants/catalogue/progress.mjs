@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in the handling of hung disks and slow links, and in etcd's watch stream (keys P). */
+/** Bugs in the handling of hung disks and slow links, and in etcd's watch stream. These mutants' keys start with P. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const progress = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in reads and leader leases (keys E). */
+/** Bugs in reads and leader leases. These mutants' keys start with E. */
 /** The file and statement that decide when the leader's lease expires. Each mutant appends its own replacement. */
 const leaseEnd = ['raft/core/lease', 'return nowMs < record.startedMs + electionTimeoutMs / (1 + leaseReads.maxClockDrift);']
 const noCheckQuorum = [

@@ -1,5 +1,8 @@
 // @ts-check
-/** Bugs in repair, divergence, responses to forwarded commands, the sessions of replicate() and the data model (keys R). */
+/**
+ * Bugs in repair, divergence, responses to forwarded commands, the sessions of replicate() and the data model. These mutants' keys start
+ * with R.
+ */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const repair = [
   {

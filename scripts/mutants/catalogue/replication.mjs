@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in commitment and log matching (keys B). */
+/** Bugs in commitment and log matching. These mutants' keys start with B. */
 /**
  * A patch that makes the leader lower `nextIndex` further than necessary, which Raft allows. Some mutants need it to show their bug.
  * Unpatched, the leader finds the exact last matching entry, and its first accepted append truncates any conflict.

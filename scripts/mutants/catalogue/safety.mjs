@@ -1,5 +1,5 @@
 // @ts-check
-/** Safety bugs that are not among the published Raft bugs, most of them in the store (keys I). */
+/** Safety bugs that are specific to Balsa, mostly in the key/value store. These mutants' keys start with I. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const safety = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in the service layer: forwarding, authorization, cluster version checks and history identity (keys S). */
+/** Bugs in the service layer: forwarding, authorization, cluster version checks and history identity. These mutants' keys start with S. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const service = [
   {

@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in snapshots, compaction and restarts (keys C). */
+/** Bugs in snapshots, compaction and restarts. These mutants' keys start with C. */
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const snapshots = [
   {

@@ -387,7 +387,8 @@ const ETCDCTL_NAMES: ReadonlyMap<string, string> = new Map([
   ['passwd', 'user password'],
   ['grant-permission', 'role grant'],
   ['revoke-permission', 'role revoke'],
-  // This entry is for etcdctl's `endpoint status`. A top-level `status` is a known command, so it is never looked up here.
+  // This entry matches the second word of etcdctl's `endpoint status`. It does not affect `balsactl status`, because only unknown commands
+  // and flags are looked up here.
   ['status', 'balsactl status'],
   ['-w', '-o'],
   ['--write-out', '--output'],

@@ -3,7 +3,10 @@ import { simulate } from './simulation/simulate.js'
 
 type State = { n: number }
 
-/** Creates a cluster at version 2, where every member runs commands itself, and makes it diverge: `add` adds `stepOf` on each member. */
+/**
+ * Creates a cluster whose members have diverged. At cluster version 2 every member runs each command itself, so one call of `add` increases
+ * `n` by a different amount, `stepOf(member, leader)`, on different members.
+ */
 async function diverged(stepOf: (member: number, leader: number) => number, seed = 1) {
   let [isHeldBack, leader] = [true, 0]
   const simulation = await simulate<State>(

@@ -18,8 +18,8 @@ async function deployed(first: Release, size = 1) {
   return { ...simulation, deploy }
 }
 
-describe('a new field of initial', () => {
-  it('a new field of initial is added to the state once, and is not added again after a command deletes it', async () => {
+describe('a field added to the `initial` option', () => {
+  it('a field that a deploy adds to `initial` is copied to the state once, and does not return after a command deletes it', async () => {
     const { call, deploy, errors } = await deployed({ initial: { apple: 3, stats: { n: 1 }, gone: { a: 1 }, map: new Map() } }, 3)
     for (const key of ['apple', 'gone']) await call(1, 'drop', key)
     const initial = {
@@ -36,14 +36,14 @@ describe('a new field of initial', () => {
     expect([await call(3, 'mean'), errors]).toEqual([[0, NaN], []])
   })
 
-  it('a key of initial that is generated anew on each startup is not added to the state', async () => {
+  it('a key of `initial` that is generated anew on each startup is not added to the state', async () => {
     const release = () => ({ initial: { users: { [crypto.randomUUID()]: { name: 'admin' } } } })
     const first = release()
     const { deploy, errors } = await deployed(first)
     expect([await deploy(release()), errors]).toEqual([first.initial, []])
   })
 
-  it('a new field of initial does not overwrite a migrated value, and may reuse a name that a migration removed', async () => {
+  it('a field added to `initial` does not overwrite a migrated value, and may reuse a name that a migration removed', async () => {
     const { deploy } = await deployed({ initial: { first: 'ann' } })
     const migrations = { rename: (state: State) => (state['name'] = state['first']) && delete state['first'] }
     expect(await deploy({ initial: { name: '' }, migrations })).toEqual({ name: 'ann' })

@@ -50,7 +50,7 @@ describe('a call whose executing member stops responding', () => {
     expect([call, processes.frozen, await states()]).toMatchObject([{ outcome: NAMED }, [leader], [{ n: 0 }, { n: 0 }, { n: 0 }]])
   })
 
-  it('a call that seemed to hang a member takes effect once if that member was only slow', async () => {
+  it('a call takes effect exactly once if the member that runs it appears to hang but later resumes', async () => {
     const { cluster, begin, leader, cure, states } = await clusterOf(3)
     const call = begin('bad', 'hang')
     await cluster.advance(3000)

@@ -68,7 +68,7 @@ export class EtcdTask implements Attempt {
     return unsent || !this.#changing
   }
 
-  /** Handles a timeout, and returns the delay before another attempt. A write gets none, because both attempts could be applied. */
+  /** Handles a timeout, and returns the delay before the next attempt. A write is never retried, because etcd could apply it twice. */
   silent(): number | null {
     const delayMs = this.#current === null ? 0 : this.#current.silent()
     return this.#isWrite ? NO_RETRY_MS : delayMs

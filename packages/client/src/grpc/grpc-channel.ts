@@ -93,7 +93,8 @@ export class GrpcChannel {
         handlers.onEnd(status)
       },
     })
-    // Starting a call on an idle connection updates `lastProgressMs`. Read the clock afterwards, so this does not look like a response.
+    // Read the clock after sending. A `lastProgressMs` later than `beganMs` means that the member has responded, but sending on an idle
+    // connection also sets `lastProgressMs` to the current time.
     const beganMs = this.#options.clock.now()
     const silent = (): number | null => this.#silent(connection, call, beganMs)
     const abandoned = (): void => {

@@ -80,7 +80,8 @@ export function watchScreen({ gateway, commands, explain, login }: Context): Scr
       (error: unknown) => {
         if (abort !== mine) return
         stop()
-        // Do not resume after "permission denied", which would only reopen the login dialog.
+        // Remember the position, so that the watch resumes after the next login. Skip this for "permission denied": the resumed watch would
+        // be denied again and reopen the login dialog.
         if (error instanceof Refused && error.wantsLogin && error.message !== 'permission denied') refused = place
         setText(status, explain(error))
       },

@@ -136,7 +136,8 @@ async function chooseCopy(context: Context, copies: readonly Manifest[]): Promis
     const found = await Promise.all(paths.map((path) => context.fileSystem.exists(path)))
     candidates.push({ manifest, missingFiles: found.filter((exists) => !exists).length })
   }
-  // Reclaiming space writes a second manifest at the same index, then deletes files of the first. So on a tie, prefer fewer missing files.
+  // Choose the newest manifest, and on a tie the one with the fewest missing files. Ties occur because reclaiming space writes a second
+  // manifest at the same index, and then deletes files that the first manifest lists.
   return candidates.sort((a, b) => byAge(b.manifest, a.manifest) || a.missingFiles - b.missingFiles)[0]?.manifest
 }
 

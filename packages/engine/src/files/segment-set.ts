@@ -188,7 +188,10 @@ export class SegmentSet {
     return infos
   }
 
-  /** Copies `manifest`, which must be durable, and the buffered branches to the spare files. With null, writes only a large buffer. */
+  /**
+   * Writes the buffered branches and a copy of `manifest`, which must be durable, to the spare files. If `manifest` is null, it writes only
+   * the branches, and only once they fill a quarter of a segment.
+   */
   async writeSpares(manifest: Manifest | null): Promise<void> {
     if (manifest === null && this.#spares.pendingBytes < this.context.limits.segmentBytes / 4) return
     const newest = manifest?.segments.findLast(({ holdsNodes }) => holdsNodes)

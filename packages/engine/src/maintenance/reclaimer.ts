@@ -143,7 +143,8 @@ export class Reclaimer {
     if (victims.length === 0) return
     const { segments, manifest } = this.#state
     const [size, garbage, freed] = [sizeOf(segments.live), garbageOf(this.#settled), garbageOf(victims)]
-    // Expect the files to shrink only after a pass over node segments with too much garbage. Moving values turns leaves into new garbage.
+    // The files must shrink only if the garbage exceeds the tolerated amount and all victims hold tree nodes. A pass that moves values may
+    // not shrink them: it also rewrites the leaves that point to those values, and the old leaves become garbage.
     const mustShrink = garbage > this.#toleratedBytes && victims.every(({ holdsNodes }) => holdsNodes)
     // Remember the writes since the previous pass began: this pass's final checkpoint may include them, and they grow the files too.
     const writtenBefore = this.#writtenBytes

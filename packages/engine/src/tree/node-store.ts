@@ -96,7 +96,10 @@ export class NodeStore {
     this.#freeLeaves.push(leaf)
   }
 
-  /** Returns a copy that the caller may change. A node that is on disk is taken from the cache instead: other versions can reread it. */
+  /**
+   * Returns a node that the caller may change. An unwritten node is copied. A written node needs no copy: it is removed from the cache and
+   * handed over, because other versions of the tree can read it from disk again.
+   */
   copyOf(link: Link): Leaf | Branch {
     const { node } = link
     if (node === null) return this.read(link)

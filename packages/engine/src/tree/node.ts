@@ -1,10 +1,11 @@
 /**
- * The nodes of a tree, and the links between them.
+ * The nodes of a tree, and the links between them. They are encoded as follows:
  *
- *     link     u8 height (0 for a leaf) | varint entries below | varint segment, offset, length | u32 CRC-32 | to a branch: varint spacing
- *     branch   varint count | link | count - 1 times: varint length, separator | link
+ *     link     u8 height (0 for a leaf) | varint entries below | varint segment, offset, length | u32 CRC-32 | varint spacing
+ *     branch   varint child count | first link | for each further child: (varint separator length | separator | link)
  *
- * A branch is stored twice, in different sectors, because losing it would lose all the leaves below it.
+ * A branch is stored twice, in different sectors, because losing it would lose all the leaves below it. `spacing` is the distance in bytes
+ * between the two copies. A link to a leaf omits it.
  */
 import { type ByteString, keyToString } from '@balsa/kv'
 import { ByteReader, type ByteWriter } from '@balsa/raft'

@@ -110,7 +110,7 @@ it("never replaces the engine's state with an older or corrupt LMDB file", async
   }
 })
 
-it('upgrades a second time despite corrupt obsolete engine files and a crash at any file call', async () => {
+it('converts an LMDB file again after a rollback, despite a crash at any step and corrupt files from the first conversion', async () => {
   const disk = await oldDisk(first.bytes)
   await digestAfterStart(disk)
   for (const name of await disk.list(directory)) if (name.endsWith('.seg')) disk.cut(`${directory}/${name}`, 1)

@@ -85,7 +85,10 @@ interface Peer {
   readonly links: ReadonlyMap<Lane, PeerLink>
 }
 
-/** The most unconfigured peers to accept. No cluster adds this many members while one is down, so more means a bug or an attack. */
+/**
+ * The maximum number of accepted peers that are not in this member's configuration. Such peers may have joined while this member was down.
+ * No cluster adds this many in that time, so a higher number means a bug or an attack.
+ */
 const MAX_UNLISTED_PEERS = 16
 const LARGEST_INCARNATION = 2 ** 48
 

@@ -16,7 +16,8 @@ export interface Rewind {
 /** Finds an intact checkpoint from which the log can be replayed. Returns null if there is none or the log is corrupt. Changes nothing. */
 export async function planRewind(files: EngineFiles, log: StoreOptions): Promise<Rewind | null> {
   const unconverted = await openUnconverted(files).catch(nullIfDamaged)
-  // Do not rewind if an LMDB file is ahead of the engine. On startup the member would convert that file, whichever checkpoint is current.
+  // If an LMDB file (the old storage format) has newer data than the engine, the member converts that file on startup. The result replaces
+  // the current checkpoint, so a rewind would have no effect.
   if (unconverted !== null) return unconverted.close().then(() => null)
   const survey = await surveyStore(log).catch(nullIfDamaged)
   const checkpoints = await listCheckpoints(files)

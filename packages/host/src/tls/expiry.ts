@@ -8,7 +8,7 @@ import type { TlsOptions } from './tls-options.js'
 type Certificates = TlsOptions & Pick<TlsSource['current'], 'outgoing'>
 
 interface Expiry {
-  /** The words that name the certificate in a warning: `it` for this side's own certificate. */
+  /** How the expiry warning refers to the certificate: "it" for this side's own, otherwise "the certificate" and its subject name. */
   readonly subject: string
   readonly date: string
   readonly endMs: number

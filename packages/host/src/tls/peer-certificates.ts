@@ -29,9 +29,11 @@ export class RevocationCheck {
   }
 
   /**
-   * Returns the reason to reject the connection if it has shown a revoked certificate, or if every path to `trusted` contains one.
-   * Otherwise returns the certificates to check against later lists. `chain` is the socket's `reportedChain`, which cannot be read
-   * afterwards. `trusted` is null if Balsa does not know the CAs.
+   * Checks a connection against the revoked `serials`. Returns the reason to reject it if the other side has shown a revoked certificate,
+   * or if every path to a CA in `trusted` contains one. Otherwise returns the connection's certificates, so that the caller can check them
+   * again when the revocation list changes.
+   *
+   * `chain` is the result of `reportedChain(socket)`, which must be called before this method. `trusted` is null if the CAs are unknown.
    */
   check(
     socket: TLSSocket,

@@ -233,7 +233,8 @@ export function tlsPeerSockets(source: TlsSource): PeerSockets {
     isFor: (socket, host) => {
       if (anonymousPeers || skipPeerHostCheck) return true
       const certificate = (socket as TLSSocket).getPeerCertificate()
-      // A certificate for client use may name no host. Accept it if there is an allow list, which its common name has already passed.
+      // A client-only certificate may have no subject alternative names, and so no host to check. Accept it if `allowedNames` is set,
+      // because its common name has already been checked against that list.
       if (allowedNames !== undefined && certificate.subjectaltname === undefined) return true
       return checkHost(host, certificate) === undefined
     },

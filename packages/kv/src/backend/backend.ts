@@ -161,7 +161,10 @@ export interface BackendDisk {
   readonly bufferedChanges?: number
   /** Releases free pages while batches and reads continue. Throws UNAVAILABLE, with nothing changed, if it lacks the working space. */
   defragment?(): Promise<void>
-  /** Checks everything stored while batches and reads continue. Throws CORRUPT (fatal), or what `onProgress` throws. */
+  /**
+   * Checks all stored data for corruption. Batches and reads continue during the check. Throws CORRUPT (fatal) if it finds damage, and
+   * passes on any error that `onProgress` throws.
+   */
   verify?(onProgress?: (bytes: number, totalBytes: number) => void): Promise<void>
   /** Waits until compacted revisions no longer count in `usedBytes`. Provided by `KvStateMachine.disk`, not by backends. */
   reclaim?(): Promise<void>

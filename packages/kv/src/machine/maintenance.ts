@@ -136,8 +136,8 @@ export class Upkeep {
   }
 
   /**
-   * Returns a command that raises or clears a `full` alarm, or null. A follower manages its own alarm. A leader sends `space` commands
-   * instead, and clears the alarms of removed members.
+   * Returns the command that raises or clears a `full` alarm, or null if none is due. A follower raises its own alarm while it exceeds its
+   * quota. A leader reports its quota with a `SpaceCommand` instead, so it only clears alarms: its own and those of removed members.
    */
   #alarmDue(leads: boolean): AlarmCommand | null {
     if (this.#cluster === null) return null

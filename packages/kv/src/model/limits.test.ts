@@ -22,7 +22,7 @@ const value = (bytes: number): Command => ({ type: 'put', stamp: null, key: Uint
 it.each([
   ['TOO_LARGE', LARGE_REQUEST_BYTES, value],
   ['TOO_MANY_OPERATIONS', LARGE_TXN_OPERATIONS, (length: number) => txn(puts(length))],
-])('raises the limit behind %s to %i at cluster version 2, but not at version 1', async (code, max, make) => {
+])('refuses a command with %s only above size %i at cluster version 2, and has a lower limit at version 1', async (code, max, make) => {
   const machine = machineAfter({ type: 'advance' })
   expect([machine.admit(make(max))?.code, machine.run(make(max))]).toEqual([code, { type: 'refused', code }])
   expect(machine.run(epoch(1), make(max + 1))).toEqual({ type: 'refused', code })

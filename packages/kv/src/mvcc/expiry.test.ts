@@ -81,7 +81,7 @@ describe('an expired key that is not deleted yet', () => {
     })
   })
 
-  it("includes expired, undeleted keys in the reads that compare members' hashes or check a client's history", async () => {
+  it("an expired key that awaits deletion is still visible to hash comparisons and to a client's history check", async () => {
     const machine = withBacklog()
     expect([(await scanned(machine, {}, true)).count, (await scanned(machine, { countOnly: true })).count]).toEqual([202, 2])
     const check = { key: bytes('b/299'), rangeEnd: NONE, revision: 301 }

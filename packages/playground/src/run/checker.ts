@@ -1,6 +1,7 @@
 /**
- * Runs the simulator's invariant checks, but continues after a violation, so that the user sees its consequences. The invariants share
- * state that is wrong after the first violation, so they then stop. The checks for lost entries and for linearizability continue.
+ * Runs the simulator's invariant checks, but keeps the simulation running after a violation, so that the user sees the consequences. The
+ * first violation turns the invariant checks off, because the state that they share is no longer valid. The separate checks for lost
+ * entries and for linearizability stay on.
  */
 import { asIndex, type Configuration, type RaftCore } from '@balsa/raft'
 import { invariantsOf, type Life, type Observer, Violation, World, type WorldOptions } from '@balsa/sim/internal'

@@ -224,7 +224,8 @@ export class Invariants {
     const { disk, core, id } = member
     if (index <= (disk.snapshot?.index ?? 0) || index < disk.log.firstIndex) return
     const durable = disk.log.termAt(index)
-    // Compare the disk with the log in memory only in the message's term: in a later term they may already differ.
+    // Compare the entry on disk with the entry in memory only if the member is still in the message's term. In a later term, a new leader
+    // may have replaced the entry in memory before the disk has caught up.
     const expected = core !== null && core.term === message.term ? core.termAt(asIndexOf(index)) : null
     if (durable === null || (expected !== null && durable !== expected)) {
       this.fail(`${id} sent ${message.type} for entry ${index} (term ${expected}) while its disk holds term ${durable} there`)

@@ -37,7 +37,10 @@ async function readLogAlone(files: MemberFiles): Promise<RecoveredLog | null> {
   return recoverLog({ ...files, directory, cacheBytes: 0, snapshot: null, startsAnywhere: true }, await fileSystem.list(directory))
 }
 
-/** Returns the log's position and what the log requires of a fetched state. Null if the log is corrupt or belongs to a witness. */
+/**
+ * Returns where this member's log ends, and the conditions that a state fetched from a peer must meet to fit that log. Returns null if the
+ * log is corrupt or belongs to a witness.
+ */
 export async function findIntactLog(files: MemberFiles): Promise<IntactLog | null> {
   const store = await readStore(files).catch(nullIfDamaged)
   const log = store?.log ?? (await readLogAlone(files).catch(nullIfDamaged))

@@ -128,7 +128,7 @@ export class ReadTable {
     })
   }
 
-  /** Batches all queued reads, and returns the reference for their request to the core. */
+  /** Moves all queued reads into one batch. Returns the `ref` that identifies the batch to the core, or null if no read is waiting. */
   take(): number | null {
     const waiting = this.#queue.filter((read) => !read.done)
     this.#queue = []

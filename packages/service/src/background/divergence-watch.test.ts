@@ -88,7 +88,7 @@ describe('DivergenceWatch', () => {
     expect(watched.current).toMatchObject({ suspect: 'unknown', members: [2] })
   })
 
-  it('compares at the newest common checkpoint, and clears the verdict for repaired or removed members', async () => {
+  it('compares hashes at the newest common index, and stops reporting a diverged member once it is repaired or removed', async () => {
     const { watched, answers, lines, members, own } = watch(3, GOOD)
     answers.set('c:2', [mark(1, 'bad'), mark(5, 'b')])
     answers.set('c:3', [mark(5, 'bad')])

@@ -7,7 +7,8 @@ export interface RequestHolder {
 }
 
 /**
- * Complete requests up to this size are exempt from the budget: the call limit bounds their total, and a lock request may wait for days.
+ * A fully received request of at most this size does not count toward the memory budget. Otherwise lock requests, which may wait for days,
+ * would tie up the budget. The limit on concurrent calls still bounds the total size of such requests.
  */
 export const UNCOUNTED_BYTES = 16 * 1024
 

@@ -49,7 +49,7 @@ it.each([
   expect(await annsStore().execute(put, call)).toMatchObject({ type: 'written' })
 })
 
-it('honours a permission that this member has not applied yet in a linearizable read, but not in a stale read', async () => {
+it('a permission that is committed but not yet applied on this member allows a linearizable read, but not a stale read', async () => {
   const key = Buffer.from('x')
   const get = (consistency: 'linearizable' | 'stale') => annsStore().readWithAge({ type: 'get', key }, { ...call, consistency })
   const grant = { type: 'grant', role: 'keys', permission: { key, rangeEnd: NONE, access: 'read' } } as const

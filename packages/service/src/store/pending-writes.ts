@@ -41,7 +41,8 @@ export class PendingWrites<Result> {
    */
   run(stamp: WriteStamp, command: Uint8Array, untilMs: number, propose: (untilMs: number) => Promise<Result>): Promise<Result> {
     const pending = this.#sessions.get(stamp.session)?.get(stamp.sequence)
-    // Join a pending proposal only if the bytes match. They include the user, who must not get the result of another user's write.
+    // Join a pending proposal only if its command is identical, byte for byte. The command includes the user's name, so one user never
+    // receives the result of another user's write.
     if (untilMs <= this.#clock.now() || (pending !== undefined && !bytesEqual(pending.command, command))) return propose(untilMs)
     return new Promise((resolve, reject) => {
       const caller = { untilMs, resolve, reject }

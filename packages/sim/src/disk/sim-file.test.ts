@@ -10,14 +10,14 @@ function durableByte(file: SimFile, position: number): number {
 }
 
 describe('SimFile', () => {
-  it('undoes an injected lost write if no durable batch follows it, because no log could detect that loss', () => {
+  it('restores the data of an injected lost write if no durable batch follows it, because no log could detect that loss', () => {
     const file = new SimFile()
     file.write(1024, bytes(1), DROPPED)
     file.sync(file.writeCount)
     expect(durableByte(file, 1024)).toBe(1)
   })
 
-  it('does not undo an injected lost write whose range was overwritten since', () => {
+  it('does not restore the data of an injected lost write if a later write has overwritten the same range', () => {
     const file = new SimFile()
     file.write(1024, bytes(1), DROPPED)
     file.sync(file.writeCount)

@@ -70,7 +70,7 @@ export class SimFile extends MemoryFile {
     this.#version.value++
     if (position === 0) {
       const segment = segmentOf(data)
-      // A write that holds more than the header is a repair, which writes a whole segment at once, so parse the file again.
+      // Only a repair writes more than the header at position 0. It writes the whole segment at once, so parse the whole file again.
       if (segment !== null && data.length > SECTOR_BYTES) return this.rescan()
       if (segment !== null || this.segment !== null) {
         this.segment = segment

@@ -104,7 +104,10 @@ export class Nemesis implements Arena {
     else this.restartLater(member, 50 + this.random.next() * 2000)
   }
 
-  /** Restarts a member after a log reset, and drops the leader's messages to it for a while. It thus meets elections with an empty log. */
+  /**
+   * Restarts a member whose log was reset, and drops the leader's messages to it for ten election timeouts. The leader cannot refill the
+   * log in that time, so the member's log is still empty if an election takes place.
+   */
   #restartWithoutLeader(member: SimMember): void {
     const { network } = this.world
     const types = ['appendEntries', 'heartbeat', 'installSnapshot'] as const

@@ -126,7 +126,8 @@ export class ConfigurationRules implements Observer {
         : sameIds(next.votersOutgoing.length > 0 ? next.votersOutgoing : next.voters, active.voters)
     if (!meets)
       violate(world, this.name, `leader ${id} changes the configuration at ${index}: voters ${active.voters} become ${next.voters} at once`)
-    // Exempt a leader from facts committed in a later term. It may not know them, but its own entries can never commit.
+    // Check the leader only against removals and witness roles that were committed in its term or earlier. A deposed leader may not know of
+    // later ones, and that is harmless because its new entries can never commit.
     const knows = <Fact>(known: Known<Fact> | undefined): known is Known<Fact> => known !== undefined && known.committedIn <= core.term
     for (const { id: each } of next.members) {
       if (knows(this.#removed.get(each))) violate(world, this.name, `leader ${id} admits member ${each} at ${index}, which was removed`)

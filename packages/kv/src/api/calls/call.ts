@@ -25,7 +25,7 @@ export interface CallOwner {
   sessionExpired(call: Call, session: ClientSession, again: boolean): void
   /** An attempt has failed or timed out, and the call will be retried. */
   attemptFailed(call: Call): void
-  /** The delay before the next attempt is over. The owner calls `retry`, now or later. */
+  /** Called when the call's retry delay has elapsed. The owner must call `call.retry()`, either at once or later. */
   retryDue(call: Call): void
 }
 
