@@ -7,9 +7,9 @@ export const clients = [
     title: 'a repeated write is executed again',
     patches: [
       [
-        'kv/machine/command-executor',
-        "const check = stamp === null ? 'execute' : this.#sessions.check(stamp);",
-        "if (stamp !== null)\n            this.#sessions.check(stamp);\n        const check = 'execute';",
+        'kv/machine/sessions',
+        '\n            return { answer };',
+        ' {\n            session.results.delete(stamp.sequence);\n            this.#results -= 1;\n            this.#responseBytes -= responseBytesOf(answer);\n        }',
       ],
     ],
     swarm: ['sessions', 'deposed', 'churn', 'elections', 'network', 'default'],
