@@ -236,7 +236,7 @@ test("the presence, cron and job examples survive an outage that is longer than 
   const guest = example('presence', { NAME: 'carl' })
   const worker = example('jobs', {}, ['work'])
   // Make the TTL longer than a call's deadline, so that calls time out before the lease expires.
-  const leader = example('cron', { PERIOD_MS: '200', TTL_MS: '60000' })
+  const leader = example('cron', { PATTERN: '* * * * * *', TTL_MS: '60000' })
   await leader.says('tick')
   await guest.says('present: carl')
   assert.equal(await example('jobs', {}, ['add', 'a job before']).exited, 0)
