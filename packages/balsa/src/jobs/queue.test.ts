@@ -313,6 +313,32 @@ it('a job runs only once if, during a claim, other workers mark it as due and re
   expect(seen).toEqual(['job'])
 })
 
+it('claims a job once if the concurrency limit put it back, and a new session has read it again', async () => {
+  const queue = store.queue('q', { limit: 2 })
+  const seen: unknown[] = []
+  queue.work((job) => seen.push(job.data), { concurrency: 2, onError: (error) => seen.push(error) })
+  await store.advance()
+  await queue.add('job', { delayMs: 1000 })
+  const transaction = store.transaction.bind(store)
+  // Just before the claim, act as a live worker that reaches the concurrency limit.
+  store.transaction = async (claim) => {
+    store.transaction = transaction
+    const value = '{"worker":"rival"}'
+    await transaction({
+      success: ['worker/rival', 'working/a', 'working/b'].map((path) => ({ type: 'put', key: `_jobs/1/q/${path}`, value })),
+    })
+    return transaction(claim)
+  }
+  await store.advance(1000)
+  // Deleting the worker's key starts a new session.
+  await store.delete({ from: '_jobs/1/q/worker/', to: '_jobs/1/q/worker/rival' })
+  await store.advance(1000)
+  expect(seen).toEqual([])
+  await store.delete({ prefix: '_jobs/1/q/working/' })
+  await store.advance(1000)
+  expect(seen).toEqual(['job'])
+})
+
 it('claims the next job after another worker has won the first, if the concurrency limit allows both', async () => {
   const queue = store.queue('q', { limit: 2 })
   const seen: unknown[] = []

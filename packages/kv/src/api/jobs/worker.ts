@@ -300,8 +300,11 @@ export class QueueWorker implements Worker {
       view.windows.find(({ prefix }) => path.startsWith(prefix))?.apply(path, null)
       return kept?.revision !== revision && (unclaimed.size === 0 || !unclaimed.has(identity(candidate)))
     })
-    // A token in `#kept` may also appear at a newer path. Take only the newest copy: one transaction cannot claim both.
-    return taken.filter(({ name, revision }) => !taken.some((other) => other.name === name && other.revision > revision))
+    // A token in `#kept` may also be in the view, at the same path or a newer one. One transaction cannot claim it twice.
+    const newest = new Map<string, Candidate>()
+    for (const candidate of taken)
+      if (candidate.revision > (newest.get(candidate.name)?.revision ?? 0)) newest.set(candidate.name, candidate)
+    return [...newest.values()]
   }
 
   #claim(view: QueueView, candidates: readonly Candidate[]): void {
