@@ -155,8 +155,12 @@ class DeployRun {
 
   async #hang(): Promise<void> {
     const { cluster, instance, follower, processes } = this.#simulation
-    const call = instance(await follower()).call('hang', [], { timeoutMs: 4000 })
-    await this.#settle(call.catch(() => undefined))
+    const caller = await follower()
+    let hasEnded = false
+    const end = (): void => void (hasEnded = true)
+    instance(caller).call('hang', [], { timeoutMs: 4000 }).then(end, end)
+    // A caller that still takes itself for the leader runs the command and hangs, so its call never ends.
+    await cluster.until(() => hasEnded || processes.frozen.includes(caller))
     await cluster.advance(500)
     const frozen = processes.frozen.splice(0)
     if (frozen.length > 1) throw new Violation('call-harms-one', `one call hung members ${frozen.join()}`)
