@@ -9,6 +9,7 @@ export default defineConfig({
       { find: 'test-ports', replacement: source('../scripts/ports.mjs') },
       { find: 'virtual-cluster', replacement: source('../tests/virtual-cluster.ts') },
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
+      { find: '@balsa/raft/conformance', replacement: source('raft/src/testing/conformance/index.ts') },
       { find: '@balsa/server/grpc', replacement: source('server/src/transport/grpc/index.ts') },
       { find: /^@balsa\/proto\/([\w-]+)$/, replacement: source('proto/src/generated/$1.ts') },
       { find: /^@balsa\/(\w+)$/, replacement: source('$1/src/index.ts') },

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { ERROR_FAMILIES } from '../../packages/raft/src/errors.js'
+import { ERROR_FAMILIES } from '../../packages/raft/src/base/errors.js'
 import { documentPath, readCodes, renderErrors, sourcePath } from '../../scripts/docs-errors.mjs'
 import { repositoryRoot } from './source.js'
 

@@ -44,7 +44,7 @@ export function readRepository(root: string = repositoryRoot): readonly Source[]
 export const isCode = (path: string): boolean => CODE_FILE.test(path)
 
 /** Whether the file is an exported test suite. Such suites ship in packages, but follow the rules for tests. */
-export const isSuite = (path: string): boolean => /\/(conformance|testing)\//.test(path)
+export const isSuite = (path: string): boolean => /\/conformance\//.test(path)
 
 /** Whether the file is generated, and therefore exempt from style rules. */
 export const isGenerated = (path: string): boolean => /\/generated\//.test(path)

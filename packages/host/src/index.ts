@@ -66,7 +66,7 @@ export {
   /** @deprecated Internal. */ verifyTables,
 } from './storage/tables-directory.js'
 export type { /** @deprecated Internal. */ Overgrown } from './legacy/ignored-options.js'
-export { /** @deprecated Internal. */ ValuePatcher } from './legacy/value-patcher.js'
+export { /** @deprecated Internal. */ ValuePatcher } from './storage/value-patcher.js'
 export {
   /** @deprecated Internal. */ normalizePem,
   /** @deprecated Internal. */ pemFault,

@@ -1,15 +1,15 @@
-export type { AbortSignalLike } from './abort-listeners.js'
+export type { AbortSignalLike } from './base/abort-listeners.js'
 export type { Role } from './core/effects.js'
 export type { MembershipChange } from './core/membership-change.js'
 export type { Message, MessageType } from './core/messages.js'
 export type { CoreOptions } from './core/options.js'
-export { BalsaError, ERROR_FAMILIES, type ErrorCode, type ErrorDetails, type ErrorFamily, isErrorCode } from './errors.js'
+export { BalsaError, ERROR_FAMILIES, type ErrorCode, type ErrorDetails, type ErrorFamily, isErrorCode } from './base/errors.js'
 export { crc32, DurableStorage, type DurableStorageOptions, type Storage } from './log/index.js'
-export { ManualClock } from './memory/manual-clock.js'
-export { type FileFault, type FileOperation, MemoryFileSystem, type MemoryFileSystemOptions } from './memory/memory-file-system.js'
-export type { CrashMode } from './memory/memory-file.js'
-export { MemoryNetwork, type NetworkConditions } from './memory/memory-transport.js'
-export { SeededRandom } from './memory/seeded-random.js'
+export { ManualClock } from './testing/memory/manual-clock.js'
+export { type FileFault, type FileOperation, MemoryFileSystem, type MemoryFileSystemOptions } from './testing/memory/memory-file-system.js'
+export type { CrashMode } from './testing/memory/memory-file.js'
+export { MemoryNetwork, type NetworkConditions } from './testing/memory/memory-transport.js'
+export { SeededRandom } from './testing/memory/seeded-random.js'
 export type { Crc32 } from './ports/checksum.js'
 export type { Clock, Random, Timer } from './ports/clock.js'
 export type { FileHandle, FileSystem } from './ports/file-system.js'
@@ -32,7 +32,7 @@ export {
 } from './replica/replica.js'
 export type { SlownessPolicy } from './replica/slowness.js'
 export type { SnapshotPolicy } from './replica/snapshot-taking.js'
-export type { ResultCodec } from './sessions/session-table.js'
+export type { ResultCodec } from './replica/sessions/session-table.js'
 export {
   asIndex,
   asMemberId,
@@ -46,11 +46,11 @@ export {
   type MemberId,
   type SnapshotMeta,
   type Term,
-} from './types.js'
+} from './base/types.js'
 export { decodeMessage, encodeMessage, laneOf } from './wire/message-codec.js'
 
 // Earlier releases exported these names, so they stay. Applications should not need them.
-export { /** @deprecated Internal. */ offAbort, /** @deprecated Internal. */ onAbort } from './abort-listeners.js'
+export { /** @deprecated Internal. */ offAbort, /** @deprecated Internal. */ onAbort } from './base/abort-listeners.js'
 export { /** @deprecated Internal. */ type PeerStatus, /** @deprecated Internal. */ RaftCore } from './core/core.js'
 export {
   /** @deprecated Internal. */ type ChangeOutcome,
@@ -92,13 +92,13 @@ export {
   /** @deprecated Internal. */ messageOf,
   /** @deprecated Internal. */ shellWord,
   /** @deprecated Internal. */ unreachable,
-} from './errors.js'
-export { /** @deprecated Internal. */ Fifo } from './fifo.js'
+} from './base/errors.js'
+export { /** @deprecated Internal. */ Fifo } from './base/fifo.js'
 export {
   /** @deprecated Internal. */ checkOptions,
   /** @deprecated Internal. */ type OptionKind,
   /** @deprecated Internal. */ type OptionKinds,
-} from './given-options.js'
+} from './base/given-options.js'
 export {
   /** @deprecated Internal. */ decodeConfiguration,
   /** @deprecated Internal. */ type DumpedRecord,
@@ -125,17 +125,17 @@ export {
   /** @deprecated Internal. */ MemoryListener,
   /** @deprecated Internal. */ MemoryStreams,
   /** @deprecated Internal. */ type StreamConditions,
-} from './memory/memory-dialer.js'
-export type { /** @deprecated Internal. */ FileSystemEvent } from './memory/memory-file-system.js'
-export { /** @deprecated Internal. */ CRASH_MODES } from './memory/memory-file.js'
+} from './testing/memory/memory-dialer.js'
+export type { /** @deprecated Internal. */ FileSystemEvent } from './testing/memory/memory-file-system.js'
+export { /** @deprecated Internal. */ CRASH_MODES } from './testing/memory/memory-file.js'
 export {
   /** @deprecated Internal. */ type PacketFilter,
   /** @deprecated Internal. */ type PacketView,
   /** @deprecated Internal. */ PERFECT_NETWORK,
   /** @deprecated Internal. */ type TransportCounters,
-} from './memory/memory-transport.js'
-export { /** @deprecated Internal. */ nearest } from './nearest.js'
-export { /** @deprecated Internal. */ NumberMap } from './number-map.js'
+} from './testing/memory/memory-transport.js'
+export { /** @deprecated Internal. */ nearest } from './base/nearest.js'
+export { /** @deprecated Internal. */ NumberMap } from './base/number-map.js'
 export type {
   /** @deprecated Internal. */ Connection,
   /** @deprecated Internal. */ ConnectionHandlers,
@@ -151,7 +151,7 @@ export {
   /** @deprecated Internal. */ FIRST_WIDE_ID,
   /** @deprecated Internal. */ fromPublicId,
   /** @deprecated Internal. */ toPublicId,
-} from './public-id.js'
+} from './base/public-id.js'
 export {
   /** @deprecated Internal. */ diagnoseStore,
   /** @deprecated Internal. */ type Diagnosis,
@@ -175,9 +175,9 @@ export type {
 } from './replica/consensus-core.js'
 export { /** @deprecated Internal. */ retryCall } from './replica/retry.js'
 export { /** @deprecated Internal. */ SessionProposer } from './replica/session-proposer.js'
-export { /** @deprecated Internal. */ sessionTag } from './sessions/session-format.js'
-export { /** @deprecated Internal. */ SessionMachine } from './sessions/session-machine.js'
-export type { /** @deprecated Internal. */ SessionOutcome } from './sessions/session-table.js'
+export { /** @deprecated Internal. */ sessionTag } from './replica/sessions/session-format.js'
+export { /** @deprecated Internal. */ SessionMachine } from './replica/sessions/session-machine.js'
+export type { /** @deprecated Internal. */ SessionOutcome } from './replica/sessions/session-table.js'
 export {
   /** @deprecated Internal. */ type Entry,
   /** @deprecated Internal. */ EntryType,
@@ -185,12 +185,12 @@ export {
   /** @deprecated Internal. */ plainBytes,
   /** @deprecated Internal. */ ZERO_INDEX,
   /** @deprecated Internal. */ ZERO_TERM,
-} from './types.js'
+} from './base/types.js'
 export {
   /** @deprecated Internal. */ ByteReader,
   /** @deprecated Internal. */ ByteWriter,
   /** @deprecated Internal. */ varintLength,
-} from './wire/bytes.js'
+} from './base/bytes.js'
 export {
   /** @deprecated Internal. */ beginFrame,
   /** @deprecated Internal. */ encodeFrame,

@@ -149,9 +149,9 @@ export const durability = [
   {
     key: 'F12',
     title: 'a full disk is ignored, and what did not fit is acknowledged',
-    patches: [['raft/repair/waiting-file-system', 'await this.#space.retry(() => this.#inner.write(position, copy));', 'await null;']],
+    patches: [['raft/space/waiting-file-system', 'await this.#space.retry(() => this.#inner.write(position, copy));', 'await null;']],
     swarm: ['disk'],
-    tests: ['packages/raft/src/repair/waiting-file-system.test.ts'],
+    tests: ['packages/raft/src/space/waiting-file-system.test.ts'],
   },
   {
     key: 'F13',
@@ -234,13 +234,13 @@ export const durability = [
     title: 'a sync overtakes writes that wait for disk space',
     patches: [
       [
-        'raft/repair/waiting-file-system',
+        'raft/space/waiting-file-system',
         'return this.#queue.then(() => this.#inner.datasync() ?? undefined);',
         'return this.#inner.datasync();',
       ],
     ],
     swarm: ['repair'],
-    tests: ['packages/raft/src/repair/waiting-file-system.test.ts'],
+    tests: ['packages/raft/src/space/waiting-file-system.test.ts'],
   },
   {
     key: 'F12c',

@@ -183,10 +183,10 @@ export const membership = [
     key: 'D15',
     title: 'a configuration may list voters that are not members',
     patches: [
-      ['raft/log/configuration-codec', 'if (!known.has(id))\n            reader.fail(field', 'if (false)\n            reader.fail(field'],
+      ['raft/base/configuration-codec', 'if (!known.has(id))\n            reader.fail(field', 'if (false)\n            reader.fail(field'],
     ],
     swarm: [],
-    tests: ['packages/raft/src/log/configuration-codec.test.ts'],
+    tests: ['packages/raft/src/base/configuration-codec.test.ts'],
   },
   {
     key: 'D15b',

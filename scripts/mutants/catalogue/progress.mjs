@@ -29,7 +29,7 @@ export const progress = [
   {
     key: 'P5',
     title: 'a forwarded command is resent while it crosses a slow link',
-    patches: [['raft/forwarding/outbox', 'this.#sentBytes <= TRIVIAL_BYTES', 'true']],
+    patches: [['raft/replica/forwarding/outbox', 'this.#sentBytes <= TRIVIAL_BYTES', 'true']],
     swarm: ['drills'],
   },
   {
@@ -37,7 +37,7 @@ export const progress = [
     title: 'every heartbeat response repeats the entries of a probe',
     patches: [['raft/core/replication', 'progress.probeSent && state.options.retryMs === 0', 'false']],
     budget: 0,
-    tests: ['packages/raft/src/forwarding/barrier.test.ts'],
+    tests: ['packages/raft/src/replica/forwarding/barrier.test.ts'],
   },
   {
     key: 'P7',

@@ -62,15 +62,15 @@ export const repair = [
   {
     key: 'R10',
     title: 'the response to a retransmitted forward names another index',
-    patches: [['raft/forwarding/inbox', 'this.#respond(stream, sequence, known);', 'this.#respond(stream, sequence, 1);']],
+    patches: [['raft/replica/forwarding/inbox', 'this.#respond(stream, sequence, known);', 'this.#respond(stream, sequence, 1);']],
     swarm: ['replicated'],
   },
   {
     key: 'R11',
     title: 'a session of replicate() applies a retried command again',
     patches: [
-      ['raft/sessions/session-table', 'session.applied.get(sequence) ?? ', ''],
-      ['raft/sessions/session-table', 'commands?.has(sequence) !== true', 'true'],
+      ['raft/replica/sessions/session-table', 'session.applied.get(sequence) ?? ', ''],
+      ['raft/replica/sessions/session-table', 'commands?.has(sequence) !== true', 'true'],
     ],
     swarm: ['replicated'],
   },

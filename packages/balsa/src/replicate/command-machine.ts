@@ -5,7 +5,7 @@
  * - `frozen`: nothing changes the state while the members compare it. An `adopt` entry leads to `changes`.
  * - `changes`: members apply logged changes, and no application code affects the state. After a divergence, `freeze` leads to `frozen`.
  *
- *   snapshot  session header (raft/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
+ *   snapshot  session header (raft/replica/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
  */
 import { type AppliedCommand, BalsaError, invariant, type SessionOutcome, type StateMachine } from '@balsa/raft'
 import {

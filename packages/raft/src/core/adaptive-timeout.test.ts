@@ -1,6 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId } from '../types.js'
-import { ackFrom, appendFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, voteRequest } from './isolated-core.test-support.js'
+import { asMemberId } from '../base/types.js'
+import {
+  ackFrom,
+  appendFrom,
+  heartbeatAnswer,
+  heartbeatFrom,
+  IsolatedCore,
+  voteRequest,
+} from '../testing/core/isolated-core.test-support.js'
 import { AdaptiveTimeout } from './adaptive-timeout.js'
 
 const TIMEOUT_MS = 250

@@ -1,4 +1,4 @@
-import type { LogIndex } from '../types.js'
+import type { LogIndex } from '../base/types.js'
 
 /** The pipelined appends that one follower has not acknowledged yet. */
 export class AppendWindow {

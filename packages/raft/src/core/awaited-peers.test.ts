@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId, asTerm, EntryType } from '../types.js'
-import { ackFrom, IsolatedCore, refusalFrom } from './isolated-core.test-support.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { asMemberId, asTerm, EntryType } from '../base/types.js'
+import { ackFrom, IsolatedCore, refusalFrom } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const HEARTBEAT_MS = 50
 const NOTIFY_MS = 5

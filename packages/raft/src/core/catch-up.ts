@@ -1,4 +1,4 @@
-import type { LogIndex } from '../types.js'
+import type { LogIndex } from '../base/types.js'
 
 /** A follower's catch-up rounds (thesis, section 4.2.1). A round ends when the follower has every entry that existed at its start. */
 export class CatchUp {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId } from '../types.js'
-import { memberOf } from './core-simulation-membership.test-support.js'
-import { ackFrom, heartbeatAnswer, IsolatedCore } from './isolated-core.test-support.js'
+import { asMemberId } from '../base/types.js'
+import { memberOf } from '../testing/core/core-simulation-membership.test-support.js'
+import { ackFrom, heartbeatAnswer, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
 import type { MembershipChange } from './membership-change.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const ELECTION_TIMEOUT_MS = 250
 

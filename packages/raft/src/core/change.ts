@@ -1,4 +1,4 @@
-import { formatId, type MemberId } from '../types.js'
+import { formatId, type MemberId } from '../base/types.js'
 import type { Input } from './effects.js'
 import { becomeFollower } from './election.js'
 import { appendConfiguration, sendHeartbeats } from './leader.js'

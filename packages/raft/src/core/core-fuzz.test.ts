@@ -3,7 +3,7 @@
  * BALSA_SEED=7 runs one seed, BALSA_SEEDS=5000 sets the number of seeds, and BALSA_STEPS the length of a run.
  */
 import { describe, expect, it } from 'vitest'
-import { runSeed } from './core-simulation.test-support.js'
+import { runSeed } from '../testing/core/core-simulation.test-support.js'
 
 const setting = (name: string, otherwise: number): number => Number(process.env[name] ?? otherwise)
 

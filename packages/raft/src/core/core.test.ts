@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex } from '../types.js'
-import { IsolatedCore } from './isolated-core.test-support.js'
-import { configurationOf, TestCluster } from './test-cluster.test-support.js'
+import { asIndex } from '../base/types.js'
+import { IsolatedCore } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 describe('a cluster of cores', () => {
   it('elects a leader, which replicates and commits an entry', () => {

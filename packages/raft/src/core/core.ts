@@ -1,5 +1,5 @@
-import { invariant } from '../errors.js'
-import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
+import { invariant } from '../base/errors.js'
+import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import type { Effects, Input, RecoveredState, Role } from './effects.js'
 import { becomeFollower, campaign, isSticky, refuseVote, resetElectionTimer } from './election.js'
 import { leaderDeadlineMs } from './leader.js'

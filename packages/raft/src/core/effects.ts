@@ -1,5 +1,5 @@
-import type { ErrorCode } from '../errors.js'
-import type { Configuration, Entry, EntryType, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
+import type { ErrorCode } from '../base/errors.js'
+import type { Configuration, Entry, EntryType, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import type { MembershipChange } from './membership-change.js'
 import type { Message } from './messages.js'
 

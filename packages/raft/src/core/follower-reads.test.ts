@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId, asTerm, type Configuration } from '../types.js'
-import { ackFrom, IsolatedCore } from './isolated-core.test-support.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { asMemberId, asTerm, type Configuration } from '../base/types.js'
+import { ackFrom, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 /** Returns a leader whose first entry is committed, and acknowledged by every peer. */
 function leader(configuration: Configuration = configurationOf([1, 2, 3]), term = 1): IsolatedCore {

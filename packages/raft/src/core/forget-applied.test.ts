@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex } from '../types.js'
-import { ackFrom, appendFrom, command, heartbeatAnswer, IsolatedCore, snapshotOf } from './isolated-core.test-support.js'
+import { asIndex } from '../base/types.js'
+import { ackFrom, appendFrom, command, heartbeatAnswer, IsolatedCore, snapshotOf } from '../testing/core/isolated-core.test-support.js'
 
 const BIG = 'x'.repeat(60 * 1024)
 const COUNT = 10

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex } from '../types.js'
+import { asIndex } from '../base/types.js'
 import { FreshnessLog } from './freshness.js'
 
 describe('FreshnessLog', () => {

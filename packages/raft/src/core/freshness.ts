@@ -1,4 +1,4 @@
-import type { LogIndex } from '../types.js'
+import type { LogIndex } from '../base/types.js'
 import type { Freshness } from './messages.js'
 
 /** How many timestamps are remembered. A proof for an older one is ignored. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore } from './isolated-core.test-support.js'
+import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
 import type { Message } from './messages.js'
 
 describe('a full disk', () => {

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { runScript } from './golden-script.test-support.js'
+import { runScript } from '../testing/core/golden-script.test-support.js'
 
 const folder = fileURLToPath(new URL('../../testdata/', import.meta.url))
 const rewrite = process.env['BALSA_REWRITE'] !== undefined || process.argv.includes('--rewrite')

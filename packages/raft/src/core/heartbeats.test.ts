@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { ackFrom, heartbeatAnswer, IsolatedCore } from './isolated-core.test-support.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { ackFrom, heartbeatAnswer, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const HEARTBEAT_MS = 50
 const NOTIFY_MS = 5

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId, asTerm } from '../types.js'
-import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, snapshotOf } from './isolated-core.test-support.js'
+import { asIndex, asMemberId, asTerm } from '../base/types.js'
+import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, snapshotOf } from '../testing/core/isolated-core.test-support.js'
 import { DEFAULT_ELECTION_TIMEOUT_MS } from './options.js'
 
 /** Returns a leader with entries 1 to 5. Peer 2 has all of them, and peer 3 has acknowledged `third`. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ackFrom, IsolatedCore, refusalFrom } from './isolated-core.test-support.js'
+import { ackFrom, IsolatedCore, refusalFrom } from '../testing/core/isolated-core.test-support.js'
 
 it('a delayed acknowledgement does not end a probe', () => {
   const node = new IsolatedCore().lead()

@@ -1,8 +1,8 @@
 /** A broken connection to the leader triggers an early pre-vote, which does not disturb a live leader. */
 import { describe, expect, it } from 'vitest'
-import { asMemberId } from '../types.js'
-import { heartbeatFrom, IsolatedCore, voteRequest } from './isolated-core.test-support.js'
-import { configurationOf, TestCluster } from './test-cluster.test-support.js'
+import { asMemberId } from '../base/types.js'
+import { heartbeatFrom, IsolatedCore, voteRequest } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 const lost = (peer: number) => ({ type: 'peerLost', peer: asMemberId(peer) }) as const
 const leases = { leaseReads: { maxClockDrift: 0.25 } }

@@ -3,7 +3,7 @@
  * length of a run.
  */
 import { expect, it } from 'vitest'
-import { LeaseWorld } from './lease-world.test-support.js'
+import { LeaseWorld } from '../testing/core/lease-world.test-support.js'
 
 const setting = (name: string, otherwise: number): number => Number(process.env[name] ?? otherwise)
 

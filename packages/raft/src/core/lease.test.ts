@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId, asTerm } from '../types.js'
-import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, voteFrom, voteRequest } from './isolated-core.test-support.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { asIndex, asMemberId, asTerm } from '../base/types.js'
+import { ackFrom, heartbeatAnswer, heartbeatFrom, IsolatedCore, voteFrom, voteRequest } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const leases = { leaseReads: { maxClockDrift: 0.25 }, commitNotifyMs: 0 }
 /** The length of the lease: the election timeout of 250 ms, divided by 1 + maxClockDrift. */

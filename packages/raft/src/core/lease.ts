@@ -1,4 +1,4 @@
-import type { LogIndex, MemberId } from '../types.js'
+import type { LogIndex, MemberId } from '../base/types.js'
 import { quorumValue } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 

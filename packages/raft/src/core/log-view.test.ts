@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Entry } from '../types.js'
-import { asIndex, asTerm, EntryType } from '../types.js'
+import type { Entry } from '../base/types.js'
+import { asIndex, asTerm, EntryType } from '../base/types.js'
 import { LogView } from './log-view.js'
-import { emptyConfiguration, emptyState } from './test-disk.test-support.js'
+import { emptyConfiguration, emptyState } from '../testing/core/test-disk.test-support.js'
 
 const entryAt = (index: number, term: number, size = 1): Entry => ({
   term: asTerm(term),

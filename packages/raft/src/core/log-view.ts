@@ -1,6 +1,6 @@
-import { invariant } from '../errors.js'
-import type { Entry, LogIndex, Term } from '../types.js'
-import { asIndex } from '../types.js'
+import { invariant } from '../base/errors.js'
+import type { Entry, LogIndex, Term } from '../base/types.js'
+import { asIndex } from '../base/types.js'
 import type { RecoveredState } from './effects.js'
 
 interface TermRun {

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodeConfiguration, encodeConfiguration } from '../log/configuration-codec.js'
-import type { Configuration, Member, MemberId } from '../types.js'
-import { asMemberId, foundingConfiguration } from '../types.js'
+import { decodeConfiguration, encodeConfiguration } from '../base/configuration-codec.js'
+import type { Configuration, Member, MemberId } from '../base/types.js'
+import { asMemberId, foundingConfiguration } from '../base/types.js'
 import { isJoint, leaveJoint, mayFollow } from './membership.js'
 import { type MembershipChange, nextConfiguration } from './membership-change.js'
 

@@ -1,5 +1,5 @@
-import type { ErrorCode } from '../errors.js'
-import { type Configuration, formatId, type Member, type MemberId } from '../types.js'
+import type { ErrorCode } from '../base/errors.js'
+import { type Configuration, formatId, type Member, type MemberId } from '../base/types.js'
 import { isJoint } from './membership.js'
 
 /** A membership change. Several changes in one call are applied atomically. */

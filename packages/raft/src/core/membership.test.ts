@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Configuration } from '../types.js'
-import { asIndex, asMemberId } from '../types.js'
+import type { Configuration } from '../base/types.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import { isJoint, leaveJoint, Membership, replicationTargets } from './membership.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const numbered = (n: number): Configuration => configurationOf([n])
 

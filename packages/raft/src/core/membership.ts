@@ -1,6 +1,6 @@
-import { invariant } from '../errors.js'
-import type { Configuration, LogIndex, MemberId } from '../types.js'
-import { ZERO_INDEX } from '../types.js'
+import { invariant } from '../base/errors.js'
+import type { Configuration, LogIndex, MemberId } from '../base/types.js'
+import { ZERO_INDEX } from '../base/types.js'
 
 export interface IndexedConfiguration {
   readonly index: LogIndex

@@ -1,4 +1,4 @@
-import type { Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
+import type { Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 
 /** The fields of every message. `term` is the sender's term, or for a pre-vote the term in which it would campaign. */
 interface Envelope {

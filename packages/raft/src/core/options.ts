@@ -1,7 +1,7 @@
-import { BalsaError } from '../errors.js'
-import { checkAgainst } from '../given-options.js'
+import { BalsaError } from '../base/errors.js'
+import { checkAgainst } from '../base/given-options.js'
 import type { Random } from '../ports/clock.js'
-import type { MemberId } from '../types.js'
+import type { MemberId } from '../base/types.js'
 
 /** The settings of one member's core. Times are in milliseconds on the driver's monotonic clock. */
 export interface CoreOptions {

@@ -1,4 +1,4 @@
-import { type LogIndex, ZERO_INDEX } from '../types.js'
+import { type LogIndex, ZERO_INDEX } from '../base/types.js'
 
 /** A follower whose entries are delayed joins the commit quorum after this many `#wins` in a row. So many are unlikely to be chance. */
 const WINS_TO_BE_AWAITED = 8

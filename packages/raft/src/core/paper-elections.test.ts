@@ -1,6 +1,6 @@
 /** The election rules, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId, asTerm } from '../types.js'
+import { asIndex, asMemberId, asTerm } from '../base/types.js'
 import {
   ackFrom,
   appendFrom,
@@ -10,8 +10,8 @@ import {
   snapshotOf,
   voteFrom,
   voteRequest,
-} from './isolated-core.test-support.js'
-import { configurationOf, TestCluster } from './test-cluster.test-support.js'
+} from '../testing/core/isolated-core.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 const plain = { preVote: false, checkQuorum: false } as const
 

@@ -1,8 +1,8 @@
 /** The rules for membership changes and reads, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
-import { encodeConfiguration } from '../log/configuration-codec.js'
-import type { Configuration, Entry } from '../types.js'
-import { asIndex, asMemberId, asTerm, EntryType } from '../types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import type { Configuration, Entry } from '../base/types.js'
+import { asIndex, asMemberId, asTerm, EntryType } from '../base/types.js'
 import {
   ackFrom,
   appendFrom,
@@ -13,9 +13,9 @@ import {
   snapshotOf,
   voteFrom,
   voteRequest,
-} from './isolated-core.test-support.js'
+} from '../testing/core/isolated-core.test-support.js'
 import { DEFAULT_ELECTION_TIMEOUT_MS } from './options.js'
-import { configurationOf, TestCluster } from './test-cluster.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 const plain = { preVote: false, checkQuorum: false } as const
 

@@ -1,6 +1,6 @@
 /** The rules for replication, commitment and durability, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId } from '../types.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import type { Message } from './messages.js'
 import {
   ackFrom,
@@ -12,8 +12,8 @@ import {
   IsolatedCore,
   refusalFrom,
   voteFrom,
-} from './isolated-core.test-support.js'
-import { configurationOf, TestCluster } from './test-cluster.test-support.js'
+} from '../testing/core/isolated-core.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 const plain = { preVote: false, checkQuorum: false } as const
 

@@ -1,7 +1,7 @@
 /** The rules for snapshots and log compaction, one test each, grouped by section of the Raft paper or the thesis. */
 import { describe, expect, it } from 'vitest'
-import { encodeConfiguration } from '../log/configuration-codec.js'
-import { asIndex, asMemberId, asTerm, EntryType } from '../types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import { asIndex, asMemberId, asTerm, EntryType } from '../base/types.js'
 import type { InstallSnapshotResponse } from './messages.js'
 import {
   ackFrom,
@@ -14,8 +14,8 @@ import {
   refusalFrom,
   snapshotOf,
   voteRequest,
-} from './isolated-core.test-support.js'
-import { configurationOf } from './test-cluster.test-support.js'
+} from '../testing/core/isolated-core.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 const plain = { preVote: false, checkQuorum: false } as const
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { encodeConfiguration } from '../log/configuration-codec.js'
-import type { Configuration, Entry } from '../types.js'
-import { asIndex, asMemberId, EntryType } from '../types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import type { Configuration, Entry } from '../base/types.js'
+import { asIndex, asMemberId, EntryType } from '../base/types.js'
 import type { ChangeOutcome, Input } from './effects.js'
 import {
   ackFrom,
@@ -12,10 +12,10 @@ import {
   refusalFrom,
   snapshotOf,
   voteRequest,
-} from './isolated-core.test-support.js'
-import { memberOf } from './core-simulation-membership.test-support.js'
+} from '../testing/core/isolated-core.test-support.js'
+import { memberOf } from '../testing/core/core-simulation-membership.test-support.js'
 import type { MembershipChange } from './membership-change.js'
-import { configurationOf } from './test-cluster.test-support.js'
+import { configurationOf } from '../testing/core/test-cluster.test-support.js'
 
 /** Tests witnesses, and membership changes through the `change` input (thesis, chapter 4). */
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId, ZERO_INDEX } from '../types.js'
+import { asIndex, asMemberId, ZERO_INDEX } from '../base/types.js'
 import { Progress } from './progress.js'
 
 const replicating = (): Progress => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Configuration, MemberId } from '../types.js'
-import { asMemberId, foundingConfiguration } from '../types.js'
+import type { Configuration, MemberId } from '../base/types.js'
+import { asMemberId, foundingConfiguration } from '../base/types.js'
 import { isVoter, majorityValue, quorumValue, voteResult } from './quorum.js'
 
 /** Returns every subset of `ids`. */

@@ -1,4 +1,4 @@
-import type { Configuration, MemberId } from '../types.js'
+import type { Configuration, MemberId } from '../base/types.js'
 
 /** Majority arithmetic, independent of the rest of Raft. Commits depend on it, so the tests compare it with brute force. */
 

@@ -1,9 +1,9 @@
 /** One test for each section of docs/raft-deviations.md that concerns the core. */
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId, asTerm } from '../types.js'
-import { appendFrom, command, heartbeatFrom, IsolatedCore, snapshotOf } from './isolated-core.test-support.js'
+import { asIndex, asMemberId, asTerm } from '../base/types.js'
+import { appendFrom, command, heartbeatFrom, IsolatedCore, snapshotOf } from '../testing/core/isolated-core.test-support.js'
 import type { AppendEntries, AppendEntriesResponse, Message } from './messages.js'
-import { TestCluster } from './test-cluster.test-support.js'
+import { TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 const appendsTo = (cluster: TestCluster, to: number): readonly AppendEntries[] =>
   cluster.queue.filter((message): message is AppendEntries => message.type === 'appendEntries' && message.to === to)

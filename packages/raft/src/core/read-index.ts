@@ -1,4 +1,4 @@
-import type { LogIndex } from '../types.js'
+import type { LogIndex } from '../base/types.js'
 import type { CoreState, Leadership } from './state.js'
 import { lacksCommit, sendHeartbeat, sendHeartbeats } from './leader.js'
 import { confirmedRound, recordConfirmedRound, leaseHolds, recordRound } from './lease.js'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId } from '../types.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import { Reads } from './reads.js'
 
 type LeaderStep =

@@ -1,4 +1,4 @@
-import type { LogIndex, MemberId } from '../types.js'
+import type { LogIndex, MemberId } from '../base/types.js'
 
 /** The source of a read: a local caller, or a follower on behalf of its callers. */
 export type ReadOrigin =

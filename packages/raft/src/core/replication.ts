@@ -1,5 +1,5 @@
-import type { Entry, LogIndex, Term } from '../types.js'
-import { asIndex } from '../types.js'
+import type { Entry, LogIndex, Term } from '../base/types.js'
+import { asIndex } from '../base/types.js'
 import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from './messages.js'
 import { transferIfFull } from './full-disk.js'
 import { startRoundIfDue } from './lease.js'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Message } from './messages.js'
-import { TestCluster } from './test-cluster.test-support.js'
+import { TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 const RETRY_MS = 10
 

@@ -1,4 +1,4 @@
-import { asIndex } from '../types.js'
+import { asIndex } from '../base/types.js'
 import { sendHeartbeat } from './leader.js'
 import type { Progress } from './progress.js'
 import { replicate } from './replication.js'

@@ -1,7 +1,7 @@
 /** Votes wait for a disk write, which can take longer than an election timeout. Elections must still finish. */
 import { describe, expect, it } from 'vitest'
-import { IsolatedCore, voteFrom, voteRequest } from './isolated-core.test-support.js'
-import { configurationOf, TestCluster } from './test-cluster.test-support.js'
+import { IsolatedCore, voteFrom, voteRequest } from '../testing/core/isolated-core.test-support.js'
+import { configurationOf, TestCluster } from '../testing/core/test-cluster.test-support.js'
 
 /** Longer than any randomized election timeout. */
 const LONG_MS = 600

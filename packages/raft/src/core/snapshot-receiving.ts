@@ -1,5 +1,5 @@
-import type { LogIndex, SnapshotMeta } from '../types.js'
-import { asIndex } from '../types.js'
+import type { LogIndex, SnapshotMeta } from '../base/types.js'
+import { asIndex } from '../base/types.js'
 import type { Input } from './effects.js'
 import { becomeFollower, followLeader } from './election.js'
 import { configurationChanged } from './leader.js'

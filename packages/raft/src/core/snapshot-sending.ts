@@ -1,5 +1,5 @@
-import { invariant } from '../errors.js'
-import type { SnapshotMeta } from '../types.js'
+import { invariant } from '../base/errors.js'
+import type { SnapshotMeta } from '../base/types.js'
 import type { Effects, Input } from './effects.js'
 import { advanceCommit } from './leader.js'
 import type { InstallSnapshotResponse } from './messages.js'

@@ -1,7 +1,7 @@
-import { invariant } from '../errors.js'
+import { invariant } from '../base/errors.js'
 import type { Random } from '../ports/clock.js'
-import type { Configuration, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
-import { asIndex, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import type { Configuration, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
+import { asIndex, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import {
   type ChangeOutcome,
   type CoreEvent,

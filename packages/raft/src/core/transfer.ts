@@ -1,5 +1,5 @@
-import { invariant } from '../errors.js'
-import type { MemberId } from '../types.js'
+import { invariant } from '../base/errors.js'
+import type { MemberId } from '../base/types.js'
 import { retire } from './change.js'
 import { becomeCandidate, permitsTransfer } from './election.js'
 import type { Input } from './effects.js'

@@ -1,6 +1,6 @@
-import { BalsaError } from '../errors.js'
-import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta } from '../types.js'
-import { asIndex, EntryType } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
+import { asIndex, EntryType } from '../base/types.js'
 import type { Progress } from './progress.js'
 import type { CoreState } from './state.js'
 

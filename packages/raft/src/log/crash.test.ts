@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { CRASH_MODES } from '../memory/memory-file.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
+import { CRASH_MODES } from '../testing/memory/memory-file.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
 import type { PersistEffect } from '../core/effects.js'
-import { asIndex, asTerm } from '../types.js'
+import { asIndex, asTerm } from '../base/types.js'
 import type { DurableStorage } from './durable-storage.js'
 import { LogModel, recoveredState, textOf } from './log-model.test-support.js'
 import {

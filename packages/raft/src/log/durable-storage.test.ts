@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { asIndex, asMemberId, asTerm, EntryType } from '../types.js'
-import { encodeConfiguration } from './configuration-codec.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { asIndex, asMemberId, asTerm, EntryType } from '../base/types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
 import { dumpLog } from './dump-log.js'
 import {
   allEntries,

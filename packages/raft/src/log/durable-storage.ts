@@ -1,6 +1,6 @@
 import type { PersistEffect } from '../core/effects.js'
 import { LostLogError } from '../core/lost-log.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
 import {
@@ -12,7 +12,7 @@ import {
   type Term,
   ZERO_INDEX,
   ZERO_TERM,
-} from '../types.js'
+} from '../base/types.js'
 import { homeOf, IDENTITY_NAME, readIdentity, writeIdentity } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { LogState } from './log-state.js'

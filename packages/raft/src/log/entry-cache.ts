@@ -1,6 +1,6 @@
 /** A contiguous cache of the newest log entries. It holds references to the core's payloads, not copies. */
-import { invariant } from '../errors.js'
-import type { Entry } from '../types.js'
+import { invariant } from '../base/errors.js'
+import type { Entry } from '../base/types.js'
 
 /** Dropped entries are removed from the array in groups, because each shift takes time proportional to its length. */
 const DROP_GROUP = 1024

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../errors.js'
-import { type FileOperation, MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
-import { asIndex } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import { type FileOperation, MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { asIndex } from '../base/types.js'
 import {
   chunksOf,
   describeSnapshot,

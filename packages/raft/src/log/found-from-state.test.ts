@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { asMemberId } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { asMemberId } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import { foundFromState } from './found-from-state.js'
 import { chunksOf, configurationOf, DIRECTORY, openStorage } from './storage-support.test-support.js'

@@ -3,9 +3,9 @@
  * so they agree up to its index. The store is written to its own folder and read back. Writing the identity file then activates it, so an
  * earlier crash leaves an uninitialized directory.
  */
-import { BalsaError, invariant } from '../errors.js'
-import { asIndex, asTerm, type Configuration, type Identity } from '../types.js'
-import { hasRule } from '../version-rules.js'
+import { BalsaError, invariant } from '../base/errors.js'
+import { asIndex, asTerm, type Configuration, type Identity } from '../base/types.js'
+import { hasRule } from '../base/version-rules.js'
 import { findIdentity, makeHome, writeIdentity } from './identity-file.js'
 import { HeadOrigin } from './record.js'
 import { SegmentWriter } from './segment-writer.js'

@@ -1,11 +1,11 @@
 /** A file that takes up one segment of space, leaving room for three log segments. */
 import { expect, it } from 'vitest'
-import { ManualClock } from '../memory/manual-clock.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
-import { DiskSpace } from '../repair/disk-space.js'
-import { waitingFileSystem } from '../repair/waiting-file-system.js'
-import { asIndex } from '../types.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { DiskSpace } from '../space/disk-space.js'
+import { waitingFileSystem } from '../space/waiting-file-system.js'
+import { asIndex } from '../base/types.js'
 import { NON_WAITING } from './durable-storage.js'
 import { LOCAL_NAME } from './snapshot-store.js'
 import {

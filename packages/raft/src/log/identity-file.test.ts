@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { asMemberId } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { asMemberId } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import { findIdentity, homeOf, readIdentity, writeIdentity } from './identity-file.js'
 

@@ -12,13 +12,14 @@
  * term | u64 leader | configuration, and stage 4 adds u64 term. Release 0.1.0 accepts exactly 40 bytes and 0.2.0 only stages 1 to 3, so
  * each refuses a directory whose voting restrictions it cannot enforce.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
-import { asMemberId, asTerm, type Configuration, type Identity, type MemberId, type Term } from '../types.js'
-import { encodeConfiguration } from './configuration-codec.js'
-import { configurationAt, getU64, setU64, viewOf } from './record.js'
-import { newerVersion, requireFormat } from './format-version.js'
+import { asMemberId, asTerm, type Configuration, type Identity, type MemberId, type Term } from '../base/types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import { getU64, setU64, viewOf } from './record.js'
+import { configurationAt } from '../base/stored-configuration.js'
+import { newerVersion, requireFormat } from '../base/format-version.js'
 import { replaceFile } from './replace-file.js'
 
 /** The file that every data directory has, from its first start on. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { CRASH_MODES } from '../memory/memory-file.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
-import { asMemberId } from '../types.js'
+import { CRASH_MODES } from '../testing/memory/memory-file.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { asMemberId } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import { IncarnationTable } from './incarnation-table.js'
 

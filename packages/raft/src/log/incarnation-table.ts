@@ -7,12 +7,12 @@
  *
  * The file is replaced atomically. Rows with another cluster id, left by forcing a new cluster, are ignored.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileSystem } from '../ports/file-system.js'
-import { asMemberId, type MemberId } from '../types.js'
+import { asMemberId, type MemberId } from '../base/types.js'
 import { getU64, setU64, viewOf } from './record.js'
-import { requireFormat } from './format-version.js'
+import { requireFormat } from '../base/format-version.js'
 import { replaceFile } from './replace-file.js'
 
 export const PEERS_NAME = 'peers'

@@ -1,4 +1,4 @@
-export * from './configuration-codec.js'
+export * from '../base/configuration-codec.js'
 export { crc32 } from './crc32.js'
 export { type DumpedRecord, dumpLog } from './dump-log.js'
 export { DurableStorage, type DurableStorageOptions } from './durable-storage.js'

@@ -1,5 +1,5 @@
 import type { PersistEffect } from '../core/effects.js'
-import type { Entry, HardState, SnapshotMeta } from '../types.js'
+import type { Entry, HardState, SnapshotMeta } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import type { DurableStorage } from './durable-storage.js'
 import { allEntries, hardStateOf, stateOf } from './storage-support.test-support.js'

@@ -1,8 +1,8 @@
 /** Reads entries back from segment files; every record's checksum is checked again. */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import type { Entry, LogIndex } from '../types.js'
+import type { Entry, LogIndex } from '../base/types.js'
 import type { PositionIndex } from './position-index.js'
 import { alignToSector, BATCH_HEADER_BYTES, decodeBatchHeader, decodeRecord, peekRecordBytes, RECORD_HEADER_BYTES } from './record.js'
 import { segmentName } from './segment.js'

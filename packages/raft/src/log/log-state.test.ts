@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { asIndex, type Entry, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import { asIndex, type Entry, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import { LogState } from './log-state.js'
 import { PositionIndex } from './position-index.js'
 import { HeadOrigin } from './record.js'

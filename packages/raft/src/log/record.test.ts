@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { asIndex, asTerm, type Entry, EntryType } from '../types.js'
+import { asIndex, asTerm, type Entry, EntryType } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import {
   BATCH_HEADER_BYTES,

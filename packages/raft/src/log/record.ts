@@ -31,7 +31,7 @@
  * empty log, with the initial configuration), 2 continued (the log continues after lastIndex), 3 installed (a snapshot replaced the
  * log; nothing before counts). The configuration is the one below everything in the log: the snapshot's or the initial one.
  */
-import { BalsaError, invariant } from '../errors.js'
+import { BalsaError, invariant } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import { checksumForLog, joinChecksums, LONG_COMMAND_BYTES } from './command-checksum.js'
 import {
@@ -44,9 +44,10 @@ import {
   type HardState,
   type LogIndex,
   type Term,
-} from '../types.js'
-import { decodeConfiguration, encodeConfiguration } from './configuration-codec.js'
-import { CONFIGURATION_FORMAT, newerVersion } from './format-version.js'
+} from '../base/types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import { newerVersion } from '../base/format-version.js'
+import { configurationAt } from '../base/stored-configuration.js'
 
 export const SECTOR_BYTES = 512
 export const BATCH_HEADER_BYTES = 56
@@ -389,17 +390,6 @@ function decodeHead(view: DataView, bytes: Uint8Array, at: number, length: numbe
     timeMs: view.getFloat64(at + 17, true),
     hardState: decodeHardState(view, at + 25, where),
     configuration: configurationAt(bytes.subarray(at + HEAD_FIXED_BYTES, at + length), where),
-  }
-}
-
-/** Decodes a stored configuration. Its checksum has been verified, so a decoding error is CORRUPT (fatal) rather than MALFORMED. */
-export function configurationAt(bytes: Uint8Array, where: string): Configuration {
-  const format = bytes[0] ?? 0
-  if (format > CONFIGURATION_FORMAT) throw newerVersion(where, `membership format ${format}, this version reads ${CONFIGURATION_FORMAT}`)
-  try {
-    return decodeConfiguration(bytes)
-  } catch (cause) {
-    throw new BalsaError('CORRUPT', `configuration cannot be read in ${where}`, { cause })
   }
 }
 

@@ -2,14 +2,15 @@
  * Recovers the log without changing anything on disk. It reads each segment once, in order, with one batch in memory at a time. wal.ts
  * describes what it may find after a crash.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import type { Configuration, Entry, HardState, Identity, LogIndex, SnapshotMeta } from '../types.js'
-import { asTerm, EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import type { Configuration, Entry, HardState, Identity, LogIndex, SnapshotMeta } from '../base/types.js'
+import { asTerm, EntryType, formatId, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import { LogState } from './log-state.js'
 import { PositionIndex } from './position-index.js'
-import { configurationAt, decodeRecord, HeadOrigin, type LogHead, type LogRecord } from './record.js'
+import { decodeRecord, HeadOrigin, type LogHead, type LogRecord } from './record.js'
+import { configurationAt } from '../base/stored-configuration.js'
 import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentName, segmentNameIn, segmentNumbers } from './segment.js'
 import { findLaterBatch, type ScannedBatch, SegmentScanner } from './segment-scanner.js'
 import type { SegmentInfo, Tail, WriterPlace } from './segment-writer.js'

@@ -7,8 +7,8 @@
  * Configuration entries become no-ops, because they list the old cluster's members.
  */
 import { isStateless } from '../core/witness.js'
-import { BalsaError, invariant } from '../errors.js'
-import { asIndex, type Configuration, type Entry, EntryType, type Identity, type LogIndex, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import { BalsaError, invariant } from '../base/errors.js'
+import { asIndex, type Configuration, type Entry, EntryType, type Identity, type LogIndex, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import { makeHome, type StoredIdentity, writeIdentity } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { HeadOrigin, type LogHead } from './record.js'

@@ -1,8 +1,8 @@
 /** Walks through the batches of one segment file, one batch in memory at a time. */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle } from '../ports/file-system.js'
-import { newerVersion } from './format-version.js'
+import { newerVersion } from '../base/format-version.js'
 import { alignToSector, BATCH_HEADER_BYTES, BatchKind, type BatchHeader, decodeBatchHeader, SECTOR_BYTES } from './record.js'
 import { FIRST_BATCH_OFFSET, type SegmentHeader } from './segment.js'
 

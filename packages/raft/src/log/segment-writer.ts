@@ -1,8 +1,8 @@
 /** Appends batches to the newest segment, starts the next one when it is full, and retires those that are no longer needed. */
-import { invariant } from '../errors.js'
+import { invariant } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import type { Configuration, Entry, HardState, Identity, LogIndex } from '../types.js'
+import type { Configuration, Entry, HardState, Identity, LogIndex } from '../base/types.js'
 import type { StoredIdentity } from './identity-file.js'
 import { PositionIndex } from './position-index.js'
 import {

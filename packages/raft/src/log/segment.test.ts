@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { asMemberId } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { asMemberId } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import { BatchEncoder, BatchKind, encodeMark } from './record.js'
 import {

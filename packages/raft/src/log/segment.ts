@@ -19,12 +19,12 @@
  * Past the end of the log, a recycled file holds old client data, which recovery searches for batches. The salt is the only field of a
  * batch header that a client cannot predict. Without it, a value could imitate a batch and stop every member at its next startup.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
-import type { Identity } from '../types.js'
-import { asMemberId } from '../types.js'
+import type { Identity } from '../base/types.js'
+import { asMemberId } from '../base/types.js'
 import { getU64, SECTOR_BYTES, setU64, viewOf } from './record.js'
-import { requireFormat } from './format-version.js'
+import { requireFormat } from '../base/format-version.js'
 
 const SEGMENT_MAGIC = 0x574c4142
 const FORMAT_VERSION = 1

@@ -27,13 +27,14 @@
  * The checksum of SnapshotMeta is the CRC-32 of the whole file: of the footer, continued from bodyCrc. So it is known from header and
  * footer alone, and a damaged middle shows when the chunks are read.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle } from '../ports/file-system.js'
-import { asIndex, asTerm, formatId, type SnapshotMeta } from '../types.js'
-import { encodeConfiguration } from './configuration-codec.js'
-import { configurationAt, getU64, setU64, viewOf } from './record.js'
-import { requireFormat } from './format-version.js'
+import { asIndex, asTerm, formatId, type SnapshotMeta } from '../base/types.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import { getU64, setU64, viewOf } from './record.js'
+import { configurationAt } from '../base/stored-configuration.js'
+import { requireFormat } from '../base/format-version.js'
 import type { SnapshotDescription } from './storage.js'
 import { syncOrFail } from './spare-pool.js'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import type { SnapshotMeta } from '../types.js'
-import { asIndex } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import type { SnapshotMeta } from '../base/types.js'
+import { asIndex } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import {
   chunksOf,

@@ -9,11 +9,11 @@
  *
  * Only the latest snapshot is used. An older one cannot replace a corrupt one, because the log between them is compacted.
  */
-import { BalsaError, invariant } from '../errors.js'
+import { BalsaError, invariant } from '../base/errors.js'
 import { isStateless } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import type { Identity, SnapshotMeta } from '../types.js'
+import type { Identity, SnapshotMeta } from '../base/types.js'
 import type { StoredIdentity } from './identity-file.js'
 import { fileChecksum, chunksOf, readSnapshotMeta, readSnapshotState, SnapshotFileWriter, SYNC_EVERY_BYTES } from './snapshot-file.js'
 import { syncOrFail } from './spare-pool.js'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { SparePool, syncOrFail } from './spare-pool.js'
 
 const BYTES = 8192

@@ -1,5 +1,5 @@
 import type { PersistEffect } from '../core/effects.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import type { FileSystem } from '../ports/file-system.js'
 import {
   asIndex,
@@ -11,7 +11,7 @@ import {
   foundingConfiguration,
   type HardState,
   type SnapshotMeta,
-} from '../types.js'
+} from '../base/types.js'
 import { crc32 } from './crc32.js'
 import { DurableStorage, type DurableStorageOptions } from './durable-storage.js'
 import type { SnapshotDescription, Storage } from './storage.js'

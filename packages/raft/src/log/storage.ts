@@ -1,5 +1,5 @@
 import type { PersistEffect, RecoveredState } from '../core/effects.js'
-import type { Configuration, Entry, LogIndex, SnapshotMeta, Term } from '../types.js'
+import type { Configuration, Entry, LogIndex, SnapshotMeta, Term } from '../base/types.js'
 
 /** A member's persistent state: log, hard state and snapshots. `DurableStorage` implements it on the FileSystem port. */
 export interface Storage {

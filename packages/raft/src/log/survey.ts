@@ -11,8 +11,8 @@ import {
   type Term,
   ZERO_INDEX,
   ZERO_TERM,
-} from '../types.js'
-import { BalsaError } from '../errors.js'
+} from '../base/types.js'
+import { BalsaError } from '../base/errors.js'
 import { homeOf, readIdentity, type StoredIdentity } from './identity-file.js'
 import { type RecoveredLog, recoverLog } from './recovery.js'
 import { findNewestSnapshot } from './snapshot-store.js'

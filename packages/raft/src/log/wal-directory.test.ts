@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
 import { crc32 } from './crc32.js'
 import { refoundStore } from './refound.js'
 import { allEntries, configurationOf, effectOf, entriesOf, hardStateOf, IDENTITY, openStorage } from './storage-support.test-support.js'

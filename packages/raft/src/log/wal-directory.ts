@@ -7,9 +7,9 @@
  * A log is always created in the data directory and then moved, so new, restored and existing members share one code path. A move claims
  * the directory, copies the segments, records the path and removes the originals. Nothing is appended until then, so it can be repeated.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { FileSystem } from '../ports/file-system.js'
-import { formatId } from '../types.js'
+import { formatId } from '../base/types.js'
 import { homeOf, type StoredIdentity } from './identity-file.js'
 import { readFile, replaceFile } from './replace-file.js'
 import { isSegmentName, isSpareName } from './segment.js'

@@ -1,8 +1,8 @@
 /** Renaming and replacing the segments of an open log, with a power loss before each file operation. */
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../errors.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
+import { BalsaError } from '../base/errors.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
 import { nullIfDamaged } from '../repair/files.js'
 import { crc32 } from './crc32.js'
 import { readIdentity, writeIdentity } from './identity-file.js'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { asIndex, type Entry, ZERO_INDEX, ZERO_TERM } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { asIndex, type Entry, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
 import { crc32 } from './crc32.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { LogState } from './log-state.js'

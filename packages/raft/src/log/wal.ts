@@ -44,9 +44,9 @@
  *
  * The disk is assumed to change no sector (512 bytes) outside a write's range, even during a power loss.
  */
-import { BalsaError, invariant, messageOf } from '../errors.js'
+import { BalsaError, invariant, messageOf } from '../base/errors.js'
 import type { PersistEffect } from '../core/effects.js'
-import { asIndex, type HardState, type LogIndex, type SnapshotMeta } from '../types.js'
+import { asIndex, type HardState, type LogIndex, type SnapshotMeta } from '../base/types.js'
 import type { LogState } from './log-state.js'
 import { entryRecordBytes, HeadOrigin } from './record.js'
 import { MAX_BATCH_BYTES, type SegmentWriter } from './segment-writer.js'

@@ -1,6 +1,6 @@
 /** The errors with which a cluster refuses a member. No hint advises deleting a directory: it may hold the only copy of a write. */
-import { BalsaError } from '../errors.js'
-import { formatId, type MemberId } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import { formatId, type MemberId } from '../base/types.js'
 import type { StateKind } from './directory-kind.js'
 
 export interface Subject {

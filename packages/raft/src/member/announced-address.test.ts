@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { foundingConfiguration } from '../index.js'
-import { asMemberId, type Configuration } from '../types.js'
+import { asMemberId, type Configuration } from '../base/types.js'
 import { withAnnouncedAddress } from './announced-address.js'
 import type { ClusterView, PeerState } from './cluster-view.js'
 import type { Discovery, MemberNetwork } from './options.js'

@@ -1,4 +1,4 @@
-import type { Configuration } from '../types.js'
+import type { Configuration } from '../base/types.js'
 import type { MemberPorts } from './options.js'
 
 /**

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { asMemberId } from '../types.js'
+import { asMemberId } from '../base/types.js'
 import { decide, SETTLE_MS, type StartPlan } from './bootstrap-decision.js'
 import type { ClusterView, PeerState } from './cluster-view.js'
 

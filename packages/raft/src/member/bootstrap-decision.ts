@@ -1,6 +1,6 @@
 /** Decides from the responses of its peers whether a member without data bootstraps a cluster, joins one, waits or gives up. */
-import { BalsaError } from '../errors.js'
-import { formatId, type Identity, type Member } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import { formatId, type Identity, type Member } from '../base/types.js'
 import { diskReplaced, removed } from './advice.js'
 import { type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
 import { describeKind, type StateKind } from './directory-kind.js'

@@ -2,7 +2,7 @@
  * Determines the cluster id and member id of a data directory. A directory that has seen an election keeps its stored identity. For any
  * other, the peers are probed first. Nothing is written before the decision, so wrong options can simply be corrected.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import { dumpLog } from '../log/dump-log.js'
 import { DEFAULT_SEGMENT_BYTES, createLog } from '../log/durable-storage.js'
 import { findIdentity, homeOf, makeHome, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
@@ -10,7 +10,7 @@ import { SparePool } from '../log/spare-pool.js'
 import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { findLogDirectory } from '../log/wal-directory.js'
 import type { Clock } from '../ports/clock.js'
-import { type Configuration, formatId, foundingConfiguration, type Member } from '../types.js'
+import { type Configuration, formatId, foundingConfiguration, type Member } from '../base/types.js'
 import { type Decision, decide, type Peer, type StartingPoint, type StartPlan } from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'

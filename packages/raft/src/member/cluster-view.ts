@@ -1,7 +1,7 @@
 /** A member's response to the probe of a starting peer. */
 import type { IncarnationTable } from '../log/incarnation-table.js'
 import type { ReplicaStatus } from '../replica/replica.js'
-import type { Configuration, Member, MemberId } from '../types.js'
+import type { Configuration, Member, MemberId } from '../base/types.js'
 
 export interface ListedMember extends Member {
   /** `voter`, `learner` or `witness`. */

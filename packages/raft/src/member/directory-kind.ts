@@ -6,7 +6,7 @@
  * Releases up to 0.2.0 neither write nor read it. If it is missing, corrupt or of another incarnation, the kind is recognized from the
  * snapshot or the first command in the log. Those signatures are of released formats, so they never change.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import { dumpLog } from '../log/dump-log.js'
 import { findIdentity, homeOf, type StoredIdentity } from '../log/identity-file.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
@@ -14,8 +14,8 @@ import { readSnapshotState } from '../log/snapshot-file.js'
 import { findNewestSnapshot } from '../log/snapshot-store.js'
 import type { StoreOptions } from '../log/survey.js'
 import { nullIfDamaged } from '../repair/files.js'
-import { hasTag, sessionTag } from '../sessions/session-format.js'
-import { EntryType } from '../types.js'
+import { hasTag, sessionTag } from '../replica/sessions/session-format.js'
+import { EntryType } from '../base/types.js'
 
 export type StateKind = 'store' | 'replicate' | 'replica'
 

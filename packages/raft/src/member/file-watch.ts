@@ -12,11 +12,11 @@
  * If no file is left at its path, the whole directory was removed, moved or replaced. It may now belong to another member, so every later
  * change is refused.
  */
-import { BalsaError, messageOf } from '../errors.js'
+import { BalsaError, messageOf } from '../base/errors.js'
 import { IDENTITY_NAME } from '../log/identity-file.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import { isDiskFull, isOutOfDescriptors } from '../repair/disk-space.js'
+import { isDiskFull, isOutOfDescriptors } from '../space/disk-space.js'
 import type { MemberPorts } from './options.js'
 import { type HeldFile, parentOf, type Touch, WatchedFile } from './watched-file.js'
 

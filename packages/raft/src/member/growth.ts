@@ -1,6 +1,6 @@
 /** Turns a single node into the cluster in its member list, with one membership change. The other members join as learners first. */
 import type { MembershipChange } from '../core/membership-change.js'
-import type { Configuration } from '../types.js'
+import type { Configuration } from '../base/types.js'
 import type { MemberPorts } from './options.js'
 
 /** Returns the changes that grow the single node into the cluster. Empty if the member should not grow. */

@@ -1,4 +1,4 @@
-export { waitingForDescriptors } from '../repair/waiting-file-system.js'
+export { waitingForDescriptors } from '../space/waiting-file-system.js'
 export { type BootstrapOptions, findStartingPoint } from './bootstrap.js'
 export { ownEntry, type StartingPoint } from './bootstrap-decision.js'
 export { type ClusterView, describePeer, type ListedMember, type PeerState, roleOf } from './cluster-view.js'

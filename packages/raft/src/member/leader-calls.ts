@@ -2,12 +2,12 @@
  * Forwards membership calls from any member to the leader, as JSON in peer calls. The store's service has its own path, with authorization.
  */
 import type { MembershipChange } from '../core/membership-change.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { CallOptions } from '../replica/calls.js'
 import { malformedChanges, type MembershipChanged } from '../replica/changes.js'
 import type { ChangeOptions, Replica } from '../replica/replica.js'
-import type { MemberId } from '../types.js'
+import type { MemberId } from '../base/types.js'
 
 const DEFAULT_TIMEOUT_MS = 30_000
 

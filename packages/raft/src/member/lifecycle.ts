@@ -8,12 +8,12 @@
  * At most one run is open at a time, and a repair works only between two runs. A shortage of disk space or file descriptors makes file
  * operations wait. If a shortage still ends a run, the member reopens once it has passed.
  */
-import type { AbortSignalLike } from '../abort-listeners.js'
-import { BalsaError, invariant, messageOf } from '../errors.js'
-import { isOutOfDescriptors } from '../repair/disk-space.js'
+import type { AbortSignalLike } from '../base/abort-listeners.js'
+import { BalsaError, invariant, messageOf } from '../base/errors.js'
+import { isOutOfDescriptors } from '../space/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import { SelfRepair } from '../repair/self-repair.js'
-import { waitingForDescriptors } from '../repair/waiting-file-system.js'
+import { waitingForDescriptors } from '../space/waiting-file-system.js'
 import { RECOVERY } from '../replica/recovery.js'
 import type { CloseOptions } from '../replica/replica.js'
 import { AddressKeeper, type AddressKeeperOptions } from './address-keeper.js'

@@ -1,11 +1,11 @@
 /** What a running member does when another program has destroyed the bytes of one of its files. */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { isSegmentName } from '../log/segment.js'
 import { isInstalledName } from '../log/snapshot-store.js'
 import type { Clock } from '../ports/clock.js'
 import type { Replica } from '../replica/replica.js'
-import type { SnapshotMeta } from '../types.js'
+import type { SnapshotMeta } from '../base/types.js'
 
 /** How long the log blocks new writes while it waits for its last entries to be committed and applied. */
 const APPLY_TIMEOUT_MS = 3000

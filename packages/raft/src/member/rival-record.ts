@@ -3,10 +3,10 @@
  * another cluster (rivals.ts). While its member list names them, it serves again only once each has reported that it left that cluster.
  * A restart during a partition therefore does not bring the second cluster back.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
 import type { StoreOptions } from '../log/survey.js'
-import type { Identity } from '../types.js'
+import type { Identity } from '../base/types.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import type { ListedPeer, MemberPorts } from './options.js'
 import { isOtherSingleNode } from './rivals.js'

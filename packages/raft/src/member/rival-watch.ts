@@ -1,6 +1,6 @@
 /** Once a second, probes the listed peers that may be in another cluster. rivals.ts evaluates their responses. */
 import type { Timer } from '../ports/clock.js'
-import type { Configuration, Identity } from '../types.js'
+import type { Configuration, Identity } from '../base/types.js'
 import type { Peer } from './bootstrap-decision.js'
 import { growthChanges } from './growth.js'
 import type { Discovery, MemberPorts } from './options.js'

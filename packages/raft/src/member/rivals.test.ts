@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { asMemberId, type Configuration, foundingConfiguration } from '../types.js'
+import { asMemberId, type Configuration, foundingConfiguration } from '../base/types.js'
 import type { ClusterView, ListedMember } from './cluster-view.js'
 import { verdictOf, peersToProbe, type RivalPorts, type OwnCluster } from './rivals.js'
 

@@ -11,7 +11,7 @@
  * Only a response from a listed address counts. The other cluster must also list this member by name and address, so that an unrelated
  * cluster cannot stop it. That last check is skipped for a single node that is growing into a cluster.
  */
-import type { Configuration, Identity, MemberId } from '../types.js'
+import type { Configuration, Identity, MemberId } from '../base/types.js'
 import type { Peer } from './bootstrap-decision.js'
 import type { ClusterView, ListedMember } from './cluster-view.js'
 import { growthChanges } from './growth.js'

@@ -1,6 +1,6 @@
 /** Logs and counts a member's shortages and repairs. */
 import type { Clock } from '../ports/clock.js'
-import { DiskSpace, isOutOfDescriptors, Shortage } from '../repair/disk-space.js'
+import { DiskSpace, isOutOfDescriptors, Shortage } from '../space/disk-space.js'
 import type { RepairEvent, RepairMethod } from '../repair/self-repair.js'
 import type { MemberLogger } from './options.js'
 

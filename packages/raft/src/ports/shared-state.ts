@@ -1,4 +1,4 @@
-import type { LogIndex } from '../types.js'
+import type { LogIndex } from '../base/types.js'
 
 /**
  * Transfers a durable state to another member in its on-disk form, without decoding it. Only the state machine interprets the bytes, so

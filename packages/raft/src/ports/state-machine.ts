@@ -1,4 +1,4 @@
-import type { LogIndex, Term } from '../types.js'
+import type { LogIndex, Term } from '../base/types.js'
 import type { StateTransfer } from './shared-state.js'
 
 /** A committed command on its way into the state machine. */

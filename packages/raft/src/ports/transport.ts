@@ -1,5 +1,5 @@
-import type { BalsaError } from '../errors.js'
-import type { Member, MemberId } from '../types.js'
+import type { BalsaError } from '../base/errors.js'
+import type { Member, MemberId } from '../base/types.js'
 
 /**
  * Which queue a message travels in. Each has a connection (or a queue) of its own, so that heart-beats and votes never wait

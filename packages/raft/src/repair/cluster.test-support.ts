@@ -1,12 +1,12 @@
 import { storeIn, VirtualCluster } from 'virtual-cluster'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import { SEGMENT_BYTES } from '../log/storage-support.test-support.js'
 import type { RunContext } from '../member/options.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { DurableWordList, type StoredState } from '../replica/durable-list.test-support.js'
 import type { TestReplica } from '../replica/replicas.test-support.js'
 import { bytesOf } from '../replica/word-list.test-support.js'
-import { asMemberId, type MemberId } from '../types.js'
+import { asMemberId, type MemberId } from '../base/types.js'
 
 /** A member with the real log and self-repair, on in-memory files. */
 export class RepairMember {

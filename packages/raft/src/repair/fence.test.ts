@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { RaftCore } from '../core/core.js'
-import { ackFrom, appendFrom, heartbeatFrom, IsolatedCore, voteRequest } from '../core/isolated-core.test-support.js'
+import { ackFrom, appendFrom, heartbeatFrom, IsolatedCore, voteRequest } from '../testing/core/isolated-core.test-support.js'
 import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
-import { asIndex, asMemberId, asTerm } from '../types.js'
+import { asIndex, asMemberId, asTerm } from '../base/types.js'
 import { Fence } from './fence.js'
 
 const SELF = asMemberId(1)

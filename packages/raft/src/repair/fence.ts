@@ -18,7 +18,7 @@
  * Only messages that release 0.1.0 knows are used. The nonce is in the range that keeps the leader from counting X in the majority.
  */
 import { FIRST_UNCOUNTED_REQUEST, type Message } from '../core/messages.js'
-import { asTerm, type MemberId, type Term } from '../types.js'
+import { asTerm, type MemberId, type Term } from '../base/types.js'
 
 interface Leadership {
   readonly term: Term

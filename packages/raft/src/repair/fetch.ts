@@ -10,18 +10,18 @@
  *  - Nothing changes until the whole snapshot is durable. After a crash at any later step the member opens, or fetches again.
  */
 import { isStateless } from '../core/witness.js'
-import { invariant } from '../errors.js'
+import { invariant } from '../base/errors.js'
 import { DEFAULT_SEGMENT_BYTES } from '../log/durable-storage.js'
 import { type RecoveredLog, recoverLog } from '../log/recovery.js'
 import { SegmentWriter } from '../log/segment-writer.js'
 import { SparePool } from '../log/spare-pool.js'
 import { readStore } from '../log/survey.js'
-import { asIndex, ZERO_TERM } from '../types.js'
+import { asIndex, ZERO_TERM } from '../base/types.js'
 import { type MemberFiles, nullIfDamaged } from './files.js'
 import type { Position } from './messages.js'
 import type { RebuildOptions } from './rebuild.js'
 import { StagedSnapshot } from './staged-snapshot.js'
-import type { StateChunk, StateNeed } from './state-messages.js'
+import type { StateChunk, StateNeed } from '../replica/state-messages.js'
 
 export interface IntactLog {
   readonly need: StateNeed

@@ -6,14 +6,14 @@
  * of the log at startup, durable records are lost. A peer's other messages are held until it responds, so a member never forms a quorum
  * with a peer that could detect its rollback. Delaying or dropping a message is always safe.
  */
-import { BalsaError, messageOf } from '../errors.js'
+import { BalsaError, messageOf } from '../base/errors.js'
 import { type RepairRecord, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import type { DurablePosition } from '../log/segment-writer.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { Lane, Transport, TransportHandlers, VersionRange } from '../ports/transport.js'
-import type { Member, MemberId } from '../types.js'
-import { hasRule, RULE_VERSIONS } from '../version-rules.js'
-import { type DiskSpace, isDiskFull } from './disk-space.js'
+import type { Member, MemberId } from '../base/types.js'
+import { hasRule, RULE_VERSIONS } from '../base/version-rules.js'
+import { type DiskSpace, isDiskFull } from '../space/disk-space.js'
 import type { MemberFiles } from './files.js'
 import { decodeRepairMessage, isRepairMessage, type Position, type RepairMessage, sendRepairMessage, tryDecode } from './messages.js'
 import { detectRollback, isBeyond, NO_POSITION, savePositions } from './peer-positions.js'

@@ -2,13 +2,12 @@
  * Peer messages of self-repair (cluster version 2): u8 63 | u8 kind | the fields of the kind in the order below. Numbers are varints, a
  * missing configuration is zero bytes long, and an entry is index | term | timeMs | u8 type | payload.
  */
-import { RULE_VERSIONS } from '../version-rules.js'
-import { BalsaError } from '../errors.js'
-import { decodeConfiguration, encodeConfiguration } from '../log/configuration-codec.js'
-import type { Random } from '../ports/clock.js'
+import { RULE_VERSIONS } from '../base/version-rules.js'
+import { BalsaError } from '../base/errors.js'
+import { decodeConfiguration, encodeConfiguration } from '../base/configuration-codec.js'
 import type { Transport } from '../ports/transport.js'
-import { asIndex, asTerm, type Configuration, type Entry, type EntryType, type MemberId } from '../types.js'
-import { ByteReader, ByteWriter } from '../wire/bytes.js'
+import { asIndex, asTerm, type Configuration, type Entry, type EntryType, type MemberId } from '../base/types.js'
+import { ByteReader, ByteWriter } from '../base/bytes.js'
 
 const TYPE = 63
 export const REPAIR_VERSION = RULE_VERSIONS.selfRepair
@@ -52,8 +51,6 @@ export interface Fetched {
 }
 
 export const isRepairMessage = (bytes: Uint8Array): boolean => bytes[0] === TYPE
-
-export const drawNonce = (random: Random): number => Math.floor(random.next() * 2 ** 48)
 
 export function sendRepairMessage(
   transport: Pick<Transport, 'send'>,

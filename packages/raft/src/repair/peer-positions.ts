@@ -8,8 +8,8 @@
 import { LostLogError } from '../core/lost-log.js'
 import { viewOf } from '../log/record.js'
 import { readFile, replaceFile } from '../log/replace-file.js'
-import { asMemberId, formatId, type MemberId } from '../types.js'
-import { ByteReader, ByteWriter } from '../wire/bytes.js'
+import { asMemberId, formatId, type MemberId } from '../base/types.js'
+import { ByteReader, ByteWriter } from '../base/bytes.js'
 import type { MemberFiles } from './files.js'
 import { type Position, readPosition, writePosition } from './messages.js'
 

@@ -3,7 +3,7 @@ import { homeOf } from '../log/identity-file.js'
 import { BATCH_HEADER_BYTES, peekRecordBytes } from '../log/record.js'
 import { isSegmentName } from '../log/segment.js'
 import type { StoreOptions } from '../log/survey.js'
-import { asMemberId, type Entry } from '../types.js'
+import { asMemberId, type Entry } from '../base/types.js'
 import { locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
 import { intactRecord, salvageSegments } from './salvage.js'
 

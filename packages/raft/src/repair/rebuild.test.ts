@@ -9,10 +9,10 @@ import {
   hardStateOf,
   openStorage,
 } from '../log/storage-support.test-support.js'
-import { ManualClock } from '../memory/manual-clock.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
-import { asIndex, asMemberId, asTerm } from '../types.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { asIndex, asMemberId, asTerm } from '../base/types.js'
 import { locateFiles } from './files.js'
 import { findRebuildSource, resetLog } from './rebuild.js'
 import { SelfRepair } from './self-repair.js'

@@ -3,7 +3,6 @@ import {
   alignToSector,
   BATCH_HEADER_BYTES,
   type BatchHeader,
-  configurationAt,
   type DecodedRecord,
   decodeBatchHeader,
   decodeRecord,
@@ -16,12 +15,13 @@ import {
   SECTOR_BYTES,
   viewOf,
 } from '../log/record.js'
+import { configurationAt } from '../base/stored-configuration.js'
 import { readFile } from '../log/replace-file.js'
 import { decodeSegmentHeader, FIRST_BATCH_OFFSET, type SegmentHeader, segmentNameIn, segmentNumbers } from '../log/segment.js'
 import { MAX_BATCH_BYTES } from '../log/segment-writer.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { Transport } from '../ports/transport.js'
-import { type Configuration, type Entry, EntryType, type MemberId } from '../types.js'
+import { type Configuration, type Entry, EntryType, type MemberId } from '../base/types.js'
 import { type MemberFiles, nullIfDamaged } from './files.js'
 import { type Fetch, sendRepairMessage } from './messages.js'
 

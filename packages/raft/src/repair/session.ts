@@ -1,18 +1,17 @@
 /** The peer connections of a member that is being repaired. The member takes no part in consensus, but serves its intact entries. */
 import { voteResult } from '../core/quorum.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { ResetPoint } from '../log/identity-file.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
 import { assumedVersion } from '../replica/peer-versions.js'
-import type { Configuration, Entry, MemberId } from '../types.js'
+import type { Configuration, Entry, MemberId } from '../base/types.js'
 import { decodeMessage, encodeMessage } from '../wire/message-codec.js'
 import { type Call, decodeReplicaMessage, encodeReplicaMessage, isReplicaMessage } from '../wire/replica-messages.js'
 import { Fence } from './fence.js'
 import type { MemberFiles } from './files.js'
 import {
   decodeRepairMessage,
-  drawNonce,
   type Fetch,
   type Fetched,
   isRepairMessage,
@@ -25,7 +24,7 @@ import {
 import { detectRollback, loadPositions, NO_POSITION } from './peer-positions.js'
 import { FetchServer, type SalvagedMembership } from './salvage.js'
 import { StateClient } from './state-client.js'
-import { STATE_METHOD } from './state-messages.js'
+import { drawNonce, STATE_METHOD } from '../replica/state-messages.js'
 
 /** The number of rounds before a peer that has responded is asked again. Each response costs the peer a scan of its log. */
 const REFRESH_ROUNDS = 8

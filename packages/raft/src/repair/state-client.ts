@@ -1,13 +1,21 @@
 /** Requests chunks from the StateSource of a peer, for a member that has no replica open. One request is in flight at a time. */
-import type { AbortSignalLike } from '../abort-listeners.js'
-import { BalsaError } from '../errors.js'
+import type { AbortSignalLike } from '../base/abort-listeners.js'
+import { BalsaError } from '../base/errors.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
 import { assumedVersion } from '../replica/peer-versions.js'
-import type { MemberId } from '../types.js'
+import type { MemberId } from '../base/types.js'
 import { type CallResponse, encodeReplicaMessage, newStreamId, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
-import { drawNonce, tryDecode } from './messages.js'
-import { decodeStateChunk, encodeStateRequest, STATE_METHOD, type StateChunk, type StateNeed, type StateRequest } from './state-messages.js'
+import { tryDecode } from './messages.js'
+import {
+  drawNonce,
+  decodeStateChunk,
+  encodeStateRequest,
+  STATE_METHOD,
+  type StateChunk,
+  type StateNeed,
+  type StateRequest,
+} from '../replica/state-messages.js'
 
 const POLL_MS = 250
 const MIN_RESEND_MS = 1000

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { isSegmentName } from '../log/segment.js'
-import { asIndex } from '../types.js'
+import { asIndex } from '../base/types.js'
 import { RepairCluster, type RepairMember } from './cluster.test-support.js'
 import { diagnoseStore } from './diagnosis.js'
 

@@ -8,15 +8,8 @@
  * The new log is one segment, written atomically. Its segment number leaves a gap, and recovery ignores the segments before a gap.
  */
 import { DEFAULT_SEGMENT_BYTES } from '../log/durable-storage.js'
-import {
-  BATCH_HEADER_BYTES,
-  BatchKind,
-  type BatchHeader,
-  configurationAt,
-  HeadOrigin,
-  type LogRecord,
-  peekRecordBytes,
-} from '../log/record.js'
+import { BATCH_HEADER_BYTES, BatchKind, type BatchHeader, HeadOrigin, type LogRecord, peekRecordBytes } from '../log/record.js'
+import { configurationAt } from '../base/stored-configuration.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
 import { isSegmentName, segmentName } from '../log/segment.js'
 import { SegmentWriter } from '../log/segment-writer.js'
@@ -25,7 +18,7 @@ import { SparePool } from '../log/spare-pool.js'
 import type { SnapshotDescription } from '../log/storage.js'
 import { readStore } from '../log/survey.js'
 import type { DurableState } from '../ports/state-machine.js'
-import { asIndex, asTerm, type Configuration, type Entry, EntryType, type SnapshotMeta, ZERO_TERM } from '../types.js'
+import { asIndex, asTerm, type Configuration, type Entry, EntryType, type SnapshotMeta, ZERO_TERM } from '../base/types.js'
 import { type MemberFiles, nullIfDamaged, quarantine, removeQuarantined } from './files.js'
 import { holdsState, type RebuildOptions } from './rebuild.js'
 import { intactRecord, salvageSegments, type SalvagedSegment } from './salvage.js'

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { crc32 } from '../log/crc32.js'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { asIndex, asTerm } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { asIndex, asTerm } from '../base/types.js'
 import { AppliedRecord, type AppliedRecordOptions } from './applied-record.js'
 
 const POINT = { index: asIndex(7), term: asTerm(2), memberTerm: asTerm(3), isExact: true }

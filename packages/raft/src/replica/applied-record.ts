@@ -9,9 +9,9 @@
  */
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
-import { isDiskFull } from '../repair/disk-space.js'
-import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
-import { ByteWriter } from '../wire/bytes.js'
+import { isDiskFull } from '../space/disk-space.js'
+import { asIndex, asTerm, type LogIndex, type Term } from '../base/types.js'
+import { ByteWriter } from '../base/bytes.js'
 
 const NAME = 'applied'
 const BYTES = 52

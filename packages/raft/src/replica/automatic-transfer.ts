@@ -1,6 +1,6 @@
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
-import type { MemberId } from '../types.js'
+import type { MemberId } from '../base/types.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { EventHub } from './events.js'
 import { type SlownessPolicy, SlownessMeter, TransferDecider } from './slowness.js'

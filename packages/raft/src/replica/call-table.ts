@@ -1,5 +1,5 @@
-import { BalsaError } from '../errors.js'
-import { NumberMap } from '../number-map.js'
+import { BalsaError } from '../base/errors.js'
+import { NumberMap } from '../base/number-map.js'
 import type { CallGuards, CallOptions, Cancellable, CancelReason, Guard } from './calls.js'
 
 class PendingCall<Value> implements Cancellable {

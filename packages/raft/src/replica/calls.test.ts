@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { describe, expect, it } from 'vitest'
-import { ManualClock } from '../memory/manual-clock.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
 import type { CancelReason } from './calls.js'
 import { CallGuards, cancelled, cancelledUnknown, stopped } from './calls.js'
 

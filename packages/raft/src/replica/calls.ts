@@ -1,6 +1,6 @@
-import { type AbortSignalLike, offAbort, onAbort } from '../abort-listeners.js'
-import { BalsaError } from '../errors.js'
-import { type OptionKinds, optionsRefusal } from '../given-options.js'
+import { type AbortSignalLike, offAbort, onAbort } from '../base/abort-listeners.js'
+import { BalsaError } from '../base/errors.js'
+import { type OptionKinds, optionsRefusal } from '../base/given-options.js'
 import type { Clock, Timer } from '../ports/clock.js'
 import type { ReadOptions } from './read-options.js'
 

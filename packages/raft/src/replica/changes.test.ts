@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { ManualClock } from '../memory/manual-clock.js'
-import { asIndex, asMemberId } from '../types.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import { CallGuards } from './calls.js'
 import { ChangeTable } from './changes.js'
 import { configurationOf } from './configuration.test-support.js'

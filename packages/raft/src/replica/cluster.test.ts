@@ -1,10 +1,10 @@
 /** Tests whole replicas with the real core in virtual time: crashes, restarts, snapshots and slow components. */
 import { describe, expect, it } from 'vitest'
 import { holdSyncs } from 'virtual-cluster'
-import type { BalsaError } from '../errors.js'
+import type { BalsaError } from '../base/errors.js'
 import { LOCAL_NAME } from '../log/snapshot-store.js'
 import { isRepairMessage } from '../repair/messages.js'
-import { asIndex } from '../types.js'
+import { asIndex } from '../base/types.js'
 import { decodeMessage } from '../wire/message-codec.js'
 import { bytesOf } from './word-list.test-support.js'
 import type { TestMember } from './replicas.test-support.js'

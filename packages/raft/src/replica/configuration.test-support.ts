@@ -1,5 +1,5 @@
-import type { Configuration } from '../types.js'
-import { asMemberId, foundingConfiguration } from '../types.js'
+import type { Configuration } from '../base/types.js'
+import { asMemberId, foundingConfiguration } from '../base/types.js'
 
 /** Returns the initial configuration of members 1 to `size`. */
 export function configurationOf(size: number): Configuration {

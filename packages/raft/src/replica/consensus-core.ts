@@ -2,7 +2,7 @@ import type { Effects, Input, RecoveredState, Role } from '../core/effects.js'
 import type { Health } from '../core/messages.js'
 import type { CoreOptions } from '../core/options.js'
 import type { PeerRole } from '../core/progress.js'
-import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
+import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 
 /** The leader's view of one peer. */
 export interface PeerProgress {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { PersistEffect } from '../core/effects.js'
-import type { Entry } from '../types.js'
-import { asIndex, asTerm, EntryType } from '../types.js'
+import type { Entry } from '../base/types.js'
+import { asIndex, asTerm, EntryType } from '../base/types.js'
 import { DurableEnd } from './durable-end.js'
 
 const EMPTY = new Uint8Array(0)

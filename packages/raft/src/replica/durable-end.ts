@@ -1,6 +1,6 @@
 import type { PersistEffect } from '../core/effects.js'
-import type { LogIndex } from '../types.js'
-import { asIndex } from '../types.js'
+import type { LogIndex } from '../base/types.js'
+import { asIndex } from '../base/types.js'
 
 /**
  * Tracks the last index up to which the log on disk matches the log in memory. Writes complete in order. A write that replaces entries

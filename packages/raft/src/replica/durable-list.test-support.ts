@@ -1,7 +1,7 @@
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { IncomingState, SharedState, StateTransfer } from '../ports/shared-state.js'
 import type { AppliedCommand, DurableState } from '../ports/state-machine.js'
-import { asIndex, type LogIndex } from '../types.js'
+import { asIndex, type LogIndex } from '../base/types.js'
 import { bytesOf, textOf, WordList } from './word-list.test-support.js'
 
 /** The part of a {@link DurableWordList} that survives a crash. */

@@ -1,9 +1,9 @@
 /** Tests replicas with a durable state machine: restarts, compaction, state transfer, and a state that does not match its log. */
 import { describe, expect, it } from 'vitest'
-import { MemoryFileSystem } from '../memory/memory-file-system.js'
-import { SeededRandom } from '../memory/seeded-random.js'
-import { BalsaError } from '../errors.js'
-import type { LogIndex, MemberId } from '../types.js'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
+import { BalsaError } from '../base/errors.js'
+import type { LogIndex, MemberId } from '../base/types.js'
 import { DurableWordList, type StoredState } from './durable-list.test-support.js'
 import type { TestMember } from './replicas.test-support.js'
 import { TestReplicas } from './replicas.test-support.js'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { ManualClock } from '../memory/manual-clock.js'
-import { asIndex } from '../types.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { asIndex } from '../base/types.js'
 import type { ReplicaEvent } from './events.js'
 import { EventHub } from './events.js'
 

@@ -1,8 +1,8 @@
 import type { Role } from '../core/effects.js'
-import type { BalsaError } from '../errors.js'
+import type { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
-import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../types.js'
-import { type AbortSignalLike, offAbort, onAbort } from '../abort-listeners.js'
+import type { Configuration, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
+import { type AbortSignalLike, offAbort, onAbort } from '../base/abort-listeners.js'
 
 /** An event for logs and metrics. Correctness must not depend on receiving it. */
 export type ReplicaEvent =

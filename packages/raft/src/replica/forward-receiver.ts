@@ -1,7 +1,7 @@
-import { BalsaError } from '../errors.js'
-import { barrierResponse } from '../forwarding/barrier.js'
-import { ForwardInbox, type InboundCommand } from '../forwarding/inbox.js'
-import { formatId, type MemberId, type Term } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import { barrierResponse } from './forwarding/barrier.js'
+import { ForwardInbox, type InboundCommand } from './forwarding/inbox.js'
+import { formatId, type MemberId, type Term } from '../base/types.js'
 import { type Call, encodeReplicaMessage, type Forward, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import type { ForwardingParts } from './forward-sender.js'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { asMemberId } from '../types.js'
+import { asMemberId } from '../base/types.js'
 import { MESSAGE_TYPE_CODES } from '../wire/message-codec.js'
 import { replicaMessageType } from '../wire/replica-messages.js'
 import { forwardingCluster } from './forwarding.test-support.js'

@@ -1,9 +1,9 @@
-import type { BalsaError } from '../errors.js'
-import { barrierRequest } from '../forwarding/barrier.js'
-import { type Caller, ForwardOutbox, type OutboundCommand, unknownOutcome } from '../forwarding/outbox.js'
+import type { BalsaError } from '../base/errors.js'
+import { barrierRequest } from './forwarding/barrier.js'
+import { type Caller, ForwardOutbox, type OutboundCommand, unknownOutcome } from './forwarding/outbox.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
-import type { Entry, LogIndex, MemberId } from '../types.js'
+import type { Entry, LogIndex, MemberId } from '../base/types.js'
 import {
   type CallResponse,
   encodeReplicaMessage,

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { memberOf } from 'virtual-cluster'
 import type { MembershipChange } from '../core/membership-change.js'
-import { asMemberId } from '../types.js'
+import { asMemberId } from '../base/types.js'
 import { type TestMember, TestReplicas } from './replicas.test-support.js'
 
 let cluster: TestReplicas

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import { forwardingCluster } from './forwarding.test-support.js'
 import { MAX_CALL_BYTES, MAX_CALLS_PER_PEER } from './peer-calls.js'
 import { bytesOf, textOf } from './word-list.test-support.js'

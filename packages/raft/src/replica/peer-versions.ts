@@ -1,8 +1,8 @@
-import { hasRule } from '../version-rules.js'
+import { hasRule } from '../base/version-rules.js'
 import type { Message } from '../core/messages.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Transport, VersionRange } from '../ports/transport.js'
-import type { MemberId } from '../types.js'
+import type { MemberId } from '../base/types.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { ConsensusCore } from './consensus-core.js'
 

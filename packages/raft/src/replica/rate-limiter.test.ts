@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ManualClock } from '../memory/manual-clock.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
 import { RateLimiter } from './rate-limiter.js'
 
 it('releases waiters in order, at the configured rate', async () => {

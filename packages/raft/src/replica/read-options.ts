@@ -1,4 +1,4 @@
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { CallOptions } from './calls.js'
 
 /** Options of a replica's reads. */

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import type { BalsaError } from '../errors.js'
-import { ManualClock } from '../memory/manual-clock.js'
-import { asIndex, asMemberId } from '../types.js'
+import type { BalsaError } from '../base/errors.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import { CallGuards } from './calls.js'
 import { ReadTable } from './reads.js'
 

@@ -5,10 +5,10 @@
  *  - It has replayed its log up to the entry in an exact `AppliedRecord`. This needs no other member.
  *  - It has applied everything that a leader had committed at some time after the start.
  */
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock } from '../ports/clock.js'
-import type { Entry, LogIndex } from '../types.js'
+import type { Entry, LogIndex } from '../base/types.js'
 import type { AppliedPoint, AppliedRecord } from './applied-record.js'
 import type { LogPosition } from './apply-loop.js'
 import type { CallOptions } from './calls.js'

@@ -1,5 +1,5 @@
-import { isBarrier } from '../forwarding/barrier.js'
-import type { LogIndex, MemberId } from '../types.js'
+import { isBarrier } from './forwarding/barrier.js'
+import type { LogIndex, MemberId } from '../base/types.js'
 import type { ReplicaMessage } from '../wire/replica-messages.js'
 import type { ForwardReceiver } from './forward-receiver.js'
 import type { ForwardSender } from './forward-sender.js'

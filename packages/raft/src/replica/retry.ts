@@ -1,4 +1,4 @@
-import { BalsaError, type ErrorCode } from '../errors.js'
+import { BalsaError, type ErrorCode } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import type { CallOptions } from './calls.js'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { asIndex, asMemberId } from '../types.js'
+import { asIndex, asMemberId } from '../base/types.js'
 import { type Candidate, DEFAULT_SLOWNESS, SlownessMeter, TransferDecider } from './slowness.js'
 
 const { windowMs, windows, coolDownMs, slowDiskMs } = DEFAULT_SLOWNESS

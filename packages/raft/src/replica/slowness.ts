@@ -1,5 +1,5 @@
 import type { Health } from '../core/messages.js'
-import type { LogIndex, MemberId } from '../types.js'
+import type { LogIndex, MemberId } from '../base/types.js'
 
 /** When a member counts as slow, and when a slow leader transfers leadership. Times in ms. */
 export interface SlownessPolicy {

@@ -1,15 +1,15 @@
 import type { Input } from '../core/effects.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { DurableState, StateMachine } from '../ports/state-machine.js'
-import { isDiskFull } from '../repair/disk-space.js'
-import type { LogIndex, SnapshotMeta } from '../types.js'
-import { asIndex, ZERO_INDEX } from '../types.js'
+import { isDiskFull } from '../space/disk-space.js'
+import type { LogIndex, SnapshotMeta } from '../base/types.js'
+import { asIndex, ZERO_INDEX } from '../base/types.js'
 import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
 import { machineFailure } from './apply-loop.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
-import type { LogSpace } from './log-space.js'
+import type { LogSpace } from '../space/log-space.js'
 
 /** Controls when the replica takes snapshots automatically. The service can also request one at any time. */
 export interface SnapshotPolicy {

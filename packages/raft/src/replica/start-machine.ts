@@ -1,8 +1,8 @@
 import { LostLogError } from '../core/lost-log.js'
-import { type BalsaError, invariant } from '../errors.js'
+import { type BalsaError, invariant } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { StateMachine } from '../ports/state-machine.js'
-import { asIndex } from '../types.js'
+import { asIndex } from '../base/types.js'
 import { type LogPosition, restoreMachine, START } from './apply-loop.js'
 
 /**

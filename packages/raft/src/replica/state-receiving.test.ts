@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { DurableState } from '../ports/state-machine.js'
-import { asIndex, type SnapshotMeta } from '../types.js'
+import { asIndex, type SnapshotMeta } from '../base/types.js'
 import { configurationOf } from './configuration.test-support.js'
 import { metaOf } from './scripted-core.test-support.js'
 import { StateReceiving } from './state-receiving.js'

@@ -1,9 +1,9 @@
 import { isSameSnapshot } from '../core/snapshot-sending.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { IncomingState } from '../ports/shared-state.js'
 import type { DurableState } from '../ports/state-machine.js'
 import type { SnapshotStore } from '../log/storage.js'
-import type { LogIndex, SnapshotMeta } from '../types.js'
+import type { LogIndex, SnapshotMeta } from '../base/types.js'
 
 interface Receiving {
   readonly meta: SnapshotMeta

@@ -3,8 +3,8 @@ import type { ConsensusCore } from './consensus-core.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
 import type { SharedState, StateTransfer } from '../ports/shared-state.js'
-import type { MemberId, SnapshotMeta } from '../types.js'
-import { asIndex } from '../types.js'
+import type { MemberId, SnapshotMeta } from '../base/types.js'
+import { asIndex } from '../base/types.js'
 
 /** A transfer without progress for this long is closed. If the peer returns, the transfer restarts. */
 const STALLED_MS = 30_000

@@ -1,5 +1,5 @@
 import type { Role } from '../core/effects.js'
-import type { Configuration, LogIndex, MemberId, Term } from '../types.js'
+import type { Configuration, LogIndex, MemberId, Term } from '../base/types.js'
 import type { PeerProgress } from './consensus-core.js'
 
 /** The leader's view of replication to one peer. */

@@ -1,10 +1,10 @@
 import type { PersistEffect } from '../core/effects.js'
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { SnapshotDescription, SnapshotStore, Storage } from '../log/storage.js'
 import type { Clock } from '../ports/clock.js'
-import type { Configuration, Entry, HardState, LogIndex, SnapshotMeta } from '../types.js'
-import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../types.js'
-import { decodeConfiguration } from '../log/configuration-codec.js'
+import type { Configuration, Entry, HardState, LogIndex, SnapshotMeta } from '../base/types.js'
+import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
+import { decodeConfiguration } from '../base/configuration-codec.js'
 
 interface SnapshotFile {
   readonly meta: SnapshotMeta

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { ManualClock } from '../memory/manual-clock.js'
-import { asMemberId } from '../types.js'
+import { ManualClock } from '../testing/memory/manual-clock.js'
+import { asMemberId } from '../base/types.js'
 import { CallGuards } from './calls.js'
 import { TransferTable } from './transfers.js'
 

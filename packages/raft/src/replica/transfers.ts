@@ -1,6 +1,6 @@
 import type { TransferOutcome } from '../core/effects.js'
-import { BalsaError } from '../errors.js'
-import type { MemberId } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import type { MemberId } from '../base/types.js'
 import { CallTable } from './call-table.js'
 import type { CallGuards, CallOptions } from './calls.js'
 import { stopped } from './calls.js'

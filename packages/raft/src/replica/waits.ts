@@ -1,4 +1,4 @@
-import { BalsaError } from '../errors.js'
+import { BalsaError } from '../base/errors.js'
 import type { Clock } from '../ports/clock.js'
 import { type CallOptions, type CancelReason, stopped } from './calls.js'
 import type { Driver } from './driver.js'

@@ -6,10 +6,10 @@
  * A length of zero, a length above the receiver's limit and a wrong checksum are MALFORMED: after that nothing on the connection can be
  * trusted, so it must be closed.
  */
-import { plainBytes } from '../types.js'
-import { BalsaError } from '../errors.js'
+import { plainBytes } from '../base/types.js'
+import { BalsaError } from '../base/errors.js'
 import type { Crc32 } from '../ports/checksum.js'
-import { ByteWriter } from './bytes.js'
+import { ByteWriter } from '../base/bytes.js'
 
 export const FRAME_HEADER_BYTES = 8
 /** The length of a connection's preamble: 6 letters that identify the protocol, then its version (u16, big-endian). */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LANES } from '../ports/transport.js'
-import { asMemberId } from '../types.js'
+import { asMemberId } from '../base/types.js'
 import {
   CLIENT_MAGIC,
   commonVersion,

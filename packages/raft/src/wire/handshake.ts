@@ -3,11 +3,11 @@
  * responds with a welcome, or with a refusal that gives both sides' values and ends the connection. A connection carries the messages of
  * one lane, from the dialer to the acceptor only.
  */
-import { LATEST_VERSION } from '../version-rules.js'
-import { BalsaError, type ErrorCode } from '../errors.js'
+import { LATEST_VERSION } from '../base/version-rules.js'
+import { BalsaError, type ErrorCode } from '../base/errors.js'
 import type { Lane, VersionRange } from '../ports/transport.js'
-import { asMemberId, formatId, type MemberId } from '../types.js'
-import { ByteReader, ByteWriter } from './bytes.js'
+import { asMemberId, formatId, type MemberId } from '../base/types.js'
+import { ByteReader, ByteWriter } from '../base/bytes.js'
 
 const magic = (letters: string, version: number) =>
   Uint8Array.from([...letters].map((letter) => letter.charCodeAt(0)).concat(version >> 8, version & 0xff))

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { AppendEntries, Message, MessageType } from '../core/messages.js'
-import { BalsaError } from '../errors.js'
-import { encodeConfiguration } from '../log/configuration-codec.js'
-import { asIndex, asMemberId, asTerm, type Configuration, type Entry, EntryType, foundingConfiguration } from '../types.js'
-import { ByteWriter } from './bytes.js'
+import { BalsaError } from '../base/errors.js'
+import { encodeConfiguration } from '../base/configuration-codec.js'
+import { asIndex, asMemberId, asTerm, type Configuration, type Entry, EntryType, foundingConfiguration } from '../base/types.js'
+import { ByteWriter } from '../base/bytes.js'
 import { decodeMessage, encodeMessage, laneOf, reuseMessage } from './message-codec.js'
 
 const configuration: Configuration = {

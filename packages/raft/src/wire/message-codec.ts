@@ -18,11 +18,21 @@ import type {
   ReadIndexResponse,
   RequestVote,
 } from '../core/messages.js'
-import { invariant, unreachable } from '../errors.js'
-import { decodeConfiguration, encodeConfiguration } from '../log/configuration-codec.js'
+import { invariant, unreachable } from '../base/errors.js'
+import { decodeConfiguration, encodeConfiguration } from '../base/configuration-codec.js'
 import type { Lane } from '../ports/transport.js'
-import { asIndex, asMemberId, asTerm, type Entry, EntryType, type LogIndex, type MemberId, type SnapshotMeta, type Term } from '../types.js'
-import { ByteReader, ByteWriter } from './bytes.js'
+import {
+  asIndex,
+  asMemberId,
+  asTerm,
+  type Entry,
+  EntryType,
+  type LogIndex,
+  type MemberId,
+  type SnapshotMeta,
+  type Term,
+} from '../base/types.js'
+import { ByteReader, ByteWriter } from '../base/bytes.js'
 
 /** First byte of an encoded message. Part of the protocol: a number is never given to another type. */
 export const MESSAGE_TYPE_CODES = {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { BalsaError } from '../errors.js'
-import { asIndex, asTerm } from '../types.js'
+import { BalsaError } from '../base/errors.js'
+import { asIndex, asTerm } from '../base/types.js'
 import { decodeReplicaMessage, encodeReplicaMessage, type ReplicaMessage } from './replica-messages.js'
 
 const error = new BalsaError('NOT_LEADER', 'not me', { hint: 'Ask b.', leaderId: 2, leaderAddress: 'b:1' })

@@ -10,11 +10,11 @@
  *
  * Numbers are varints. `stream` is a random number that distinguishes the sender's sequence numbers from those before its restart.
  */
-import { RULE_VERSIONS } from '../version-rules.js'
-import { BalsaError, isErrorCode } from '../errors.js'
+import { RULE_VERSIONS } from '../base/version-rules.js'
+import { BalsaError, isErrorCode } from '../base/errors.js'
 import type { Random } from '../ports/clock.js'
-import { asIndex, asTerm, type LogIndex, type Term } from '../types.js'
-import { ByteReader, ByteWriter } from './bytes.js'
+import { asIndex, asTerm, type LogIndex, type Term } from '../base/types.js'
+import { ByteReader, ByteWriter } from '../base/bytes.js'
 
 export const REPLICA_MESSAGE_VERSION = RULE_VERSIONS.peerCalls
 

@@ -1,0 +1,42 @@
+import { rm } from 'node:fs/promises'
+import { expect, it } from 'vitest'
+import { NodeFileSystem } from '../fs/node-file-system.js'
+import { damage, digestOf, fixture, newDirectory, open, plant } from './disk-backend.test-support.js'
+import { verifyTables } from './tables-directory.js'
+import { ValuePatcher } from './value-patcher.js'
+
+const { bytes, digest } = fixture('buffered')
+
+async function store(format: string): Promise<string> {
+  const dataDir = await newDirectory()
+  await plant(new NodeFileSystem(), `${dataDir}/tables`, bytes)
+  if (format === 'LMDB') return dataDir
+  const backend = await open(`${dataDir}/tables`)
+  if (format === 'newer') {
+    backend.write(9, (batch) => {
+      batch.put('current', 'key0302', Buffer.from('newer'.padEnd(60)))
+      batch.put('history', 'key0001', Buffer.from('newer'.padEnd(20_000)))
+    })
+  }
+  await backend.close()
+  await rm(`${dataDir}/tables/CURRENT`)
+  return dataDir
+}
+
+it.each([
+  ['LMDB', 'LMDB'],
+  ['LMDB', 'engine'],
+  ['engine', 'LMDB'],
+  ['engine', 'engine'],
+])("repairs corrupt values in %s files from a peer's %s files, but never from a newer value", async (format, peerFormat) => {
+  const [own, newer, same] = [await store(format), await store('newer'), await store(peerFormat)]
+  expect(await new ValuePatcher(own).findDamage()).toBeNull()
+  for (const text of ['value 151;', 'large 1;'.padEnd(500)]) await damage(`${own}/tables`, text)
+  await expect(verifyTables(own)).rejects.toMatchObject({ code: 'CORRUPT' })
+  const found = await new ValuePatcher(own).findDamage()
+  const answers = await Promise.all([own, newer, same].map((each) => new ValuePatcher(each).copiesFor(found?.request ?? new Uint8Array(0))))
+  expect([found?.canPatch(answers.slice(0, 2)), await found?.patch(answers.slice(0, 2))]).toEqual([false, false])
+  expect([found?.canPatch(answers), await found?.patch(answers)]).toEqual([true, true])
+  expect(await verifyTables(own)).toMatchObject({ appliedIndex: 3 })
+  expect(digestOf(await open(`${own}/tables`))).toBe(digest)
+})

@@ -1,0 +1,81 @@
+/**
+ * Exactly-once proposals in the log and in snapshots. Numbers are varints.
+ *
+ *   command   tag | session | sequence | floor | sinceIndex | the state machine's command
+ *   snapshot  tag | u32 length of the session table | session table | the state machine's snapshot
+ *
+ * The tag distinguishes both from what was written before sessions were enabled.
+ */
+import { ByteReader, ByteWriter } from '../../base/bytes.js'
+
+/** Builds a tag from a name. The tag starts with 0xff, a byte that no UTF-8 text contains. */
+export const sessionTag = (name: string): Uint8Array => Uint8Array.from([0xff, ...new TextEncoder().encode(name)])
+
+export const EXACTLY_ONCE_TAG = sessionTag('BALSA1X1')
+
+export const hasTag = (bytes: Uint8Array, tag: Uint8Array): boolean => bytes[0] === tag[0] && tag.every((byte, at) => bytes[at] === byte)
+
+export interface SessionCommand {
+  /** A random number, drawn once by each proposing process. */
+  readonly session: number
+  readonly sequence: number
+  /** The proposer no longer waits for results with a lower sequence number. */
+  readonly floor: number
+  /** A log index from before the command was first proposed. Every copy of the command in the log has a higher index. */
+  readonly sinceIndex: number
+  readonly command: Uint8Array
+}
+
+const writer = new ByteWriter()
+
+export function encodeSessionCommand(tag: Uint8Array, { session, sequence, floor, sinceIndex, command }: SessionCommand): Uint8Array {
+  writer.reset()
+  writer.raw(tag)
+  for (const field of [session, sequence, floor, sinceIndex]) writer.varint(field)
+  writer.raw(command)
+  return writer.detach()
+}
+
+export function decodeSessionCommand(tag: Uint8Array, bytes: Uint8Array): SessionCommand | null {
+  if (!hasTag(bytes, tag)) return null
+  const reader = new ByteReader(bytes.subarray(tag.length), 'session command')
+  return {
+    session: reader.varint('session'),
+    sequence: reader.varint('sequence'),
+    floor: reader.varint('floor'),
+    sinceIndex: reader.varint('sinceIndex'),
+    command: reader.raw('command', reader.remaining),
+  }
+}
+
+export function snapshotHeader(tag: Uint8Array, table: Uint8Array): Uint8Array {
+  writer.reset()
+  writer.raw(tag)
+  writer.u32(table.length)
+  writer.raw(table)
+  return writer.detach()
+}
+
+/** Splits a snapshot into the session table and the state machine's part. The table is null if the snapshot lacks the tag. */
+export async function splitSnapshot(
+  tag: Uint8Array,
+  chunks: AsyncIterator<Uint8Array>,
+): Promise<{ table: Uint8Array | null; rest: AsyncIterable<Uint8Array> }> {
+  const head = new ByteWriter()
+  async function readAtLeast(length: number): Promise<Uint8Array> {
+    while (head.length < length) {
+      const next = await chunks.next()
+      if (next.done === true) break
+      head.raw(next.value)
+    }
+    return head.view()
+  }
+  async function* from(offset: number): AsyncGenerator<Uint8Array> {
+    if (head.length > offset) yield head.view(offset)
+    yield* { [Symbol.asyncIterator]: () => chunks }
+  }
+  const start = tag.length + 4
+  if (!hasTag(await readAtLeast(start), tag)) return { table: null, rest: from(0) }
+  const end = start + new ByteReader(head.view(tag.length), 'session snapshot').u32('length')
+  return { table: (await readAtLeast(end)).subarray(start, end), rest: from(end) }
+}
