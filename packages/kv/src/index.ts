@@ -8,7 +8,7 @@ export type {
   LeadOptions,
   Lease,
   LockOptions,
-} from './api/coordination/index.js'
+} from './libraries/coordination/index.js'
 export type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from './api/convenience/types.js'
 export type { JsonEvent } from './api/store-types.js'
 export type {
@@ -24,8 +24,8 @@ export type {
   Tick,
   Worker,
   WorkOptions,
-} from './api/jobs/types.js'
-export type { JsonMirror, Mirror, MirrorBase, MirrorChange, MirrorOptions } from './api/mirror/types.js'
+} from './libraries/jobs/types.js'
+export type { JsonMirror, Mirror, MirrorBase, MirrorChange, MirrorOptions } from './libraries/mirror/types.js'
 export type { KeyValueStore } from './api/key-value-store.js'
 export {
   type AppendResult,
@@ -106,24 +106,24 @@ export {
 export {
   /** @deprecated Internal. */ SessionStore,
   /** @deprecated Internal. */ type SessionStoreOptions,
-} from './api/calls/session-store.js'
+} from './store/session-store.js'
 export { /** @deprecated Internal. */ toTxn } from './api/calls/transactions.js'
 export {
   /** @deprecated Internal. */ type CoordinationEnvironment,
   /** @deprecated Internal. */ Coordinator,
-} from './api/coordination/index.js'
+} from './libraries/coordination/index.js'
 export {
   /** @deprecated Internal. */ DirectChannel,
   /** @deprecated Internal. */ type EmbeddedReplica,
   /** @deprecated Internal. */ EmbeddedStore,
   /** @deprecated Internal. */ type EmbeddedStoreOptions,
-} from './api/embedded-store.js'
+} from './store/embedded-store.js'
 export { /** @deprecated Internal. */ type Cut } from './api/store-types.js'
 export {
   /** @deprecated Internal. */ LocalBackend,
   /** @deprecated Internal. */ type LocalChannel,
   /** @deprecated Internal. */ type LocalMember,
-} from './api/local-backend.js'
+} from './store/local-backend.js'
 export {
   /** @deprecated Internal. */ type Access,
   /** @deprecated Internal. */ ACCESSES,

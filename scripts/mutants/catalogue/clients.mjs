@@ -138,7 +138,7 @@ export const clients = [
     title: 'writes under a lock do not check that the lock is still held',
     patches: [['kv/api/calls/transactions', 'const compares = fence === undefined ? [] : [fenceCompare(fence)];', 'const compares = [];']],
     swarm: ['store'],
-    tests: ['packages/kv/src/api/coordination/mutual-exclusion.test.ts'],
+    tests: ['packages/kv/src/libraries/coordination/mutual-exclusion.test.ts'],
   },
   {
     key: 'H1',

@@ -79,7 +79,7 @@ export const liveness = [
   {
     key: 'L11',
     title: 'a lock waiter is not woken by the release',
-    patches: [['kv/api/coordination/queue', "if (event.type === 'delete')", 'if (false)']],
+    patches: [['kv/libraries/coordination/queue', "if (event.type === 'delete')", 'if (false)']],
     swarm: ['drills'],
   },
   {

@@ -1,9 +1,9 @@
 // @ts-check
 /** Bugs in `store.mirror`. */
 
-const FOLLOWER = 'kv/api/mirror/follower'
-const CONTENTS = 'kv/api/mirror/contents'
-const TESTS = ['packages/kv/src/api/mirror/mirror.test.ts']
+const FOLLOWER = 'kv/libraries/mirror/follower'
+const CONTENTS = 'kv/libraries/mirror/contents'
+const TESTS = ['packages/kv/src/libraries/mirror/mirror.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
 export const mirrors = [
@@ -29,7 +29,7 @@ export const mirrors = [
   {
     key: 'MI3',
     title: 'a mirror serves reads without an own write that reached its deadline first',
-    patches: [['kv/api/mirror/mirror', 'contents.revision < requiredRevision', 'false']],
+    patches: [['kv/libraries/mirror/mirror', 'contents.revision < requiredRevision', 'false']],
     swarm: ['store'],
   },
   {
@@ -74,7 +74,7 @@ export const mirrors = [
   {
     key: 'MI9',
     title: 'a mirror on an older cluster ignores deletes when it compares itself with the store',
-    patches: [['kv/api/mirror/catch-up', ' && contents.storedCount === summary.count', '']],
+    patches: [['kv/libraries/mirror/catch-up', ' && contents.storedCount === summary.count', '']],
     tests: TESTS,
   },
 ]

@@ -59,7 +59,7 @@ export const safety = [
   {
     key: 'I7',
     title: 'a lock is granted without waiting for the holder',
-    patches: [['kv/api/coordination/queue', 'if (before === null)', 'if (true)']],
+    patches: [['kv/libraries/coordination/queue', 'if (before === null)', 'if (true)']],
     swarm: ['drills'],
   },
   {

@@ -1,4 +1,4 @@
-import type { Coordination } from './coordination/types.js'
+import type { Coordination } from '../libraries/coordination/types.js'
 import type {
   AppendResult,
   BytesLike,

@@ -1,6 +1,6 @@
 /** The options that each call accepts. Ignoring a misspelt option could turn a conditional write into an unconditional one. */
 import { checkOptions, type OptionKind, type OptionKinds } from '@balsa/raft'
-import type { CampaignOptions, LeadOptions, LockOptions } from '../coordination/types.js'
+import type { CampaignOptions, LeadOptions, LockOptions } from '../../libraries/coordination/types.js'
 import type { GetManyOptions, IncrementOptions, UpdateOptions } from '../convenience/types.js'
 import type {
   CallOptions,
@@ -19,7 +19,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../store-types.js'
-import type { MirrorOptions } from '../mirror/types.js'
+import type { MirrorOptions } from '../../libraries/mirror/types.js'
 
 const CALL: OptionKinds<CallOptions> = { signal: 'signal', deadlineMs: 'number' }
 const READ: OptionKinds<ReadOptions> = { ...CALL, consistency: 'string', maxStaleMs: 'number' }

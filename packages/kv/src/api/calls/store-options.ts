@@ -1,5 +1,5 @@
 import type { Clock, Random } from '@balsa/raft'
-import type { JobPorts } from '../jobs/types.js'
+import type { JobPorts } from '../../libraries/jobs/types.js'
 
 export interface SessionStoreOptions {
   readonly clock: Clock

@@ -5,7 +5,7 @@ import { keyFromString, keyToString } from '../../backend/byte-string.js'
 import { KvStateMachine } from '../../machine/kv-state-machine.js'
 import { type Command, decodeCommand, encodeCommand } from '../../model/command.js'
 import type { CommandResult } from '../../model/result.js'
-import { EmbeddedStore } from '../embedded-store.js'
+import { EmbeddedStore } from '../../store/embedded-store.js'
 
 /** The outcome of a proposal: applied after this many ms, refused, applied with its response lost, or dropped. */
 type Route = number | 'refused' | 'unknown' | 'lost'

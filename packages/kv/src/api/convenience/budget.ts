@@ -1,6 +1,6 @@
 import { BalsaError, type Clock, type ErrorCode, type Random } from '@balsa/raft'
 import { positive } from '../calls/selection.js'
-import { Waiting } from '../coordination/waiting.js'
+import { Waiting } from '../calls/waiting.js'
 import type { KeyValueStore } from '../key-value-store.js'
 import type { CallOptions } from '../store-types.js'
 import type { Commands } from '../calls/commands.js'

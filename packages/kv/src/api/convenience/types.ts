@@ -1,4 +1,4 @@
-import type { Jobs } from '../jobs/types.js'
+import type { Jobs } from '../../libraries/jobs/types.js'
 import type { KeyValueStore } from '../key-value-store.js'
 import type {
   BytesLike,
@@ -13,7 +13,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../store-types.js'
-import type { JsonMirror, Mirror, MirrorOptions } from '../mirror/types.js'
+import type { JsonMirror, Mirror, MirrorOptions } from '../../libraries/mirror/types.js'
 
 /** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {

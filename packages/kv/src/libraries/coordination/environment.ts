@@ -1,0 +1,17 @@
+import type { BalsaError, Clock, Random } from '@balsa/raft'
+import type { KeyValueStore } from '../../api/key-value-store.js'
+import type { Commands } from '../../api/calls/commands.js'
+
+export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>
+
+/** The dependencies of leases, locks and elections. `random` jitters retries and picks lease ids. */
+export interface CoordinationEnvironment {
+  readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'>
+  /** Sends the single lock command. If absent, locks use only the calls of `store`. */
+  readonly commands?: Commands | undefined
+  readonly clock: Clock
+  readonly random: Random
+  /** The leases that this store is renewing. */
+  readonly leases: Set<{ close(idle: Promise<void>): Promise<void>; renewNow?(): void; abort?(reason: BalsaError): void }>
+  isClosing: boolean
+}

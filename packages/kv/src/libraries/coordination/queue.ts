@@ -1,0 +1,216 @@
+/**
+ * The queue behind locks and elections, compatible with etcd's clients. Each contender puts a key `name/lease`, and the key with the lowest
+ * create revision is the holder. Each waiter watches only its predecessor, so a release wakes one waiter.
+ */
+import { BalsaError } from '@balsa/raft'
+import { bytesEqual } from '../../backend/byte-string.js'
+import { toBytes, toNumber } from '../../api/calls/selection.js'
+import type { BytesLike, CallOptions, KeyValue } from '../../api/store-types.js'
+import type { CoordinationEnvironment } from './environment.js'
+import { KeptLease } from './kept-lease.js'
+import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
+import { queueKey } from '../../model/lease-ids.js'
+import { MIN_LEASE_TTL_MS } from '../../model/limits.js'
+import { isUnavailable } from '../../api/calls/commands.js'
+import { acquireResult } from '../../api/calls/results.js'
+
+export interface Place {
+  readonly lease: KeptLease
+  readonly key: Uint8Array
+  readonly createRevision: number
+}
+
+export interface QueueOptions extends WaitingLimits {
+  readonly ttlMs?: number | undefined
+  readonly value?: BytesLike | undefined
+  /** The time limit for waiting behind other contenders. */
+  readonly waitMs?: number | undefined
+}
+
+const DEFAULT_TTL_MS = 10_000
+const SLASH = 0x2f
+/** The page size when searching for contenders. It is small because the first key found is nearly always a contender's. */
+export const PAGE_KEYS = 8
+const FIRST_PAUSE_MS = 20
+const LEAVING_MS = 250
+const LONGEST_PAUSE_MS = 2000
+
+/** Errors that a retry cannot fix, at least not without an operator. */
+const FINAL: ReadonlySet<string> = new Set([
+  'NO_SPACE',
+  'CORRUPT_ALARM',
+  'INVALID',
+  'TOO_LARGE',
+  'STOPPED',
+  'VERSION_MISMATCH',
+  'CLUSTER_MISMATCH',
+  'MALFORMED',
+  'UNAUTHENTICATED',
+  'PERMISSION_DENIED',
+])
+
+/** Returns `name/`, the prefix of all keys in the lock's queue. */
+export function queuePrefix(name: BytesLike): Uint8Array {
+  const bytes = toBytes(name, 'name')
+  const prefix = new Uint8Array(bytes.length + 1)
+  prefix.set(bytes)
+  prefix[bytes.length] = SLASH
+  return prefix
+}
+
+/** Waits until this contender is first. If it loses its lease, it joins the end of the queue again. */
+export async function waitInQueue(environment: CoordinationEnvironment, prefix: Uint8Array, options: QueueOptions): Promise<Place> {
+  const { clock, random } = environment
+  const waiting = new Waiting(clock, 'waiting for the cluster', options)
+  try {
+    for (let failures = 0; ; failures++) {
+      const place = await tryOnce(environment, prefix, options, waiting)
+      if (place !== null) return place
+      if (waiting.signal.aborted) throw waiting.error
+      await waiting.pause(Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** failures) * (0.5 + random.next() / 2))
+      if (waiting.signal.aborted) throw waiting.error
+    }
+  } finally {
+    waiting.close()
+  }
+}
+
+/** Joins the queue once and waits to be first. Returns null if the attempt failed and may be retried. */
+async function tryOnce(
+  environment: CoordinationEnvironment,
+  prefix: Uint8Array,
+  { ttlMs = DEFAULT_TTL_MS, value = '', waitMs = Number.POSITIVE_INFINITY }: QueueOptions,
+  waiting: Waiting,
+): Promise<Place | null> {
+  let lease: KeptLease | null = null
+  try {
+    const call = waiting.callOptions
+    const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
+    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, call, true))
+    const key = queueKey(prefix, lease.id)
+    const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
+    const place = { lease, key, createRevision }
+    if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
+    if (environment.isClosing) throw new BalsaError('STOPPED', 'the store is closed')
+    if (!waiting.isOver && lease.remainingMs > 0) return place
+  } catch (error) {
+    if (!(error instanceof BalsaError)) throw error
+    // Over the etcd API, NO_SPACE arrives as the cause of OUTCOME_UNKNOWN.
+    const refusal = error.cause instanceof BalsaError && error.cause.code === 'NO_SPACE' ? error.cause : error
+    if (FINAL.has(refusal.code) || refusal.family === 'fatal') {
+      void lease?.release()
+      throw refusal
+    }
+  }
+  // Wait briefly for the release, so that a program that exits now leaves no key in the queue. If the cluster does not respond, the key
+  // expires with its lease.
+  if (lease !== null) await settledWithin(environment.clock, LEAVING_MS, lease.release())
+  return null
+}
+
+/**
+ * Joins the queue with the single `acquire` command. Returns null if the cluster does not support that command. The client chooses the
+ * lease id, so that it can leave the queue even if it never gets the response.
+ */
+async function enterWithOneCommand(
+  environment: CoordinationEnvironment,
+  prefix: Uint8Array,
+  value: Uint8Array,
+  ttlMs: number,
+  call: CallOptions,
+): Promise<{ readonly lease: KeptLease; readonly createRevision: number; readonly isFirst: boolean } | null> {
+  const { commands, clock, random } = environment
+  if (commands?.mayHave('lockCommand') !== true) return null
+  const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 30))
+  // Choose a random lease id in a range below both the store's own ids and the ids of key leases.
+  const id = (1n << 61n) | (bits() << 30n) | bits()
+  const sentMs = clock.now()
+  const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sentMs, true)
+  try {
+    const draft = { type: 'acquire', stamp: null, key: prefix, value, ttlMs, lease: id } as const
+    const { createRevision, isFirst } = await commands.write('lock', call, acquireResult, () => draft)
+    return { lease: keep(), createRevision, isFirst }
+  } catch (error) {
+    if (isUnavailable(error)) return null
+    if (error instanceof BalsaError && error.family === 'unknown') await settledWithin(clock, LEAVING_MS, keep().release())
+    throw error
+  }
+}
+
+async function untilFirst(
+  environment: CoordinationEnvironment,
+  prefix: Uint8Array,
+  place: Place,
+  outer: Waiting,
+  waitMs: number,
+): Promise<void> {
+  const waiting = new Waiting(environment.clock, 'waiting in the queue', { signal: outer.signal })
+  waiting.endWith(place.lease.signal)
+  try {
+    for (;;) {
+      const { before, revision } = await untilAnswered(() => findPredecessor(environment, prefix, place, waiting.signal))
+      if (before === null) return
+      outer.what = 'waiting for the current holder'
+      outer.giveUpAfter(waitMs, `the lock was not free within ${waitMs} ms`)
+      await untilDeleted(environment, before, revision, waiting.signal)
+      if (waiting.signal.aborted) throw waiting.error
+    }
+  } finally {
+    waiting.close()
+  }
+}
+
+/** Repeats `call` after DEADLINE, so that an outage does not cost the waiter its place. The lease's signal reports a lost place. */
+async function untilAnswered<Answer>(call: () => Promise<Answer>): Promise<Answer> {
+  for (;;) {
+    try {
+      return await call()
+    } catch (error) {
+      if (!(error instanceof BalsaError && error.code === 'DEADLINE')) throw error
+    }
+  }
+}
+
+/** Finds the preceding contender, or null if there is none. Throws LEASE_LOST if this contender's key is gone. */
+async function findPredecessor(
+  { store }: CoordinationEnvironment,
+  prefix: Uint8Array,
+  { createRevision }: Place,
+  signal: AbortSignal,
+): Promise<{ readonly before: KeyValue | null; readonly revision: number }> {
+  const newestFirst = { sortBy: 'createRevision', order: 'descending', keysOnly: true, limit: PAGE_KEYS, signal } as const
+  let bound = createRevision
+  for (;;) {
+    const { entries, more, revision } = await store.range({ prefix }, { ...newestFirst, maxCreateRevision: bound })
+    if (bound === createRevision && entries[0]?.createRevision !== createRevision)
+      throw new BalsaError('LEASE_LOST', 'the place in the queue is gone')
+    const before = entries.find((entry) => entry.createRevision < createRevision && isContender(prefix, entry))
+    if (before !== undefined) return { before, revision }
+    const last = entries.at(-1)
+    if (!more || last === undefined) return { before: null, revision }
+    bound = last.createRevision - 1
+  }
+}
+
+/** Whether the key is a contender's: the prefix plus its own lease id. Users' keys and other locks may share the prefix. */
+export function isContender(prefix: Uint8Array, { key, lease }: KeyValue): boolean {
+  return lease !== 0n && bytesEqual(key, queueKey(prefix, lease))
+}
+
+/** Returns when the key is deleted after `revision`. It may also return spuriously, so the caller must check again. */
+export async function untilDeleted(
+  { store }: CoordinationEnvironment,
+  { key }: Pick<KeyValue, 'key'>,
+  revision: number,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    for await (const event of store.watch(key, { fromRevision: revision + 1, only: 'deletes', signal })) {
+      if (event.type === 'delete') return
+    }
+  } catch (error) {
+    // After a compaction, the caller's next read shows whether the key was deleted.
+    if (error instanceof BalsaError && (error.code === 'COMPACTED' || error.code === 'ABORTED')) return
+    throw error
+  }
+}

@@ -1,0 +1,155 @@
+import { BalsaError, type Clock } from '@balsa/raft'
+import { hasCode } from '../../api/convenience/budget.js'
+import type { KeyValueStore } from '../../api/key-value-store.js'
+import type { Condition, Operation, OperationResult, TransactionResult } from '../../api/store-types.js'
+import { resultsIn, when } from './layout.js'
+
+export interface BatchItem {
+  /** Builds the item's operation when the item is sent. It may be called more than once. */
+  build(): Operation
+  /** Items with the same group go in separate transactions, because their conditions would not see each other's writes. */
+  readonly group?: string | undefined
+  /** An alternative to `build`, used after the group's first item in a transaction. Items of a group share one only if all have this. */
+  readonly follow?: (() => Operation) | undefined
+  /** Whether the operation is a transaction whose conditions nearly always hold, so that the batcher may flatten it. */
+  readonly isLikely?: boolean
+  /** The size of the item's payload in bytes. */
+  readonly bytes?: number
+}
+
+export interface BatchResult {
+  readonly result: OperationResult | undefined
+  readonly revision: number
+}
+
+interface Pending {
+  readonly item: BatchItem
+  resolve(result: BatchResult): void
+  reject(error: unknown): void
+}
+
+/** The maximum items per batch: half of the default limit on operations, which leaves the other half for nested transactions. */
+const MAX_ITEMS = 64
+/** A flattened batch starts a new nested transaction once the current one has this many operations. */
+const CHUNK_OPERATIONS = 48
+const MAX_BYTES = 256 * 1024
+
+/** Sends operations in order, one transaction at a time. Each transaction batches the operations queued during the previous one. */
+export class Batcher {
+  readonly #store: Pick<KeyValueStore, 'transaction'>
+  readonly #clock: Clock
+  readonly #deadlineMs: number
+  #queue: Pending[] = []
+  /** The index of the first unsent item in `#queue`. */
+  #head = 0
+  #maxItems = MAX_ITEMS
+  #sending: Promise<void> | null = null
+
+  /** `deadlineMs` is the store's default deadline. */
+  constructor(store: Pick<KeyValueStore, 'transaction'>, clock: Clock, deadlineMs: number) {
+    this.#deadlineMs = deadlineMs
+    this.#store = store
+    this.#clock = clock
+  }
+
+  /** Resolves when the queue is empty. Null if it is empty now. */
+  get sending(): Promise<void> | null {
+    return this.#sending
+  }
+
+  send(item: BatchItem): Promise<BatchResult> {
+    return new Promise((resolve, reject) => {
+      this.#queue.push({ item, resolve, reject })
+      this.#sending ??= this.#sendAll()
+    })
+  }
+
+  async #sendAll(): Promise<void> {
+    do {
+      await new Promise<void>((resolve) => this.#clock.defer(resolve))
+      if (this.#queue.length > 0) await this.#sendBatch(...this.#take())
+      else this.#sending = null
+    } while (this.#sending !== null)
+  }
+
+  #take(): [Pending[], Operation[]] {
+    const batch: Pending[] = []
+    const operations: Operation[] = []
+    const groups = new Map<string, BatchItem>()
+    for (let bytes = 0; batch.length < this.#maxItems; this.#head++) {
+      const pending = this.#queue[this.#head]
+      if (pending === undefined) break
+      const { item } = pending
+      bytes += item.bytes ?? 0
+      const first = item.group === undefined ? undefined : groups.get(item.group)
+      const follow = first?.follow === undefined ? undefined : item.follow
+      if ((bytes > MAX_BYTES && batch.length > 0) || (first !== undefined && follow === undefined)) break
+      if (item.group !== undefined) groups.set(item.group, item)
+      batch.push(pending)
+      operations.push(follow?.() ?? item.build())
+    }
+    if (this.#head * 2 >= this.#queue.length) {
+      this.#queue = this.#queue.slice(this.#head)
+      this.#head = 0
+    }
+    return [batch, operations]
+  }
+
+  async #sendBatch(batch: readonly Pending[], operations: readonly Operation[]): Promise<void> {
+    const sentMs = this.#clock.now()
+    try {
+      const { results, revision } = (await this.#tryFlat(batch, operations)) ?? (await this.#store.transaction({ success: operations }))
+      batch.forEach((pending, at) => pending.resolve({ result: results[at], revision }))
+    } catch (error) {
+      const isOutage = !(error instanceof BalsaError) || error.family !== 'refused' || hasCode(error, 'DEADLINE', 'STOPPED', 'OVERLOADED')
+      if (isOutage || batch.length === 1) {
+        for (const pending of batch) pending.reject(error)
+        // If the batch used up its deadline, fail the queued items too. The factor 0.9 allows for a timer that fires early.
+        if (isOutage && this.#clock.now() - sentMs >= 0.9 * this.#deadlineMs) this.#refuseQueued(error)
+        return
+      }
+      if (hasCode(error, 'TOO_MANY_OPERATIONS')) this.#maxItems = Math.ceil(batch.length / 2)
+      // Retry the items one by one, because the refusal may concern only one of them.
+      for (const pending of batch) await this.#sendBatch([pending], [pending.item.build()])
+    }
+  }
+
+  /**
+   * Sends the batch with the conditions of all `isLikely` items merged, and without their failure branches. The store handles that much
+   * faster than one nested transaction per item. Returns null, with nothing written, if a condition does not hold.
+   */
+  async #tryFlat(
+    batch: readonly Pending[],
+    operations: readonly Operation[],
+  ): Promise<Pick<TransactionResult, 'results' | 'revision'> | null> {
+    if (this.#maxItems < MAX_ITEMS) return null
+    const compare = new Set<Condition>()
+    const chunks: Operation[][] = [[]]
+    const lengths = operations.map((operation, at) => {
+      const isFlat = batch[at]?.item.isLikely === true && operation.type === 'transaction'
+      if (isFlat) for (const condition of operation.compare ?? []) compare.add(condition)
+      const steps = isFlat ? (operation.success ?? []) : [operation]
+      if ((chunks.at(-1)?.push(...steps) ?? 0) >= CHUNK_OPERATIONS) chunks.push([])
+      return isFlat ? steps.length : null
+    })
+    if (lengths.every((length) => length === null)) return null
+    const success = chunks.length === 1 ? chunks.flat() : chunks.map((chunk) => when([], chunk))
+    const { succeeded, results, revision } = await this.#store.transaction({ compare: [...compare], success })
+    if (!succeeded) return null
+    const flat = chunks.length === 1 ? results : results.flatMap(resultsIn)
+    let next = 0
+    const resultOf = (length: number | null): OperationResult =>
+      length === null
+        ? (flat[next++] as OperationResult)
+        : { type: 'transaction', succeeded: true, results: flat.slice(next, (next += length)) }
+    return { revision, results: lengths.map(resultOf) }
+  }
+
+  /** Rejects all unsent items with DEADLINE. Otherwise each batch of a long queue would wait for its own deadline in turn. */
+  #refuseQueued(cause: unknown): void {
+    const error = new BalsaError('DEADLINE', 'the call was not sent, because the one before it timed out', { cause })
+    for (const pending of this.#queue.slice(this.#head)) pending.reject(error)
+    this.#queue = []
+    this.#head = 0
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Version 1 of the key layout of a queue. All keys are under `_jobs/1/QUEUE/`, and values are JSON or plain text.
+ *
+ * A *line* is a group, or one job alone. A line with jobs has a *token*, which is either waiting or claimed. Only the worker that holds
+ * the token runs the line's first job. A token is named after the job that created it.
+ *
+ *     job/ID               A {@link JobRecord}, written once. The id of a job in a group starts with `HASH.`, the hash of the group.
+ *     todo/now/TIME/TOKEN  A waiting {@link Token} that is due whatever the worker's clock says.
+ *     todo/at/TIME/TOKEN   A waiting token that is due at TIME.
+ *     working/TOKEN        A claimed token. It has no lease: other workers move it back when its worker's key is gone.
+ *     line/TOKEN           The token's last place, `now/TIME` or `at/TIME`. A lone job has this key only once its token has moved.
+ *     worker/WORKER        A live worker, on its lease. `cancel` writes the id of a running job here.
+ *     once/KEY             The id of the job that used this key. It expires.
+ *     pending/KEY          The id of the job that has this `coalesce` key and has not started.
+ *     dead/ID              A {@link DeadRecord}. It expires.
+ *     schedule             The {@link ScheduleState} of a queue named `cron:NAME`.
+ *     schedule/INSTANCE    A live instance's pattern and clock reading, on its lease.
+ *
+ * Nested conditions see the state before their transaction, so two additions to an idle group in one transaction create two tokens.
+ * The one with the lowest name is valid, and workers drop the others.
+ */
+import { toBytes } from '../../api/calls/selection.js'
+import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
+import type { BytesLike, Condition, KeyValue, Operation, OperationResult, Selection } from '../../api/store-types.js'
+
+export const ROOT = '_jobs/1/'
+export const CRON_PREFIX = 'cron:'
+const TIME_DIGITS = 15
+export const MAX_TIME_MS: number = 10 ** TIME_DIGITS - 1
+
+export interface JobRecord {
+  readonly addedMs: number
+  readonly dueMs?: number | undefined
+  readonly group?: string | undefined
+  readonly coalesce?: string | undefined
+  readonly data?: unknown
+}
+
+/** A token is the right to run the next job of a group, or one ungrouped job. It records that job's failures, and who has claimed it. */
+export interface Token {
+  /** The id of the job that the counts belong to. Absent if unknown, because a worker claims a group before it reads the first job. */
+  readonly job?: string | undefined
+  readonly failures?: number | undefined
+  readonly crashes?: number | undefined
+  readonly error?: string | undefined
+  readonly retryMs?: number | undefined
+  /** The create revision and id of the group's last finished job. */
+  readonly after?: readonly [number, string] | undefined
+  /** Set once the token has been requeued, which creates its `line/` key. */
+  readonly moved?: true
+  /** The id of the worker that has claimed the token. Absent while the token is waiting. */
+  readonly worker?: string | undefined
+  readonly startedMs?: number | undefined
+}
+
+export interface DeadRecord extends JobRecord, Pick<Token, 'failures' | 'crashes' | 'error'> {
+  readonly diedMs: number
+}
+
+export interface ScheduleState {
+  readonly pattern: string
+  readonly timeZone: string
+  /** Ticks up to this time have been enqueued or skipped. */
+  readonly fromMs: number
+  readonly nextMs: number | null
+  /** The time of the last enqueued tick. `lastJob` is the id of that tick's job. */
+  readonly lastMs: number | null
+  readonly lastJob: string | null
+  /** How many instances were alive when this state was written. */
+  readonly instances: number
+}
+
+/** A token with its key and mod revision. */
+export interface TokenEntry {
+  /** The token's key without the queue's prefix. */
+  readonly path: string
+  readonly name: string
+  readonly revision: number
+  readonly token: Token
+}
+
+const decoder = new TextDecoder()
+
+/** Builds and parses the keys of one queue. A *path* is a key without the queue's prefix. */
+export class Layout {
+  readonly name: string
+  readonly namespace: KeyPrefix | null
+  /** Identifies the queue: two layouts have the same id if they produce the same keys. */
+  readonly id: string
+  readonly #root: string
+  readonly #rootBytes: number
+
+  constructor(name: string, namespace: KeyPrefix | null) {
+    this.name = name
+    this.namespace = namespace
+    this.#root = `${ROOT}${name}/`
+    const bytes = toBytes(this.key(''), 'name')
+    this.#rootBytes = bytes.length
+    this.id = namespace === null || namespace.join('').length === 0 ? this.#root : bytes.join()
+  }
+
+  key(path: string): BytesLike {
+    return this.namespace === null ? this.#root + path : this.namespace.join(this.#root + path)
+  }
+
+  under(path: string): Selection {
+    return { prefix: this.key(path) }
+  }
+
+  between(from: string, to: string): Selection {
+    return { from: this.key(from), to: this.key(to) }
+  }
+
+  pathOf(key: Uint8Array): string {
+    return decoder.decode(key.subarray(this.#rootBytes))
+  }
+
+  put(path: string, value: string): Operation {
+    return { type: 'put', key: this.key(path), value }
+  }
+
+  delete(path: string): Operation {
+    return { type: 'delete', key: this.key(path) }
+  }
+
+  read(path: string): Operation {
+    return { type: 'range', key: this.key(path) }
+  }
+
+  /** Returns a condition that the key still has this mod revision. Revision 0 requires that the key does not exist. */
+  unchanged(path: string, modRevision: number): Condition {
+    return { key: this.key(path), modRevision }
+  }
+
+  tokenOf(entry: KeyValue): TokenEntry {
+    const path = this.pathOf(entry.key)
+    return { path, name: lastPart(path), revision: entry.modRevision, token: recordOf<Token>(entry) ?? {} }
+  }
+}
+
+/** Parses a value as a JSON object. Returns null if it is not one, for example because another program overwrote it. */
+export function recordOf<T>(entry: KeyValue): T | null {
+  try {
+    const value: unknown = JSON.parse(decoder.decode(entry.value))
+    return typeof value === 'object' ? (value as T | null) : null
+  } catch {
+    return null
+  }
+}
+
+export const when = (compare: readonly Condition[], success: readonly Operation[], failure: readonly Operation[] = []): Operation => ({
+  type: 'transaction',
+  compare,
+  success,
+  failure,
+})
+
+export const entriesIn = (result: OperationResult | undefined): readonly KeyValue[] => (result?.type === 'range' ? result.entries : [])
+export const resultsIn = (result: OperationResult | undefined): readonly OperationResult[] =>
+  result?.type === 'transaction' ? result.results : []
+export const succeeded = (result: OperationResult | undefined): boolean => result?.type === 'transaction' && result.succeeded
+
+export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
+
+/** Returns the exclusive end of the range of paths that start with `prefix`. `prefix` must end in an ASCII character. */
+export const endOf = (prefix: string): string => prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)
+
+export const placeOf = (kind: 'now' | 'at', timeMs: number): string =>
+  `${kind}/${String(Math.min(MAX_TIME_MS, Math.max(0, Math.ceil(timeMs)))).padStart(TIME_DIGITS, '0')}`
+
+export const firstPlaceOf = ({ addedMs, dueMs }: JobRecord): string =>
+  dueMs === undefined ? placeOf('now', addedMs) : placeOf('at', dueMs)
+
+/** Extracts the time from the path of a waiting token. */
+export const timeOf = (path: string): number => Number(path.split('/')[2]) || 0
+
+/** Returns the `HASH.` prefix of a job id or token name, or '' if the job has no group. */
+export const groupOf = (id: string): string => id.slice(0, id.indexOf('.') + 1)
+
+export function hashOf(text: string, seed = 0): number {
+  let hash = 0x811c9dc5 ^ seed
+  for (let at = 0; at < text.length; at++) {
+    hash = Math.imul(hash ^ text.charCodeAt(at), 0x5bd1e995)
+    hash ^= hash >>> 15
+  }
+  return hash >>> 0
+}
+
+/** Returns the `HASH.` prefix for a group. Groups whose 64-bit hashes collide run as one group, which keeps the order of both. */
+export const groupPrefix = (group: string): string =>
+  `${[0, 0x9e3779b9].map((seed) => hashOf(group, seed).toString(36).padStart(7, '0')).join('')}.`
+
+/**
+ * One step of listing all queues. Returns the name of the queue that `key` belongs to (null if none), and the key at which to continue the
+ * listing (null at the end).
+ */
+export function queueAt(key: Uint8Array | undefined): { readonly name: string | null; readonly next: string | null } {
+  const [name = '', ...rest] = decoder.decode(key).slice(ROOT.length).split('/')
+  // Another program may have written a key that is not UTF-8. End the listing there, because the decoded name cannot be used to skip it.
+  if (key === undefined || name.includes('\ufffd')) return { name: null, next: null }
+  return rest.length > 0 ? { name, next: endOf(`${ROOT}${name}/`) } : { name: null, next: `${ROOT}${name}\0` }
+}

@@ -1,0 +1,32 @@
+import type { RangeAnswer, RangeQuery } from '../../model/kv-queries.js'
+import { pageOf, rangeQuery } from '../../api/calls/ranges.js'
+import type { RangePage, RangeSelection, Selection } from '../../api/store-types.js'
+import { endOf, Layout, queueAt, ROOT, timeOf } from './layout.js'
+import type { QueueCounts } from './types.js'
+
+export type JobTotals = Omit<QueueCounts, 'workers'>
+
+/** The maximum number of queues that `jobTotals` counts. It is bounded because the function runs synchronously. */
+const MAX_QUEUES = 500
+
+/** Sums the job counts of all queues outside namespaces, for a member's metrics. It reads the member's local state. */
+export function jobTotals(query: (query: RangeQuery) => RangeAnswer, wallMs: number): JobTotals {
+  const range = (keys: Selection, options: RangeSelection): RangePage =>
+    pageOf(query({ ...rangeQuery(keys, options, false), includesExpired: true }), 0)
+  const first = (keys: Selection): Uint8Array | undefined => range(keys, { limit: 1, keysOnly: true }).entries[0]?.key
+  const totals = { waiting: 0, running: 0, dead: 0, oldestMs: 0 }
+  for (let [from, left]: [string | null, number] = [ROOT, MAX_QUEUES]; from !== null && left > 0; left--) {
+    const { name, next } = queueAt(first({ from, to: endOf(ROOT) }))
+    from = next
+    if (name === null) continue
+    const layout = new Layout(name, null)
+    const count = (path: string): number => range(layout.under(path), { countOnly: true }).count
+    const running = count('working/')
+    totals.running += running
+    totals.waiting += Math.max(0, count('job/') - running)
+    totals.dead += count('dead/')
+    for (const key of [first(layout.under('todo/now/')), first(layout.under('todo/at/'))])
+      if (key !== undefined) totals.oldestMs = Math.max(totals.oldestMs, wallMs - timeOf(layout.pathOf(key)))
+  }
+  return totals
+}

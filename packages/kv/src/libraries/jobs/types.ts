@@ -1,0 +1,207 @@
+import type { BalsaError } from '@balsa/raft'
+import type { CallOptions, Operation, OperationResult } from '../../api/store-types.js'
+
+/** Background jobs and schedules. They are stored in ordinary keys under `_jobs/`. */
+export interface Jobs {
+  /**
+   * Returns the queue with this name, for JSON payloads of type `T`. It holds no resources until `work` is called.
+   * @throws INVALID for bad options, or a name that is empty or contains a slash.
+   * @example
+   * const { id } = await store.queue('mail').add({ to: 'ann@example.com' })
+   */
+  queue<T = unknown>(name: string, options?: QueueOptions): Queue<T>
+  /**
+   * Runs `handler` once per tick of a cron pattern, on one of the instances that have made this call. Runs do not overlap, and a run
+   * that throws is retried. The pattern has five fields, or six with seconds first.
+   * @throws INVALID for a bad name, pattern, time zone or option.
+   * @example
+   * store.cron('report', '30 2 * * *', { timeZone: 'Europe/Berlin' }, (tick) => console.log(tick.scheduledAt))
+   */
+  cron(name: string, pattern: string, options: CronOptions, handler: (tick: Tick) => unknown): Worker
+  /** Runs a schedule with the default options. */
+  cron(name: string, pattern: string, handler: (tick: Tick) => unknown): Worker
+}
+
+/** Options of {@link Jobs.queue}. They are not stored: each worker applies the options of its own queue object. */
+export interface QueueOptions {
+  /** A job becomes a dead letter when this many runs have thrown or timed out. Default 5. */
+  readonly attempts?: number
+  /** A job becomes a dead letter when this many workers have died or lost their lease while running it. Default 3. */
+  readonly crashes?: number
+  /** A run that takes longer is aborted and counts as a failure. Default: no limit. */
+  readonly timeoutMs?: number
+  /** The delay before a retry, or a function of the number of failures. Default: one second, doubling up to an hour. */
+  readonly backoffMs?: number | ((failures: number) => number)
+  /** The maximum number of jobs that run at once across all instances. Default: no limit. */
+  readonly limit?: number
+  /** How long dead letters are kept. 0 discards them, and Infinity keeps them forever. Default 14 days. */
+  readonly keepDeadMs?: number
+}
+
+/** When and in which order a job runs. */
+export interface JobOptions {
+  /** Run no earlier than this long from now. */
+  readonly delayMs?: number
+  /** Run no earlier than this date or Unix time in ms. */
+  readonly at?: Date | number
+  /** The jobs of a group run one at a time, in the order of their commits. A delayed or retried job holds back the rest. */
+  readonly group?: string
+  /** A deduplication key. The job is not added if a job with the same key was added within `onceMs`. */
+  readonly once?: string
+  /** How long the `once` key is remembered. Default one day. */
+  readonly onceMs?: number
+  /** A deduplication key. The job is not added if a job with the same key is waiting for its first run. */
+  readonly coalesce?: string
+}
+
+/** The result of {@link Queue.add}. */
+export interface AddedJob {
+  /** The id of the new job, or of the earlier job with the same `once` or `coalesce` key. */
+  readonly id: string
+  /** False if `once` or `coalesce` found an earlier job. */
+  readonly added: boolean
+}
+
+/** Options of {@link Queue.work}. */
+export interface WorkOptions {
+  /** The maximum number of jobs that this worker runs at once. Default 1. */
+  readonly concurrency?: number
+  /** Other workers take over this worker's jobs this long after it dies or freezes. Default 30,000; at least 1000. */
+  readonly ttlMs?: number
+  /**
+   * Receives the error of each failed run with the job's id, and errors of the store that the worker keeps retrying. Default: a process
+   * warning for each dead letter, and for errors that are not outages.
+   */
+  readonly onError?: (error: unknown, jobId: string | null) => void
+}
+
+/** Options of {@link Jobs.cron}. */
+export interface CronOptions extends Omit<QueueOptions, 'limit'>, Omit<WorkOptions, 'concurrency'> {
+  /** An IANA time zone, such as `Europe/Berlin`. Default `UTC`. */
+  readonly timeZone?: string
+  /**
+   * Which ticks still run after they were missed during an outage or a long run. `latest` (default) runs the last one, `all` runs each in
+   * order, and `skip` drops ticks that are more than a minute late.
+   */
+  readonly missed?: 'latest' | 'all' | 'skip'
+}
+
+/** One run of a job. The job is complete when the handler returns, so a handler that stops early must throw. */
+export interface Job<T> {
+  /** The job's id, the same in every run. Use it as the idempotency key of external side effects, which happen at least once. */
+  readonly id: string
+  /** The payload. */
+  readonly data: T
+  /** The job's group, or null. */
+  readonly group: string | null
+  /** The attempt number: 1 plus the number of failed runs. */
+  readonly attempt: number
+  /** Aborts with DEADLINE on a timeout, ABORTED on `cancel`, STOPPED on `close`, and LEASE_LOST before another worker can take over. */
+  readonly signal: AbortSignal
+  /**
+   * Completes the job and applies `operations` in one transaction, so that they take effect exactly once. Call it last.
+   * @throws FENCED if the job was cancelled, handed back or taken over; INVALID on a second call; the errors of a transaction.
+   */
+  commit(operations: readonly Operation[]): Promise<{ readonly revision: number; readonly results: readonly OperationResult[] }>
+}
+
+/** One run of a schedule. */
+export interface Tick extends Omit<Job<unknown>, 'data' | 'group'> {
+  /** The time that matched the pattern. The run may start later. */
+  readonly scheduledAt: Date
+}
+
+/** Runs the jobs of a queue or schedule until it or its store is closed. It resumes by itself after an outage. */
+export interface Worker extends AsyncDisposable {
+  /** Resolves when the worker has stopped: to null after `close`, or to the error that ended its store. Never rejects. */
+  readonly stopped: Promise<BalsaError | null>
+  /**
+   * Stops claiming jobs, and waits `graceMs` (default 10,000) for running jobs. Then it aborts and requeues them, without counting a failed
+   * attempt. Closing the store does the same with a grace period of one second.
+   */
+  close(options?: { readonly graceMs?: number }): Promise<void>
+}
+
+/** The result of {@link Queue.counts}. */
+export interface QueueCounts {
+  /** Jobs that are not running, including delayed ones and those between retries. */
+  readonly waiting: number
+  /** Jobs that a worker has claimed. */
+  readonly running: number
+  /** Dead letters. */
+  readonly dead: number
+  /** Workers whose lease is alive. */
+  readonly workers: number
+  /** How long the oldest job that could start has waited for a worker, or 0. */
+  readonly oldestMs: number
+}
+
+/** Describes a stored job. */
+export interface JobInfo<T> {
+  /** The job's id. */
+  readonly id: string
+  /** The job's state. A job is `dead` once it has reached the `attempts` or `crashes` limit. */
+  readonly state: 'waiting' | 'running' | 'dead'
+  /** The payload. */
+  readonly data: T
+  /** The job's group, or null. */
+  readonly group: string | null
+  /** When the job was added, as a Unix time in ms. */
+  readonly addedAtMs: number
+  /** When the job is due (`waiting`), started (`running`) or failed for the last time (`dead`), as a Unix time in ms. */
+  readonly atMs: number
+  /** The number of runs that threw or timed out. */
+  readonly failures: number
+  /** The number of runs whose worker died. */
+  readonly crashes: number
+  /** The last error with its stack, or null. */
+  readonly error: string | null
+}
+
+/** A durable queue. Calls reject with the errors of a transaction. */
+export interface Queue<T> {
+  /** The queue's name. */
+  readonly name: string
+  /**
+   * Adds a job, and resolves when it is durable.
+   * @throws INVALID for bad options or a payload that JSON would lose; TOO_LARGE for a payload above 1 MiB.
+   */
+  add(data: T, options?: JobOptions & CallOptions): Promise<AddedJob>
+  /** Returns an operation that adds a job. Use it once, in any transaction or `job.commit` of this store or its namespaces. */
+  adding(data: T, options?: JobOptions): Operation
+  /** Starts a worker. A job is retried if `handler` throws. */
+  work(handler: (job: Job<T>) => unknown, options?: WorkOptions): Worker
+  /** Counts the jobs and workers at one revision. */
+  counts(options?: CallOptions): Promise<QueueCounts>
+  /** Describes a job. Returns null if it is complete, cancelled or unknown. */
+  get(id: string, options?: CallOptions): Promise<JobInfo<T> | null>
+  /** Iterates over the dead letters. */
+  dead(options?: CallOptions): AsyncIterable<JobInfo<T>>
+  /** Puts a dead letter back with fresh attempts, at the end of its group. Returns false if there is none with this id. */
+  retry(id: string, options?: CallOptions): Promise<boolean>
+  /** Removes a job in any state, and aborts it if it is running. Returns false if it does not exist. */
+  cancel(id: string, options?: CallOptions): Promise<boolean>
+}
+
+/** Evaluates cron patterns. It is a port because time zone rules come from the host. */
+export interface Calendar {
+  /** Returns a function that gives the first tick after a Unix time, or Infinity if none. Throws for a bad pattern or time zone. */
+  parse(pattern: string, timeZone: string): (afterMs: number) => number
+  /** Converts a Unix time in ms to a Date. */
+  date(timeMs: number): Date
+}
+
+/** What jobs need from the host besides a clock. */
+export interface JobPorts {
+  /** Evaluates cron patterns. Without it, `cron` throws UNSUPPORTED. */
+  readonly calendar?: Calendar
+  /** Reports a problem for which the application has no `onError`. */
+  warn?(message: string): void
+  /** Returns the text to store for a failed run. Default: the error's stack, which depends on the host and the build. */
+  describeError?(error: unknown): string
+  /**
+   * Set only by test stores with a virtual clock, and called with the promise of each running handler. If it is set, workers use no
+   * periodic timers, so that a test can advance a month in a few steps.
+   */
+  trackForTest?(handler: Promise<unknown>): void
+}

@@ -1,0 +1,173 @@
+/** The keys of a mirror. Every change is synchronous, so a reader sees all of a transaction or none of it. */
+import { BalsaError, type Clock, invariant } from '@balsa/raft'
+import { keyToString } from '../../backend/byte-string.js'
+import type { KeyValue } from '../../api/store-types.js'
+import type { KeyTtl, KeyTtls } from './key-ttls.js'
+import type { MirrorChange } from './types.js'
+
+/** The approximate heap overhead of one entry, excluding its key and value. */
+const ENTRY_BYTES = 500
+const textDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+/** Returns a key's lookup name: its text, so that reads by string need no encoding. Non-UTF-8 keys get a lone surrogate as a prefix. */
+export function nameOf(key: Uint8Array): string {
+  try {
+    return textDecoder.decode(key)
+  } catch {
+    return `\ud800${keyToString(key)}`
+  }
+}
+
+export const bytesOf = ({ key, value }: KeyValue): number => key.length + value.length + ENTRY_BYTES
+
+export const tooLarge = (maxBytes: number): BalsaError =>
+  new BalsaError('TOO_LARGE', `the keys of the mirror take more than ${maxBytes} bytes`, { hint: 'Select fewer keys, or raise maxBytes.' })
+
+/** One version of a key. */
+export interface Version {
+  readonly entry: KeyValue
+  readonly ttl: KeyTtl | null
+}
+
+/** A put, or a delete if `version` is null. */
+export interface Write {
+  readonly key: Uint8Array
+  readonly version: Version | null
+}
+
+interface Slot extends Version {
+  /** The key as a byte string, which sorts in the store's key order. */
+  readonly order: string
+  /** Whether the last change reported to listeners showed the key as existing. */
+  isListed: boolean
+}
+
+export class Contents {
+  readonly listeners = new Set<(changes: readonly MirrorChange[]) => void>()
+  readonly #clock: Clock
+  readonly #ttls: KeyTtls
+  readonly #maxBytes: number
+  readonly #slots = new Map<string, Slot>()
+  readonly #leases = new Map<bigint, number>()
+  /** The slots in key order; null after a change. */
+  #sorted: readonly Slot[] | null = null
+  #bytes = 0
+  #revision = 0
+
+  constructor(clock: Clock, ttls: KeyTtls, maxBytes: number) {
+    this.#clock = clock
+    this.#ttls = ttls
+    this.#maxBytes = maxBytes
+  }
+
+  /** The store revision that the contents reflect. 0 before the first load. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  /** The number of stored keys, including expired keys that reads hide. */
+  get storedCount(): number {
+    return this.#slots.size
+  }
+
+  get(name: string): KeyValue | null {
+    const slot = this.#slots.get(name)
+    return slot !== undefined && this.#isVisible(slot) ? slot.entry : null
+  }
+
+  entries(): KeyValue[] {
+    this.#sorted ??= [...this.#slots.values()].sort((a, b) => (a.order < b.order ? -1 : 1))
+    return this.#sorted.filter((slot) => this.#isVisible(slot)).map(({ entry }) => entry)
+  }
+
+  hasLease(lease: bigint): boolean {
+    return this.#leases.has(lease)
+  }
+
+  /** Applies one transaction. With no writes, only advances the revision. Throws TOO_LARGE, after which the mirror must close. */
+  apply(revision: number, writes: readonly Write[]): void {
+    invariant(revision >= this.#revision, 'a mirror never goes back', { revision, current: this.#revision })
+    this.#revision = revision
+    const changes: MirrorChange[] = []
+    for (const { key, version } of writes) {
+      const name = nameOf(key)
+      const wasListed = this.#remove(name)
+      if (version !== null && this.#add(name, version)) changes.push({ type: 'put', key, entry: version.entry, revision })
+      else if (wasListed) changes.push({ type: 'delete', key, revision })
+    }
+    if (this.#bytes > this.#maxBytes) throw tooLarge(this.#maxBytes)
+    this.#notify(changes)
+  }
+
+  /** Replaces the contents with a fresh load, and reports the difference to listeners. */
+  replace(revision: number, versions: readonly Version[]): void {
+    const missing = new Map(this.#slots)
+    const writes: Write[] = []
+    for (const version of versions) {
+      const { key, modRevision } = version.entry
+      const name = nameOf(key)
+      if (missing.get(name)?.entry.modRevision !== modRevision) writes.push({ key, version })
+      missing.delete(name)
+    }
+    for (const { entry } of missing.values()) writes.push({ key: entry.key, version: null })
+    this.apply(revision, writes)
+  }
+
+  clear(): void {
+    this.listeners.clear()
+    for (const name of this.#slots.keys()) this.#remove(name)
+  }
+
+  #isVisible({ ttl }: Version): boolean {
+    return ttl === null || this.#clock.now() < ttl.latestMs
+  }
+
+  /** Stores a version of a key, and returns whether it is visible (not expired). */
+  #add(name: string, { entry, ttl }: Version): boolean {
+    const slot: Slot = { entry, ttl, order: keyToString(entry.key), isListed: this.#isVisible({ entry, ttl }) }
+    this.#slots.set(name, slot)
+    this.#count(entry, 1)
+    if (ttl !== null) this.#ttls.track(ttl, () => this.#reportExpiry(slot))
+    return slot.isListed
+  }
+
+  /** Removes a key, and returns whether listeners last saw it as existing. */
+  #remove(name: string): boolean {
+    const slot = this.#slots.get(name)
+    if (slot === undefined) return false
+    this.#slots.delete(name)
+    this.#count(slot.entry, -1)
+    if (slot.ttl !== null) this.#ttls.untrack(slot.ttl)
+    return slot.isListed
+  }
+
+  #count(entry: KeyValue, sign: 1 | -1): void {
+    this.#sorted = null
+    this.#bytes += sign * bytesOf(entry)
+    const keys = (this.#leases.get(entry.lease) ?? 0) + sign
+    if (keys === 0) this.#leases.delete(entry.lease)
+    else this.#leases.set(entry.lease, keys)
+  }
+
+  #reportExpiry(slot: Slot): void {
+    if (slot.isListed === this.#isVisible(slot)) return
+    slot.isListed = !slot.isListed
+    const { entry } = slot
+    const change = { key: entry.key, revision: this.#revision }
+    this.#notify([slot.isListed ? { type: 'put', entry, ...change } : { type: 'delete', ...change }])
+  }
+
+  #notify(changes: readonly MirrorChange[]): void {
+    if (changes.length === 0) return
+    for (const listener of [...this.listeners]) {
+      try {
+        if (this.listeners.has(listener)) listener(changes)
+      } catch (error) {
+        // Rethrow the listener's error as an unhandled rejection, so that it neither stops the mirror nor skips other listeners.
+        void Promise.resolve().then(() => {
+          throw error
+        })
+      }
+    }
+  }
+}

@@ -1,0 +1,253 @@
+/** Keeps the contents of one mirror current: loads them, follows the watch, reloads after compaction, and measures their age. */
+import { BalsaError, messageOf } from '@balsa/raft'
+import { isKeyLease } from '../../model/lease-ids.js'
+import type { KeyRange } from '../../model/key-range.js'
+import { toKeyRange } from '../../api/calls/selection.js'
+import type { WatchCall } from '../../api/calls/watch-call.js'
+import { Waiting } from '../../api/calls/waiting.js'
+import { Budget, hasCode } from '../../api/convenience/budget.js'
+import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
+import type { CallOptions, KeyValue, Selection, WatchEvent } from '../../api/store-types.js'
+import { CatchUp } from './catch-up.js'
+import { bytesOf, Contents, tooLarge, type Version, type Write } from './contents.js'
+import type { MirrorEnvironment } from './environment.js'
+import { KeyTtl, KeyTtls } from './key-ttls.js'
+
+const HEARTBEAT_MS = 1000
+/** The minimum number of heartbeats per `maxStaleMs`, so that one slow heartbeat does not cause TOO_STALE. */
+const HEARTBEATS_PER_STALE_LIMIT = 4
+const RETRY_MS = 200
+/** The maximum number of events in a batch. The leases of a batch's events are looked up together. */
+const MAX_BATCH_EVENTS = 1024
+const FINAL_CODES = ['STOPPED', 'CLUSTER_MISMATCH', 'PERMISSION_DENIED', 'UNAUTHENTICATED', 'INVALID', 'TOO_LARGE'] as const
+
+export interface FollowerSettings {
+  /** The mirrored keys, including the namespace's prefix. */
+  readonly selection: Selection
+  /** The namespace's prefix, which is stripped from the keys that the mirror shows. */
+  readonly prefix: KeyPrefix | null
+  readonly maxStaleMs: number
+  readonly maxBytes: number
+}
+
+interface Transaction {
+  readonly revision: number
+  readonly writes: readonly Write[]
+}
+
+export class Follower {
+  readonly settings: FollowerSettings
+  readonly range: KeyRange
+  readonly contents: Contents
+  readonly ttls: KeyTtls
+  readonly closed: Promise<BalsaError | null>
+  /** The error that reads throw once the mirror has closed. Null while it is open. */
+  error: BalsaError | null = null
+  /** The contents hold every write that was acknowledged before this time. */
+  currentAtMs = Number.NEGATIVE_INFINITY
+  /** Reads throw until the mirror reaches this revision. It is set when a write of this store resolves before the mirror shows it. */
+  requiredRevision = 0
+  readonly #environment: MirrorEnvironment
+  readonly #catchUp: CatchUp
+  readonly #stop = new AbortController()
+  /** The options for background calls. They have no deadline, so the calls wait out any outage. */
+  readonly #noDeadline = { signal: this.#stop.signal, deadlineMs: Number.POSITIVE_INFINITY }
+  /** Maps each lease that this store has revoked to the revision of the revocation, until the mirror reaches that revision. */
+  readonly #revoked = new Map<bigint, number>()
+  #watch: WatchCall | null = null
+  #onClosed: (error: BalsaError | null) => void = () => undefined
+
+  constructor(environment: MirrorEnvironment, settings: FollowerSettings) {
+    const { signal } = this.#stop
+    this.#environment = environment
+    this.settings = settings
+    this.range = toKeyRange(settings.selection)
+    this.ttls = new KeyTtls(environment, signal)
+    this.contents = new Contents(environment.mirrorClock, this.ttls, settings.maxBytes)
+    const requestProgress = (): void => this.#watch?.requestProgress()
+    this.#catchUp = new CatchUp(environment, { selection: settings.selection, contents: this.contents, signal, requestProgress })
+    this.closed = new Promise((resolve) => (this.#onClosed = resolve))
+  }
+
+  /** Starts following the store, and resolves after the first load. */
+  async start(options: CallOptions): Promise<void> {
+    const budget = new Budget(this.#environment, 'mirror', options)
+    let isLoaded = false
+    void this.#repeat(async () => {
+      if (!isLoaded) await this.#load()
+      isLoaded = true
+      await this.#follow().catch((error: unknown) => {
+        if (!hasCode(error, 'COMPACTED')) throw error
+        isLoaded = false
+      })
+    })
+    await this.reach(1, 'mirror', budget.remaining())
+    // Sync after a long load. Otherwise the mirror could already be too stale for its first read.
+    if (this.#untilHeartbeatMs <= 0) await this.sync(budget.remaining())
+    void this.#repeat(() => this.#heartbeat())
+  }
+
+  async sync(options: CallOptions): Promise<void> {
+    if (this.error !== null) throw this.error
+    const startMs = this.#environment.mirrorClock.now()
+    const budget = new Budget(this.#environment, 'sync', options)
+    const catchUp = async (): Promise<void> => this.reach(await this.#storeRevision(budget.remaining()), 'sync', budget.remaining())
+    await catchUp()
+    // Confirm expiries with the cluster. If a key's lease is gone and catching up brings no newer version, the key has expired.
+    const missing = await budget.wait(() => this.ttls.confirm())
+    if (missing.length > 0) await catchUp()
+    for (const ttl of missing) this.ttls.hide(ttl)
+    this.currentAtMs = Math.max(this.currentAtMs, startMs)
+  }
+
+  /** Waits until the mirror has reached `revision`. Throws DEADLINE, ABORTED or the error that closed the mirror. */
+  async reach(revision: number, call: 'mirror' | 'sync' | 'write', options: CallOptions): Promise<void> {
+    if (this.error === null && this.contents.revision >= revision) return
+    const waiting = new Waiting(this.#environment.clock, call, options)
+    waiting.endWith(this.#stop.signal)
+    try {
+      await this.#catchUp.reach(revision, waiting.signal, call === 'write' ? 'write' : 'read')
+    } catch {
+      throw this.error ?? waiting.error
+    } finally {
+      waiting.close()
+    }
+  }
+
+  /** Records that this store revoked `lease`. Put events for that lease may still arrive from before `revision`; their keys are hidden. */
+  hideLease(lease: bigint, revision: number): void {
+    this.#revoked.set(lease, revision)
+  }
+
+  /** Closes the mirror. `error` is null if the application closed it. */
+  close(error: BalsaError | null): void {
+    if (this.error !== null) return
+    this.error = error ?? new BalsaError('STOPPED', 'the mirror is closed')
+    this.#stop.abort(this.error)
+    this.contents.clear()
+    this.#onClosed(error)
+  }
+
+  /** Runs `work` until the mirror closes, with a pause after each transient failure. */
+  async #repeat(work: () => Promise<void>): Promise<void> {
+    while (this.error === null) {
+      try {
+        await work()
+      } catch (cause) {
+        const error = cause instanceof BalsaError ? cause : new BalsaError('INVARIANT', `the mirror failed: ${messageOf(cause)}`, { cause })
+        if (error.family === 'fatal' || hasCode(error, ...FINAL_CODES)) this.close(error)
+        await this.#pause(RETRY_MS)
+      }
+    }
+  }
+
+  async #pause(delayMs: number): Promise<void> {
+    const waiting = new Waiting(this.#environment.mirrorClock, 'mirror', { signal: this.#stop.signal })
+    await waiting.pause(delayMs)
+    waiting.close()
+  }
+
+  get #untilHeartbeatMs(): number {
+    const intervalMs = Math.min(HEARTBEAT_MS, this.settings.maxStaleMs / HEARTBEATS_PER_STALE_LIMIT)
+    return this.currentAtMs + intervalMs - this.#environment.mirrorClock.now()
+  }
+
+  async #heartbeat(): Promise<void> {
+    await this.#pause(Math.max(1, this.#untilHeartbeatMs))
+    const startMs = this.#environment.mirrorClock.now()
+    await this.reach(await this.#storeRevision(this.#noDeadline), 'sync', this.#noDeadline)
+    this.currentAtMs = Math.max(this.currentAtMs, startMs)
+  }
+
+  /** Gets the store's revision with a linearizable read. It reads the selection's first key, which the user has permission to read. */
+  async #storeRevision(options: CallOptions): Promise<number> {
+    return (await this.#environment.store.range(this.range.key, { ...options, keysOnly: true })).revision
+  }
+
+  async #load(): Promise<void> {
+    const { store, mirrorClock } = this.#environment
+    const { selection, maxBytes } = this.settings
+    const startMs = mirrorClock.now()
+    const revision = await this.#storeRevision(this.#noDeadline)
+    const versions: Version[] = []
+    let bytes = 0
+    for await (const entry of store.entries(selection, { ...this.#noDeadline, revision })) {
+      const version = this.#versionOf(entry)
+      bytes += bytesOf(version.entry)
+      if (bytes > maxBytes) throw tooLarge(maxBytes)
+      versions.push(version)
+    }
+    await this.ttls.measure(versions.flatMap(({ ttl }) => ttl ?? []))
+    if (this.error !== null) return
+    this.currentAtMs = Math.max(this.currentAtMs, startMs)
+    if (revision > this.contents.revision)
+      this.contents.replace(
+        revision,
+        versions.map((version) => this.#hiddenIfRevoked(version)),
+      )
+    this.#advanced()
+  }
+
+  /** Applies watch events to the contents. It never returns normally: it ends by throwing. */
+  async #follow(): Promise<void> {
+    const options = { fromRevision: this.contents.revision + 1, progress: true, signal: this.#stop.signal }
+    const watch = this.#environment.watch(this.settings.selection, options)
+    this.#watch = watch
+    try {
+      for (;;) {
+        const batch = await this.#readBatch(watch)
+        await this.ttls.measure(batch.flatMap(({ writes }) => writes.flatMap(({ version }) => version?.ttl ?? [])))
+        for (const { revision, writes } of batch) {
+          if (this.error === null && revision > this.contents.revision) this.#apply(revision, writes)
+        }
+        this.#advanced()
+      }
+    } finally {
+      this.#watch = null
+      watch.end(null)
+    }
+  }
+
+  /** Waits for one whole transaction, and returns it together with any further transactions that are already queued. */
+  async #readBatch(watch: WatchCall): Promise<Transaction[]> {
+    const batch: Transaction[] = []
+    let writes: Write[] = []
+    for (let events = 0; batch.length === 0 || writes.length > 0 || (watch.hasQueued && events < MAX_BATCH_EVENTS); events++) {
+      const { value: event } = await watch.next()
+      if (event === undefined) throw new BalsaError('STOPPED', 'the store is closed')
+      if (event.type !== 'progress') writes.push(this.#writeOf(event))
+      if (event.type !== 'progress' && event.more) continue
+      batch.push({ revision: event.revision, writes })
+      writes = []
+    }
+    return batch
+  }
+
+  #writeOf(event: Exclude<WatchEvent, { readonly type: 'progress' }>): Write {
+    if (event.type === 'delete') return { key: this.settings.prefix?.strip(event.key) ?? event.key, version: null }
+    const version = this.#versionOf(event.entry)
+    return { key: version.entry.key, version }
+  }
+
+  #versionOf(entry: KeyValue): Version {
+    return { entry: this.settings.prefix?.entry(entry) ?? entry, ttl: isKeyLease(entry.lease) ? new KeyTtl(entry.lease) : null }
+  }
+
+  #apply(revision: number, writes: readonly Write[]): void {
+    this.contents.apply(
+      revision,
+      writes.map(({ key, version }) => ({ key, version: version === null ? null : this.#hiddenIfRevoked(version) })),
+    )
+  }
+
+  #hiddenIfRevoked(version: Version): Version {
+    const { entry } = version
+    if (entry.modRevision > (this.#revoked.get(entry.lease) ?? 0)) return version
+    return { entry, ttl: Object.assign(new KeyTtl(entry.lease), { latestMs: Number.NEGATIVE_INFINITY }) }
+  }
+
+  #advanced(): void {
+    this.#catchUp.advanced()
+    for (const [lease, revision] of this.#revoked) if (revision <= this.contents.revision) this.#revoked.delete(lease)
+  }
+}

@@ -1,0 +1,187 @@
+import { BalsaError, type Clock, invariant, type Timer } from '@balsa/raft'
+import type { Attempt, StoreAnswer, StoreRequest, WatchAttempt } from '../api/calls/backend.js'
+import { SessionStore, type SessionStoreOptions } from './session-store.js'
+import { clientAnswer, inSlices } from '../protocol/client-answers.js'
+import type { GetAnswer, KvAnswer, KvQuery, QueryCaller } from '../model/kv-queries.js'
+import { DEFAULT_TXN_OPERATIONS } from '../model/limits.js'
+import type { ClientQuery } from '../protocol/queries.js'
+import type { ReadMode } from '../protocol/read-mode.js'
+import { errorFromWire, type ServerResponse } from '../protocol/responses.js'
+import type { CommandResult } from '../model/result.js'
+import { Scheduler } from '../scheduling/scheduler.js'
+import { WatchStreams } from '../serving/watch-streams.js'
+import type { WatchHub } from '../watch/hub.js'
+import type { Watches, WatchRequest } from '../watch/types.js'
+import { type ChannelWatchHandlers, LocalBackend, type LocalChannel } from './local-backend.js'
+
+/** The interface that the embedded store calls. A member's service and a bare `Replica` both implement it. */
+export interface EmbeddedReplica {
+  propose(command: Uint8Array, options: { readonly signal?: AbortSignal }): Promise<{ readonly result: CommandResult }>
+  readonly watches: WatchHub
+  readWithAge(query: KvQuery, options: ReadMode): Promise<{ readonly answer: KvAnswer; readonly ageMs: number }>
+  /** Resolves when the replica stops, to the fatal error if there was one. If absent, watches do not learn of a failure. */
+  readonly closed?: Promise<BalsaError | null>
+  /** Returns the applied cluster version. Without it, the store assumes that the state machine cannot check the order of writes. */
+  clusterVersion?(): number
+}
+
+export interface EmbeddedStoreOptions extends Omit<SessionStoreOptions, 'attemptTimeoutMs'> {
+  /** Called once by `close`, after the session was closed: for example to close the replica. */
+  readonly onClose?: () => Promise<void>
+}
+
+/** How often to check whether idle watches are due a progress report. */
+const PROGRESS_MS = 2000
+
+/** The store interface, with exactly-once writes, on a replica in this process. */
+export class EmbeddedStore extends SessionStore {
+  constructor(replica: EmbeddedReplica, options: EmbeddedStoreOptions) {
+    const { onClose = async () => undefined } = options
+    const backend = new LocalBackend({ connect: () => new DirectChannel(replica, options.clock), close: onClose }, options)
+    super(backend, { maxTxnOperations: DEFAULT_TXN_OPERATIONS, ...options })
+  }
+}
+
+type Target = Omit<EmbeddedReplica, 'watches'> & { readonly watches: Watches }
+
+/** Turns the store's requests into method calls on the replica, which enforces limits, authorization and admission. */
+export class DirectChannel implements LocalChannel {
+  readonly #replica: Target
+  readonly #clock: Clock
+  readonly #watchers = new Map<number, ChannelWatchHandlers>()
+  readonly #streams: WatchStreams
+  #nextWatch = 1
+  #progressTimer: Timer | null = null
+  #fatal: BalsaError | null = null
+
+  constructor(replica: Target, clock: Clock) {
+    this.#replica = replica
+    this.#clock = clock
+    const barrier = async (fresh: boolean): Promise<void> => {
+      await replica.readWithAge({ type: 'stats' }, { consistency: fresh ? 'linearizable' : 'stale' })
+    }
+    const connection = {
+      send: (response: ServerResponse) => this.#watched(response),
+      writable: () => true,
+      now: () => clock.now(),
+      turns: Scheduler.of(clock),
+    }
+    this.#streams = new WatchStreams({ watches: replica.watches, barrier }, connection, Number.POSITIVE_INFINITY)
+    void replica.closed?.then((error) => {
+      this.#fatal = error
+      if (error !== null) this.#endWatches(error)
+    })
+  }
+
+  get usable(): boolean {
+    return this.#fatal === null
+  }
+
+  get cluster(): { readonly version: number } | null {
+    const version = this.#replica.clusterVersion?.()
+    return version === undefined ? null : { version }
+  }
+
+  request(request: StoreRequest, handlers: Parameters<LocalChannel['request']>[1]): Pick<Attempt, 'cancel'> {
+    const caller: { cancelled: object | null } = { cancelled: null }
+    this.#answer(request, caller).then(
+      (answer) => {
+        if (caller.cancelled === null) handlers.onAnswer(answer)
+      },
+      (error: unknown) => {
+        const known = error instanceof BalsaError ? error : new BalsaError('OUTCOME_UNKNOWN', 'the replica failed', { cause: error })
+        if (caller.cancelled === null) handlers.onError(known)
+      },
+    )
+    return {
+      cancel: () => {
+        caller.cancelled = request
+        return false
+      },
+    }
+  }
+
+  watch(request: WatchRequest, credit: number, handlers: ChannelWatchHandlers): Omit<WatchAttempt, 'silent'> {
+    const id = this.#nextWatch++
+    const isFirst = this.#watchers.size === 0
+    this.#watchers.set(id, handlers)
+    this.#clock.defer(() => {
+      if (this.#fatal !== null) this.#endWatches(this.#fatal)
+      if (this.#watchers.has(id)) this.#streams.open(id, request, credit)
+    })
+    if (isFirst) this.#progress()
+    return {
+      credit: (bytes) => this.#streams.credit(id, bytes),
+      cancel: () => {
+        this.#forget(id)
+        this.#streams.cancel(id)
+      },
+    }
+  }
+
+  #endWatches(error: BalsaError): void {
+    this.#streams.close()
+    for (const [id, handlers] of [...this.#watchers]) {
+      this.#forget(id)
+      handlers.onError(error)
+    }
+  }
+
+  #forget(id: number): void {
+    this.#watchers.delete(id)
+    if (this.#watchers.size === 0) this.#progressTimer?.cancel()
+  }
+
+  #progress(): void {
+    this.#progressTimer = this.#clock.setTimer(PROGRESS_MS, () => {
+      this.#streams.progress()
+      this.#progress()
+    })
+  }
+
+  #watched(response: ServerResponse): void {
+    const handlers = 'id' in response ? this.#watchers.get(response.id) : undefined
+    if (response.type === 'events') handlers?.onEvents(response.watched)
+    if (response.type !== 'error') return
+    this.#forget(response.id)
+    const error = errorFromWire(response.error)
+    handlers?.onError(error)
+  }
+
+  close(): void {
+    this.#progressTimer?.cancel()
+    this.#streams.close()
+  }
+
+  async #answer(request: StoreRequest, caller: QueryCaller): Promise<StoreAnswer> {
+    if (request.type === 'write') return { type: 'result', result: (await this.#replica.propose(request.command, {})).result }
+    if (request.type === 'status' || request.type === 'admin')
+      throw new BalsaError('INVALID', `an embedded store has no ${request.type} of its own: ask the replica`)
+    const { consistency, maxStaleMs } = request
+    const mode = { consistency, ...(maxStaleMs === undefined ? {} : { maxStaleMs }) }
+    if (request.type === 'query') return this.#query(request.query, mode, caller)
+    const { answer, ageMs } = await this.#replica.readWithAge({ type: 'get', key: request.key }, mode)
+    invariant(answer.type === 'get', 'the response has the type of the query')
+    const { revision, record } = answer
+    // Copy the value, because its bytes belong to the state machine.
+    const own = record === null ? null : { ...metadataOf(record), value: record.value.slice() }
+    return { type: 'value', revision, ageMs: knownAge(ageMs), record: own }
+  }
+
+  async #query(query: ClientQuery, mode: ReadMode, caller: QueryCaller): Promise<StoreAnswer> {
+    const request = { ...query, caller }
+    const { answer, ageMs } = await this.#replica.readWithAge(inSlices(request), mode)
+    const found = await clientAnswer(answer)
+    invariant(found.type === query.type, 'the response has the type of the query')
+    return { type: 'answer', ageMs: knownAge(ageMs), answer: found }
+  }
+}
+
+const knownAge = (ageMs: number): number | null => (ageMs === Infinity ? null : ageMs)
+
+const metadataOf = ({ createRevision, modRevision, version, lease }: NonNullable<GetAnswer['record']>) => ({
+  createRevision,
+  modRevision,
+  version,
+  lease,
+})

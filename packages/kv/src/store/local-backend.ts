@@ -1,0 +1,140 @@
+import { BalsaError, type Clock, type Random } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import type {
+  Attempt,
+  AttemptHandlers,
+  StoreAnswer,
+  StoreBackend,
+  StoreRequest,
+  WatchAttempt,
+  WatchHandlers,
+} from '../api/calls/backend.js'
+import type { WatchRequest } from '../watch/types.js'
+
+/** A way to reach the member in this process: direct calls, or a connection to its thread. */
+export interface LocalChannel {
+  /** False once the channel has ended and should be replaced. */
+  readonly usable: boolean
+  /** The member's applied cluster version, at least as recent as its last response. */
+  readonly cluster?: { readonly version: number } | null
+  request(
+    request: StoreRequest,
+    handlers: { onAnswer(answer: StoreAnswer): void; onError(error: BalsaError): void },
+  ): Pick<Attempt, 'cancel'>
+  watch(request: WatchRequest, credit: number, handlers: ChannelWatchHandlers): Omit<WatchAttempt, 'silent'>
+  close(reason: string): void
+}
+
+export interface ChannelWatchHandlers extends Pick<WatchHandlers, 'onEvents'> {
+  onError(error: BalsaError): void
+}
+
+/** A member in this process. */
+export interface LocalMember {
+  connect(): LocalChannel
+  /** Set if the member reopens itself after a failure. Resolves when it has stopped permanently; until then, calls are retried. */
+  readonly stopped?: Promise<BalsaError | null>
+  close(): Promise<void>
+}
+
+const FIRST_BACK_OFF_MS = 10
+const LONGEST_BACK_OFF_MS = 500
+
+/** Permanent refusals, which are not retried. */
+const FINAL: ReadonlySet<string> = new Set([
+  'INVALID',
+  'TOO_LARGE',
+  'TOO_MANY_OPERATIONS',
+  'MALFORMED',
+  'VERSION_MISMATCH',
+  'FEATURE_UNAVAILABLE',
+  'LEASES_OFF',
+  'TOO_STALE',
+  'COMPACTED',
+  'NO_SPACE',
+])
+
+const silent = (): number => 0
+
+/** The backend of a store whose member runs in the same process. With no other endpoint to try, it retries with backoff. */
+export class LocalBackend implements StoreBackend {
+  readonly #member: LocalMember
+  readonly #clock: Clock
+  readonly #random: Random
+  #channel: LocalChannel | null = null
+  #mayReopen: boolean
+  #fatal: BalsaError | null = null
+  #failures = 0
+  #hasWritten = false
+  #notBeforeMs = 0
+
+  constructor(member: LocalMember, { clock, random }: { readonly clock: Clock; readonly random: Random }) {
+    this.#member = member
+    this.#clock = clock
+    this.#random = random
+    this.#mayReopen = member.stopped !== undefined
+    void member.stopped?.then((error) => {
+      this.#mayReopen = false
+      this.#fatal = error
+    })
+  }
+
+  /** The cluster version. Undefined until a write has completed, because a member that is replaying its log reports an older one. */
+  get clusterVersion(): number | undefined {
+    return this.#hasWritten ? this.#channel?.cluster?.version : undefined
+  }
+
+  get checksOrder(): boolean {
+    return hasRule(this.#channel?.cluster?.version ?? 1, 'orderedWrites')
+  }
+
+  attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
+    const sent = this.#connected().request(request, {
+      onAnswer: (answer) => {
+        this.#failures = 0
+        this.#hasWritten ||= answer.type === 'result'
+        handlers.onAnswer(answer)
+      },
+      onError: (error) => {
+        const cause = this.#fatal
+        // After a fatal error, report STOPPED only if the attempt was refused. Otherwise STOPPED would wrongly imply that it had no effect.
+        const reported =
+          cause !== null && error.family === 'refused' ? new BalsaError('STOPPED', cause.message, { cause }) : (cause ?? error)
+        handlers.onError(reported, this.#retryAfterMs(reported))
+      },
+    })
+    return { cancel: () => sent.cancel(), silent }
+  }
+
+  watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
+    const watch = this.#connected().watch(request, credit, {
+      onEvents: (watched) => handlers.onEvents(watched),
+      onError: (error) => handlers.onError(this.#fatal ?? error, this.#retryAfterMs(this.#fatal ?? error)),
+    })
+    return { ...watch, silent }
+  }
+
+  close(): Promise<void> {
+    this.#channel?.close('the store was closed')
+    return this.#member.close()
+  }
+
+  #connected(): LocalChannel {
+    if (this.#channel?.usable === true) return this.#channel
+    this.#hasWritten = false
+    this.#channel = this.#member.connect()
+    return this.#channel
+  }
+
+  /** Returns the retry delay, or null if the error is permanent. Calls that fail together share one backoff step. */
+  #retryAfterMs(error: BalsaError): number | null {
+    if (FINAL.has(error.code) || (!this.#mayReopen && (error.family === 'fatal' || error.code === 'STOPPED'))) return null
+    const now = this.#clock.now()
+    if (now >= this.#notBeforeMs) {
+      const longest = Math.min(LONGEST_BACK_OFF_MS, FIRST_BACK_OFF_MS * 2 ** this.#failures)
+      this.#failures = Math.min(this.#failures + 1, 16)
+      this.#notBeforeMs = now + longest * (0.5 + this.#random.next() / 2)
+    }
+    return this.#notBeforeMs - now
+  }
+}

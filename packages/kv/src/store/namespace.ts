@@ -1,0 +1,96 @@
+import { toTxn } from '../api/calls/transactions.js'
+import type { Coordination } from '../libraries/coordination/types.js'
+import type { Jobs } from '../libraries/jobs/types.js'
+import type { BytesLike, PutOptions } from '../api/store-types.js'
+import type { Mirrors } from '../libraries/mirror/mirrors.js'
+import { toKeys } from '../api/convenience/get-many.js'
+import { jsonStore } from '../api/convenience/json-store.js'
+import { KeyPrefix } from '../api/convenience/key-prefix.js'
+import { mapIterable } from '../api/convenience/map-iterable.js'
+import type { Namespace } from '../api/convenience/types.js'
+
+export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs, mirrors: Mirrors): Namespace {
+  const prefix = new KeyPrefix(name)
+  const put = async (key: BytesLike, value: BytesLike, options?: PutOptions) =>
+    prefix.previous(await store.put(prefix.key(key), value, options))
+  const view: Namespace = {
+    ...coordinationOf(store, prefix),
+    ...jobsIn(prefix),
+    get: async (key, options) => prefix.entry(await store.get(prefix.key(key), options)),
+    async getMany(keys, options) {
+      const prefixed = toKeys(keys).map((key) => prefix.join(key))
+      return (await store.getMany(prefixed, options)).map((entry) => prefix.entry(entry))
+    },
+    range: async (selection, options) => prefix.entries(await store.range(prefix.selection(selection), options)),
+    entries: (selection, options) =>
+      mapIterable(
+        () => store.entries(prefix.selection(selection), options),
+        (entry) => prefix.entry(entry),
+      ),
+    watch: (selection, options) =>
+      mapIterable(
+        () => store.watch(prefix.selection(selection), options),
+        (event) => prefix.event(event),
+      ),
+    mirror: (selection, options) => mirrors.open(selection, options, prefix),
+    put: put as Namespace['put'],
+    append: async (key, value, options) => store.append(prefix.key(key), value, options),
+    delete: async (selection, options) => prefix.entries(await store.delete(prefix.selection(selection), options)),
+    compareAndPut: async (key, expected, value, options) => store.compareAndPut(prefix.key(key), expected, value, options),
+    touch: async (key, ttlMs, options) => store.touch(prefix.key(key), ttlMs, options),
+    increment: async (key, by, options) => store.increment(prefix.key(key), by, options),
+    update: async (key, updater, options) =>
+      prefix.entry(
+        await store.update(
+          prefix.key(key),
+          mapArgument(updater, (entry) => prefix.entry(entry)),
+          options,
+        ),
+      ),
+    async transaction(transaction, options) {
+      // Validate the transaction first, because adding the prefix assumes that it is well formed.
+      toTxn(transaction)
+      return prefix.results(await store.transaction(prefix.transaction(transaction), options))
+    },
+    async leaseInfo(id, options) {
+      const info = await store.leaseInfo(id, options)
+      return info === null ? null : { ...info, keys: prefix.keys(info.keys) }
+    },
+    compact: (revision, options) => store.compact(revision, options),
+    grantLease: (ttlMs, options) => store.grantLease(ttlMs, options),
+    revokeLease: (id, options) => store.revokeLease(id, options),
+    keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
+    leases: (options) => store.leases(options),
+    namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn, mirrors),
+    json: (parse) => jsonStore(view, parse),
+  }
+  return view
+}
+
+function coordinationOf(store: Coordination, prefix: KeyPrefix): Coordination {
+  // Strip the prefix from `key` only. The fence keeps the full key, so that it works in any namespace of the store.
+  const stripKey = <Holder extends { readonly key: Uint8Array }>(holder: Holder): Holder =>
+    Object.assign(holder, { key: prefix.strip(holder.key) })
+  return {
+    lease: (ttlMs, options) => store.lease(ttlMs, options),
+    lock: async (name, options) => stripKey(await store.lock(prefix.join(name), options)),
+    lead: async (name, body, options) => store.lead(prefix.join(name), mapArgument(body, stripKey), options),
+    election(name) {
+      const election = store.election(prefix.join(name))
+      return {
+        campaign: async (value, options) => stripKey(await election.campaign(value, options)),
+        leader: async (options) => prefix.entry(await election.leader(options)),
+        observe: (options) =>
+          mapIterable(
+            () => election.observe(options),
+            (leader) => prefix.entry(leader),
+          ),
+      }
+    },
+  }
+}
+
+/** Wraps `run` so that its argument goes through `map`. A non-function is returned unchanged, for the store to reject. */
+function mapArgument<Argument, Result>(run: (argument: Argument) => Result, map: (argument: Argument) => Argument): typeof run {
+  return typeof run === 'function' ? (argument) => run(map(argument)) : run
+}

@@ -1,0 +1,470 @@
+import { BalsaError } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
+import { MAX_CLUSTER_VERSION, MIN_CLUSTER_VERSION } from '../model/cluster-version.js'
+import { encodeCommand, payloadBytes, refusalOf } from '../model/command.js'
+import type {
+  AppendResult,
+  BytesLike,
+  CallOptions,
+  CompactResult,
+  CompareAndPutResult,
+  CompareOptions,
+  DeleteOptions,
+  DeleteResult,
+  EntriesOptions,
+  GetOptions,
+  GrantedLease,
+  GrantOptions,
+  KeyValue,
+  LeaseInfo,
+  LeaseInfoOptions,
+  PutOptions,
+  PutResult,
+  PutResultWithPrevious,
+  RangeOptions,
+  RangePage,
+  ReadOptions,
+  RevokedLease,
+  Selection,
+  Transaction,
+  TransactionResult,
+  WatchEvent,
+  WatchOptions,
+  WriteOptions,
+} from '../api/store-types.js'
+import { Coordinator } from '../libraries/coordination/coordinator.js'
+import type { Election, Held, Lead, LeadOptions, Lease, LockOptions } from '../libraries/coordination/types.js'
+import type { ConvenienceEnvironment } from '../api/convenience/budget.js'
+import { expiringPut, expiringTransaction, touch } from '../api/convenience/expiring-put.js'
+import { getMany } from '../api/convenience/get-many.js'
+import { jsonStore } from '../api/convenience/json-store.js'
+import { namespaceOf } from './namespace.js'
+import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../api/convenience/types.js'
+import { Updates } from '../api/convenience/updates.js'
+import { JobService } from '../libraries/jobs/job-service.js'
+import type { Jobs } from '../libraries/jobs/types.js'
+import { Mirrors } from '../libraries/mirror/mirrors.js'
+import type { Mirror, MirrorOptions } from '../libraries/mirror/types.js'
+import { canWrite, hasTtl, listRefusal, txnBytes, type TxnOperation } from '../model/txn.js'
+import type { ClientQuery, ClientQueryAnswer } from '../protocol/queries.js'
+import type { CommandResult } from '../model/result.js'
+import type { StoreAnswer, StoreBackend, StoreRequest } from '../api/calls/backend.js'
+import type { CallEnvironment } from '../api/calls/call.js'
+import { type CallName, checkCall } from '../api/calls/call-options.js'
+import type { Commands, Draft } from '../api/calls/commands.js'
+import { allLeases, leaseInfo } from '../api/calls/leases.js'
+import { entriesOf, pageOf, rangeQuery } from '../api/calls/ranges.js'
+import {
+  appendResult,
+  compactResult,
+  compareAndPutResult,
+  deleteResult,
+  leaseResult,
+  putResult,
+  resultOf,
+  revokeResult,
+  valueOf,
+} from '../api/calls/results.js'
+import { isSingle, positive, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode, toWatchRequest } from '../api/calls/selection.js'
+import {
+  expectedOf,
+  guardedDelete,
+  guardedPut,
+  guardedResult,
+  guardedTxn,
+  type Guards,
+  isPlainDelete,
+  isPlainPut,
+  putOperation,
+  toReadResult,
+  toTransactionResult,
+  toTxn,
+  unexpectedResponse,
+} from '../api/calls/transactions.js'
+import type { SessionStoreOptions } from '../api/calls/store-options.js'
+import { WatchCall } from '../api/calls/watch-call.js'
+import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
+
+export type { SessionStoreOptions }
+
+const DEFAULT_DEADLINE_MS = 10_000
+
+/** A watch reconnects after this long without a message. A healthy member reports progress several times in this period. */
+const WATCH_SILENCE_MS = 35_000
+
+/** How long `close` waits for pending calls: enough for a leader change, but less than a terminating process's usual grace period. */
+const CLOSING_MS = 3000
+
+/**
+ * Implements {@link Store} over a {@link StoreBackend}. The network client and the embedded store share its sessions, retries, deadlines,
+ * limits and outcome rules.
+ */
+export class SessionStore implements Store {
+  readonly queue: Jobs['queue']
+  readonly cron: Jobs['cron']
+  readonly #jobs: JobService
+  readonly #environment: CallEnvironment
+  readonly #calls: CallQueue
+  readonly #maxTxnOperations: number
+  readonly #watches = new Set<WatchCall>()
+  readonly #coordinator: Coordinator
+  readonly #convenience: ConvenienceEnvironment
+  readonly #updates: Updates
+  readonly #mirrors: Mirrors
+  #state: 'open' | 'closing' | 'closed' = 'open'
+  #closing: Promise<void> | null = null
+  #failure: BalsaError | null = null
+
+  constructor(backend: StoreBackend, options: SessionStoreOptions) {
+    this.#environment = {
+      clock: options.clock,
+      backend,
+      attemptTimeoutMs: options.attemptTimeoutMs ?? Number.POSITIVE_INFINITY,
+      defaultDeadlineMs: positive(options.deadlineMs ?? DEFAULT_DEADLINE_MS, 'deadlineMs'),
+    }
+    this.#calls = new CallQueue(this.#environment, options, (call) => this.#requireOpen(call))
+    this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')
+    const commands: Commands = {
+      mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
+      reserve: () => this.#calls.reserveWrite(),
+      write: (call, callOptions, map, draft) => this.#write(call, callOptions, map, draft),
+    }
+    this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
+    this.#updates = new Updates(this.#convenience)
+    const { mirrorClock = options.clock } = options
+    this.#mirrors = new Mirrors({ ...this.#convenience, backend, mirrorClock, watch: (selection, given) => this.#watch(selection, given) })
+    this.#jobs = new JobService(this.#convenience, options.jobs)
+    const jobs = this.#jobs.in(null)
+    this.queue = jobs.queue.bind(jobs)
+    this.cron = jobs.cron.bind(jobs)
+    this.#coordinator = new Coordinator(this.#convenience)
+    backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
+  }
+
+  get(key: BytesLike, options: GetOptions = {}): Promise<KeyValue | null> {
+    if ((options?.revision ?? 0) !== 0) return this.#getAt(key, options)
+    return this.#calls.run('get', options, false, (resolve, reject) => {
+      const keyBytes = toKey(key)
+      const request: StoreRequest = { type: 'get', key: keyBytes, ...toReadMode(options) }
+      return { work: { request, bytes: keyBytes.length }, answered: mapped(resolve, reject, (answer) => valueOf(answer, keyBytes)) }
+    })
+  }
+
+  async #getAt(key: BytesLike, options: GetOptions): Promise<KeyValue | null> {
+    const { revision } = options
+    const page = await this.#query(
+      'get',
+      options,
+      () => rangeQuery(toKey(key), { ...(revision === undefined ? {} : { revision }) }, false),
+      pageOf,
+    )
+    return page.entries[0] ?? null
+  }
+
+  range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
+    return this.#query('range', options, () => rangeQuery(selection, options, true), pageOf)
+  }
+
+  entries(selection: Selection, options: EntriesOptions = {}): AsyncIterable<KeyValue> {
+    return entriesOf(selection, options, (query) => this.#query('entries', options, () => query, pageOf))
+  }
+
+  put(key: BytesLike, value: BytesLike, options: PutOptions & { readonly previous: true }): Promise<PutResultWithPrevious>
+  put(key: BytesLike, value: BytesLike, options?: PutOptions): Promise<PutResult>
+  put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<PutResult> {
+    if (options?.ttlMs !== undefined) return expiringPut(this.#convenience, key, value, options).then(({ result }) => result)
+    if (isPlainPut(options))
+      return this.#write('put', options, putResult, () => ({
+        type: 'put',
+        stamp: null,
+        key: toBytes(key, 'key'),
+        value: toBytes(value, 'value'),
+      }))
+    return this.#guardedPut('put', key, options, (keyBytes) => putOperation(keyBytes, toBytes(value, 'value'), options)).then(
+      ({ valueBytes: _, ...result }) => result,
+    )
+  }
+
+  append(key: BytesLike, value: BytesLike, options: WriteOptions = {}): Promise<AppendResult> {
+    if (options?.fence !== undefined)
+      return this.#guardedPut('append', key, options, (keyBytes) => ({ type: 'append', key: keyBytes, value: toBytes(value, 'value') }))
+    return this.#write('append', options, appendResult, () => ({
+      type: 'append',
+      stamp: null,
+      key: toBytes(key, 'key'),
+      value: toBytes(value, 'value'),
+    }))
+  }
+
+  #guardedPut(
+    call: 'put' | 'append',
+    key: BytesLike,
+    options: CallOptions & Guards,
+    operation: (key: Uint8Array) => TxnOperation,
+  ): Promise<AppendResult> {
+    let keyBytes: Uint8Array = new Uint8Array(0)
+    return this.#write(
+      call,
+      options,
+      (result) => guardedPut(guardedResult(result, options, true), keyBytes),
+      () => {
+        keyBytes = toKey(key)
+        return { type: 'txn', stamp: null, txn: guardedTxn(keyBytes, options, operation(keyBytes)) }
+      },
+    )
+  }
+
+  delete(selection: Selection, options: DeleteOptions = {}): Promise<DeleteResult> {
+    if (isSingle(selection) && isPlainDelete(selection, options))
+      return this.#write('delete', options, deleteResult, () => ({ type: 'delete', stamp: null, key: toBytes(selection, 'key') }))
+    const single = isSingle(selection)
+    return this.#write(
+      'delete',
+      options,
+      (result) => guardedDelete(guardedResult(result, options, single)),
+      () => {
+        const operation: TxnOperation = { type: 'delete', ...toKeyRange(selection), previous: options.previous ?? false }
+        return { type: 'txn', stamp: null, txn: guardedTxn(single ? operation.key : null, options, operation) }
+      },
+    )
+  }
+
+  compareAndPut(key: BytesLike, expected: CompareOptions, value: BytesLike, options: CallOptions = {}): Promise<CompareAndPutResult> {
+    return this.#write('compareAndPut', options, compareAndPutResult, () => ({
+      type: 'compareAndPut',
+      stamp: null,
+      key: toBytes(key, 'key'),
+      expected: expectedOf(expected),
+      value: toBytes(value, 'value'),
+    }))
+  }
+
+  touch(key: BytesLike, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
+    return touch(this.#convenience, key, ttlMs, options)
+  }
+
+  increment(key: BytesLike, by = 1, options: IncrementOptions = {}): Promise<number> {
+    return this.#updates.increment(key, by, options)
+  }
+
+  update(key: BytesLike, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
+    return this.#updates.update(key, updater, options)
+  }
+
+  getMany(keys: readonly BytesLike[], options: GetManyOptions = {}): Promise<(KeyValue | null)[]> {
+    return getMany(this.#convenience, keys, options)
+  }
+
+  namespace(prefix: BytesLike): Namespace {
+    return namespaceOf(this, prefix, this.#jobs.in, this.#mirrors)
+  }
+
+  json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T> {
+    return jsonStore(this, parse)
+  }
+
+  async transaction(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
+    const txn = toTxn(transaction)
+    const refusal = listRefusal(txn, this.#maxTxnOperations)
+    if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
+    if (hasTtl(txn)) return expiringTransaction(this.#convenience, txn, options)
+    const command = { type: 'txn', stamp: null, txn } as const
+    if (canWrite(txn))
+      return this.#write(
+        'transaction',
+        options,
+        (result) => toTransactionResult(result, txn),
+        () => command,
+      )
+    return this.#query(
+      'transaction',
+      options,
+      () => {
+        requireAllowed(command, this.#environment.backend)
+        return { type: 'txn', txn }
+      },
+      (answer) => toReadResult(answer, txn),
+    )
+  }
+
+  compact(revision: number, options: CallOptions = {}): Promise<CompactResult> {
+    return this.#write('compact', options, compactResult, () => ({
+      type: 'compact',
+      stamp: null,
+      revision: toNumber(revision, 'revision', 1),
+    }))
+  }
+
+  grantLease(ttlMs: number, options: GrantOptions = {}): Promise<GrantedLease> {
+    return this.#write('grantLease', options, leaseResult, () => ({
+      type: 'leaseGrant',
+      stamp: null,
+      lease: toLease(options.id ?? 0n),
+      ttlMs: toNumber(ttlMs, 'ttlMs', 1),
+    }))
+  }
+
+  revokeLease(id: bigint, options: CallOptions = {}): Promise<RevokedLease> {
+    return this.#write('revokeLease', options, revokeResult, () => ({ type: 'leaseRevoke', stamp: null, lease: toLease(id) }))
+  }
+
+  /** Renews a lease once. It needs no session, because a repeated renewal is harmless. */
+  keepLeaseAlive(id: bigint, options: CallOptions = {}): Promise<GrantedLease> {
+    return this.#calls.run('keepLeaseAlive', options, false, (resolve, reject) => {
+      const command = encodeCommand({ type: 'leaseKeepAlive', stamp: null, lease: toLease(id) })
+      const answered = mapped(resolve, reject, (answer) => leaseResult(resultOf(answer)))
+      return { work: { request: { type: 'write', command }, bytes: 0 }, answered }
+    })
+  }
+
+  leaseInfo(id: bigint, options: LeaseInfoOptions = {}): Promise<LeaseInfo | null> {
+    return leaseInfo(id, options, (query, map) => this.#query('leaseInfo', options, query, map))
+  }
+
+  leases(options: ReadOptions = {}): Promise<readonly bigint[]> {
+    return allLeases((query, map) => this.#query('leases', options, query, map))
+  }
+
+  watch(selection: Selection, options: WatchOptions = {}): AsyncIterable<WatchEvent> {
+    return { [Symbol.asyncIterator]: () => this.#watch(selection, options) }
+  }
+
+  #watch(selection: Selection, options: WatchOptions): WatchCall {
+    this.#requireOpen('watch')
+    checkCall('watch', options)
+    const { clock, backend, attemptTimeoutMs } = this.#environment
+    const silenceMs = Number.isFinite(attemptTimeoutMs) ? WATCH_SILENCE_MS : Number.POSITIVE_INFINITY
+    const call = new WatchCall({ clock, backend, silenceMs }, toWatchRequest(selection, options), {
+      progress: options.progress ?? false,
+      signal: options.signal,
+      onEnd: (ended) => this.#watches.delete(ended),
+    })
+    this.#watches.add(call)
+    call.begin()
+    return call
+  }
+
+  mirror(selection: Selection, options: MirrorOptions = {}): Promise<Mirror> {
+    return this.#mirrors.open(selection, options)
+  }
+
+  lease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
+    return this.#coordinator.lease(ttlMs, options)
+  }
+
+  lock(name: BytesLike, options: LockOptions = {}): Promise<Held> {
+    return this.#coordinator.lock(name, options)
+  }
+
+  election(name: BytesLike): Election {
+    return this.#coordinator.election(name)
+  }
+
+  lead<Result>(name: BytesLike, body: (lead: Lead) => Promise<Result>, options: LeadOptions = {}): Promise<Result | undefined> {
+    return this.#coordinator.lead(name, body, options)
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** Sends a status or admin request, outside the session. `changes` means that it changes state, so its outcome can be unknown. */
+  protected ask(request: StoreRequest, options: CallOptions, changes = false): Promise<StoreAnswer> {
+    return this.#calls.run(request.type === 'status' ? 'status' : 'admin', options, changes, (resolve) => ({
+      work: { request, bytes: 0 },
+      answered: resolve,
+    }))
+  }
+
+  #fail(error: BalsaError): void {
+    this.#failure = error
+    // Fail the calls first: abandoning the session would reject the writes that wait for it with STOPPED.
+    for (const call of this.#calls.all) call.fail(error)
+    for (const watch of [...this.#watches]) watch.end(error)
+    this.#coordinator.fail(error)
+    this.#calls.abandonSession()
+  }
+
+  async #close(): Promise<void> {
+    const { clock, backend } = this.#environment
+    const handingBack = this.#jobs.close()
+    if (handingBack !== null) await handingBack
+    this.#state = 'closing'
+    this.#mirrors.close()
+    for (const watch of [...this.#watches]) watch.end(null)
+    await new Promise<void>((resolve) => {
+      const timer = clock.setTimer(CLOSING_MS, resolve)
+      void this.#coordinator
+        // Wait only for writes before releasing leases and locks: reads never use a lease, and a slow read must not delay the release.
+        .close(() => this.#calls.writesFinished())
+        .then(() => this.#calls.allFinished())
+        .then(() => {
+          timer.cancel()
+          resolve()
+        })
+    })
+    this.#state = 'closed'
+    for (const call of this.#calls.all) call.stop()
+    await this.#calls.closeSession()
+    await backend.close()
+  }
+
+  /** Throws if the store has failed or is closed. A closing store still accepts `revokeLease`, to release its leases and locks. */
+  #requireOpen(call: CallName): void {
+    if (this.#failure !== null) throw new BalsaError(this.#failure.code, this.#failure.message, this.#failure)
+    if (this.#state === 'open' || (this.#state === 'closing' && call === 'revokeLease')) return
+    throw new BalsaError('STOPPED', 'the store is closed')
+  }
+
+  #query<Result>(
+    call: CallName,
+    options: ReadOptions,
+    query: () => ClientQuery,
+    map: (answer: ClientQueryAnswer, ageMs: number | null) => Result,
+  ): Promise<Result> {
+    return this.#calls.run(call, options, false, (resolve, reject) => {
+      const asked = query()
+      const request: StoreRequest = { type: 'query', query: asked, ...toReadMode(options) }
+      const answered = mapped(resolve, reject, (answer: StoreAnswer) => {
+        if (answer.type !== 'answer') throw unexpectedResponse(answer.type)
+        return map(answer.answer, answer.ageMs)
+      })
+      return { work: { request, bytes: asked.type === 'txn' ? txnBytes(asked.txn) : 0 }, answered }
+    })
+  }
+
+  #write<Result>(call: CallName, options: CallOptions, map: (result: CommandResult) => Result, draft: () => Draft): Promise<Result> {
+    return this.#calls.run(call, options, true, (resolve, reject) => {
+      const command = draft()
+      requireAllowed(command, this.#environment.backend)
+      const startMs = this.#environment.clock.now()
+      const answered = mapped(resolve, reject, (answer) => {
+        const result = resultOf(answer)
+        return this.#mirrors.afterWrite(map(result), command, result, options, startMs)
+      })
+      return { work: { draft: command, bytes: payloadBytes(command) }, answered }
+    })
+  }
+}
+
+/** Throws if the state machine would refuse this command regardless of its state. */
+function requireAllowed(command: Draft, backend: StoreBackend): void {
+  const refusal = refusalOf(command, backend.hasAdjustableLimits === true ? MAX_CLUSTER_VERSION : MIN_CLUSTER_VERSION)
+  if (refusal !== null) throw new BalsaError(refusal.code, refusal.message)
+}
+
+/** Resolves with `map(answer)`, or rejects if `map` throws. */
+function mapped<Result>(resolve: (result: Result) => void, reject: Reject, map: (answer: StoreAnswer) => Result): Resolve {
+  return (answer) => {
+    try {
+      resolve(map(answer))
+    } catch (error) {
+      reject(error instanceof BalsaError ? error : new BalsaError('INVARIANT', 'cannot decode the response', { cause: error }))
+    }
+  }
+}
