@@ -34,8 +34,8 @@ export default {
     '.': {
       entry: [
         'scripts/*.mjs',
-        'scripts/mutants/*.mjs',
-        'scripts/compat/runtime-smoke.mjs',
+        'tests/mutants/*.mjs',
+        'tests/compat/runtime-smoke.mjs',
         'tests/release/record-fixtures.mjs',
         'bench/load/app.mjs',
         'bench/load/app-calls.mjs',

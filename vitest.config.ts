@@ -6,7 +6,7 @@ const source = (path: string) => fileURLToPath(new URL(`./packages/${path}`, imp
 export default defineConfig({
   resolve: {
     alias: [
-      { find: 'test-ports', replacement: source('../scripts/ports.mjs') },
+      { find: 'test-ports', replacement: source('../tests/support/ports.mjs') },
       { find: 'virtual-cluster', replacement: source('../tests/virtual-cluster.ts') },
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
       { find: '@balsa/raft/conformance', replacement: source('raft/src/testing/conformance/index.ts') },

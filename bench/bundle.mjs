@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { pickPort } from '../scripts/ports.mjs'
+import { pickPort } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 import { median } from './load/median.mjs'
 

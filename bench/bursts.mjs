@@ -6,7 +6,7 @@
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from '../packages/balsa/dist/index.js'
-import { LocalCluster, sleep } from '../scripts/local-cluster.mjs'
+import { LocalCluster, sleep } from '../tests/support/local-cluster.mjs'
 import { root } from '../scripts/processes.mjs'
 
 const KEYS = 200_000

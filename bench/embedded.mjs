@@ -8,10 +8,10 @@ import { once } from 'node:events'
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { LocalCluster } from '../scripts/local-cluster.mjs'
+import { LocalCluster } from '../tests/support/local-cluster.mjs'
 import { root } from '../scripts/processes.mjs'
 import { median } from './load/median.mjs'
-import { pickPort } from '../scripts/ports.mjs'
+import { pickPort } from '../tests/support/ports.mjs'
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '1' }, rounds: { type: 'string', default: '5' } } })
 const [turnMs, rounds] = [1000 * Number(values.seconds), Number(values.rounds)]

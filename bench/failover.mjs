@@ -10,9 +10,9 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from '../packages/balsa/dist/index.js'
-import { etcdFlags } from '../scripts/compat/etcd-server.mjs'
-import { LocalCluster, sleep, until } from '../scripts/local-cluster.mjs'
-import { HOST, pickPorts } from '../scripts/ports.mjs'
+import { etcdFlags } from '../tests/compat/etcd-server.mjs'
+import { LocalCluster, sleep, until } from '../tests/support/local-cluster.mjs'
+import { HOST, pickPorts } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 
 const KILLS = Number(process.env.FAILOVER_KILLS ?? 30)
@@ -34,7 +34,8 @@ const REST_MS = 1000
 /** @param {string} directory @returns {Promise<Subject>} */
 async function balsa(directory) {
   const cluster = await LocalCluster.start({ directory: join(directory, 'balsa') })
-  const at = (/** @type {number} */ index) => /** @type {import('../scripts/local-cluster.mjs').LocalMember} */ (cluster.members[index])
+  const at = (/** @type {number} */ index) =>
+    /** @type {import('../tests/support/local-cluster.mjs').LocalMember} */ (cluster.members[index])
   return {
     name: 'balsa',
     leader: async () => {
@@ -72,13 +73,13 @@ class Etcd {
   name
   /** @type {string} */
   #directory
-  /** @type {readonly import('../scripts/compat/etcd-server.mjs').EtcdMember[]} */
+  /** @type {readonly import('../tests/compat/etcd-server.mjs').EtcdMember[]} */
   #members
   /** @type {(import('node:child_process').ChildProcess | null)[]} */
   #children = [null, null, null]
 
   /**
-   * @param {string} version @param {string} directory @param {readonly import('../scripts/compat/etcd-server.mjs').EtcdMember[]} members
+   * @param {string} version @param {string} directory @param {readonly import('../tests/compat/etcd-server.mjs').EtcdMember[]} members
    */
   constructor(version, directory, members) {
     this.name = `etcd ${version}`

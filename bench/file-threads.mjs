@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util'
 import { NodeFileSystem } from '@balsa/host'
 import { connect } from 'balsa'
 import { Member } from '@balsa/server'
-import { pickPort } from '../scripts/ports.mjs'
+import { pickPort } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 import { median } from './load/median.mjs'
 

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { connect } from '../packages/balsa/dist/index.js'
-import { LocalCluster, sleep } from '../scripts/local-cluster.mjs'
+import { LocalCluster, sleep } from '../tests/support/local-cluster.mjs'
 import { forEach, PUTS_PER_TRANSACTION, putAll } from './load/put-all.mjs'
 import { cpuMsOf, startEtcd } from './load/servers.mjs'
 

@@ -11,7 +11,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { BALSAD, sleep } from '../scripts/local-cluster.mjs'
+import { BALSAD, sleep } from '../tests/support/local-cluster.mjs'
 import { readFlags, wholeNumber } from '../scripts/usage.mjs'
 import { deployCluster, prepareLoad } from './load/deployed-cluster.mjs'
 

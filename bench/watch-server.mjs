@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { connect } from '../packages/balsa/dist/index.js'
-import { LocalCluster, until } from '../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../tests/support/local-cluster.mjs'
 import { cpuMsOf } from './load/servers.mjs'
 
 const CONNECTIONS = 100

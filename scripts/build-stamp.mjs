@@ -6,6 +6,8 @@ import { dirname, join } from 'node:path'
 
 /** The file that records the last build, relative to the checkout. `npm ci` deletes it, which forces a build with the new tools. */
 const STAMP = 'node_modules/.cache/balsa-build'
+/** The playground is built with some of the mutants. */
+const FOLDERS = ['packages', 'scripts', 'tests/mutants/catalogue']
 
 /** @param {string} folder @returns {string[]} */
 function filesIn(folder) {
@@ -19,7 +21,7 @@ function filesIn(folder) {
 /** A digest of the names, sizes and modification times of the build's inputs or outputs. @param {string} root @param {boolean} ofOutputs */
 function digest(root, ofOutputs) {
   const manifests = readdirSync(root).filter((name) => name.endsWith('.json'))
-  const files = [...manifests.map((name) => join(root, name)), ...filesIn(join(root, 'packages')), ...filesIn(join(root, 'scripts'))]
+  const files = [...manifests.map((name) => join(root, name)), ...FOLDERS.flatMap((folder) => filesIn(join(root, folder)))]
   const hash = createHash('sha256')
   for (const path of files.sort()) {
     const name = path.slice(root.length)

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { root, run, tool } from './processes.mjs'
-import { packTarball } from './tarball.mjs'
+import { packTarball } from '../tests/support/tarball.mjs'
 
 /** The entry points to check: only one of each kind, because each takes seconds. `npm run compat -- apps` compiles against all. */
 const ENTRIES = ['.', './keyv', './raft', './proto/grpc-code']

@@ -25,7 +25,7 @@ async function main() {
   view.say('Building what is needed …')
   await build([process.execPath, 'scripts/build.mjs'])
   // Import these only now, because they need the build.
-  const { LocalCluster } = await import('./local-cluster.mjs')
+  const { LocalCluster } = await import('../tests/support/local-cluster.mjs')
   const { playDemo } = await import('./demo/play.mjs')
   const { playGrow } = await import('./demo/grow.mjs')
   const directory = await mkdtemp(join(tmpdir(), 'balsa-demo-'))

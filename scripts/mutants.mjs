@@ -21,22 +21,22 @@
  *   --help              prints this text
  *
  * Results are cached per build in node_modules/.cache/balsa-mutants, so an interrupted run resumes. They are merged into
- * scripts/mutants/results.json. The exit code is 1 if a mutant survives.
+ * tests/mutants/results.json. The exit code is 1 if a mutant survives.
  */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from './mutants/catalogue.mjs'
-import { buildHash, isRecorded, Ledger, readRecord, updateRecord } from './mutants/ledger.mjs'
-import { SeedRunner } from './mutants/processes.mjs'
-import { Progress } from './mutants/progress.mjs'
-import { checkProvedBy } from './mutants/proofs.mjs'
-import { budgetOf, Control, hunt } from './mutants/runner.mjs'
-import { document } from './mutants/table.mjs'
+import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
+import { buildHash, isRecorded, Ledger, readRecord, updateRecord } from '../tests/mutants/ledger.mjs'
+import { SeedRunner } from '../tests/mutants/processes.mjs'
+import { Progress } from '../tests/mutants/progress.mjs'
+import { checkProvedBy } from '../tests/mutants/proofs.mjs'
+import { budgetOf, Control, hunt } from '../tests/mutants/runner.mjs'
+import { document } from '../tests/mutants/table.mjs'
 import { build, tool } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
 
-/** @typedef {import('./mutants/catalogue.mjs').Mutant} Mutant */
-/** @typedef {import('./mutants/runner.mjs').Result} Result */
+/** @typedef {import('../tests/mutants/catalogue.mjs').Mutant} Mutant */
+/** @typedef {import('../tests/mutants/runner.mjs').Result} Result */
 
 const values = readFlags(import.meta.url, {
   only: { type: 'string', default: '' },

@@ -2,10 +2,10 @@
 /** Starts etcd for comparisons, and reads a server's CPU time. */
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { execute } from '../../scripts/compat/checks.mjs'
-import { etcdFlags } from '../../scripts/compat/etcd-server.mjs'
-import { until } from '../../scripts/local-cluster.mjs'
-import { HOST, pickPorts } from '../../scripts/ports.mjs'
+import { execute } from '../../tests/compat/checks.mjs'
+import { etcdFlags } from '../../tests/compat/etcd-server.mjs'
+import { until } from '../../tests/support/local-cluster.mjs'
+import { HOST, pickPorts } from '../../tests/support/ports.mjs'
 
 export const ETCD = process.env['ETCD_BIN'] ?? 'etcd'
 
@@ -21,7 +21,7 @@ export function cpuMsOf(pid) {
 /** Starts an etcd cluster and waits for a leader. Returns null if etcd is not installed. @param {string} directory @param {number} size */
 export async function startEtcd(directory, size) {
   if ((await execute('sh', ['-c', 'command -v "$0"', ETCD])).code !== 0) return null
-  /** @type {import('../../scripts/compat/etcd-server.mjs').EtcdMember[]} */
+  /** @type {import('../../tests/compat/etcd-server.mjs').EtcdMember[]} */
   const members = []
   for (let at = 0; at < size; at++) members.push({ name: `e${at}`, ...(await pickPorts()) })
   const children = members.map((member) => spawn(ETCD, etcdFlags(directory, member, { cluster: members }), { stdio: 'ignore' }))

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePorts, HOST } from '../../scripts/ports.mjs'
+import { freePorts, HOST } from '../../tests/support/ports.mjs'
 
 export const VALKEY = process.env['VALKEY_BIN'] ?? 'valkey-server'
 

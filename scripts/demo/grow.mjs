@@ -3,12 +3,12 @@
  * The membership demo. Under writes, one member grows to three and then five, the leader loses its disk and is replaced, and two members
  * are removed, including the leader. Every change uses the balsactl command that an operator would type.
  */
-import { Journal } from '../journal.mjs'
-import { sleep, until } from '../local-cluster.mjs'
+import { Journal } from '../../tests/support/journal.mjs'
+import { sleep, until } from '../../tests/support/local-cluster.mjs'
 import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage.mjs'
 
-/** @typedef {import('../local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalMember} LocalMember */
 /** @typedef {{ what: string, gapMs: number }} Step */
 /** @typedef {{ cluster: LocalCluster, journal: Journal, say: (text: string) => void, calmMs: number }} Stage */
 

@@ -1,11 +1,11 @@
 // @ts-check
 /** The fault demo: its steps and the final verification. */
-import { Journal } from '../journal.mjs'
-import { sleep, until } from '../local-cluster.mjs'
+import { Journal } from '../../tests/support/journal.mjs'
+import { sleep, until } from '../../tests/support/local-cluster.mjs'
 import { agreement, caughtUp, currentLeader, isProven, sameState } from './stage.mjs'
 
-/** @typedef {import('../local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalMember} LocalMember */
 /** @typedef {import('./view.mjs').DemoView} DemoView */
 /** @typedef {{ what: string, gapMs: number }} Fault */
 

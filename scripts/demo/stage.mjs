@@ -1,9 +1,9 @@
 // @ts-check
 /** Helpers that both demos use: finding the leader, waiting for members, and judging the result. */
-import { until } from '../local-cluster.mjs'
+import { until } from '../../tests/support/local-cluster.mjs'
 
-/** @typedef {import('../local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalMember} LocalMember */
 
 /** @param {LocalCluster} cluster */
 export const currentLeader = (cluster) => until(() => cluster.leader(), { what: 'a leader' })
@@ -34,7 +34,7 @@ export async function sameState(cluster) {
 
 /**
  * Whether some writes were acknowledged, and none was lost, duplicated, reordered or invented.
- * @param {Awaited<ReturnType<import('../journal.mjs').Journal['verify']>>} proof
+ * @param {Awaited<ReturnType<import('../../tests/support/journal.mjs').Journal['verify']>>} proof
  */
 export const isProven = ({ lost, duplicated, disordered, foreign, acknowledged }) =>
   lost === 0 && duplicated === 0 && disordered === 0 && foreign === 0 && acknowledged > 0

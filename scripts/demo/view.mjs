@@ -1,8 +1,8 @@
 // @ts-check
 /** The demo's output: a live table on a terminal, and plain lines otherwise. */
 
-/** @typedef {import('../local-cluster.mjs').LocalCluster} LocalCluster */
-/** @typedef {import('../journal.mjs').Journal} Journal */
+/** @typedef {import('../../tests/support/local-cluster.mjs').LocalCluster} LocalCluster */
+/** @typedef {import('../../tests/support/journal.mjs').Journal} Journal */
 
 const TABLE_EVERY_MS = 250
 const LINE_EVERY_MS = 2_000

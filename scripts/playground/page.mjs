@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
-import { mutantOf, patchedFiles } from '../mutants/catalogue.mjs'
+import { mutantOf, patchedFiles } from '../../tests/mutants/catalogue.mjs'
 import { root } from '../processes.mjs'
 import { rangeOf } from './references.mjs'
 

@@ -6,9 +6,9 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { succeed } from '../../scripts/compat/checks.mjs'
-import { until } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { succeed } from '../compat/checks.mjs'
+import { until } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 import { root, signalGroup } from '../../scripts/processes.mjs'
 
 const OTHER_PORTS = [2479, 2579, 3001, 3002, 3003, 7001, 7002, 7003, 7101, 7102, 7103]

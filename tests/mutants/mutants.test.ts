@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { catalogue, ENTRIES, entryOf, FIRST, patchedFiles } from '../../scripts/mutants/catalogue.mjs'
-import { readRecord } from '../../scripts/mutants/ledger.mjs'
-import { PROOFS } from '../../scripts/mutants/proofs.mjs'
+import { catalogue, ENTRIES, entryOf, FIRST, patchedFiles } from './catalogue.mjs'
+import { readRecord } from './ledger.mjs'
+import { PROOFS } from './proofs.mjs'
 
 const sources = new URL('../../packages/sim/src/', import.meta.url)
 const DEPLOY_RUN = '../../balsa/src/replicate/simulation/deploy-run.ts'

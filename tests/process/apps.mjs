@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { until } from '../../scripts/local-cluster.mjs'
+import { until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { pickPort } from '../support/ports.mjs'
 
 /** @param {import('node:test').TestContext} context */
 export async function appDirectory(context) {

@@ -7,8 +7,8 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 import { root } from '../../scripts/processes.mjs'
 
 const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { runInNewContext } from 'node:vm'
 import { connect } from '../../packages/balsa/dist/index.js'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { codeOf } from '../docs/blocks.mjs'
 

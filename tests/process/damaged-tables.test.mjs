@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect, openStore } from '../../packages/balsa/dist/index.js'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 import { flipBits } from './flip-bits.mjs'
 
 const KEYS = Array.from({ length: 600 }, (_, at) => `key/${1000 + at}${at === 300 ? '-victim' : ''}`)

@@ -7,9 +7,9 @@ import { connect } from 'node:http2'
 import { connect as connectSocket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Running } from '../../scripts/compat/checks.mjs'
-import { BALSAD } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { Running } from '../compat/checks.mjs'
+import { BALSAD } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 
 /** @typedef {import('node:tls').ConnectionOptions} Tls */
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { etcdserverpb } from '@balsa/proto'
 import { Client, credentials } from '@grpc/grpc-js'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 
 const directory = mkdtempSync(join(tmpdir(), 'balsa-etcd-'))
 /** @type {LocalCluster} */

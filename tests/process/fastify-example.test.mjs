@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import ts from 'typescript'
-import { sleep, until } from '../../scripts/local-cluster.mjs'
+import { sleep, until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from './apps.mjs'
 

@@ -9,7 +9,7 @@ import { after, test } from 'node:test'
 import { connect, openStore } from '../../packages/balsa/dist/index.js'
 import { LmdbBackend, NodeClock, NodeFileSystem } from '../../packages/host/dist/index.js'
 import { DiskSpace, waitingFileSystem } from '../../packages/raft/dist/index.js'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 import { releasedBuild } from '../release/released-build.mjs'
 
 /** System programs. They do not come from an npm package. */

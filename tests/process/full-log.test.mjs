@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect, openStore, Replica, replicate } from 'balsa'
-import { until } from '../../scripts/local-cluster.mjs'
-import { HOST, pickPort } from '../../scripts/ports.mjs'
+import { until } from '../support/local-cluster.mjs'
+import { HOST, pickPort } from '../support/ports.mjs'
 import { balsad, freeUrl } from './deployment.mjs'
 
 /** System programs. They do not come from an npm package. */

@@ -1,7 +1,7 @@
 // @ts-check
 /** Three instances of an application with a schedule and a queue go through kills, freezes and a rolling deploy. */
 import assert from 'node:assert/strict'
-import { sleep, until } from '../../scripts/local-cluster.mjs'
+import { sleep, until } from '../support/local-cluster.mjs'
 import { appDirectory } from './apps.mjs'
 
 const TTL_MS = 2000

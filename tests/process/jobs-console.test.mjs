@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { openStore } from 'balsa'
-import { BALSACTL, until } from '../../scripts/local-cluster.mjs'
+import { BALSACTL, until } from '../support/local-cluster.mjs'
 import { chromiumPath, launch } from '../../scripts/playground/browser.mjs'
-import { HOST, pickPort } from '../../scripts/ports.mjs'
-import { execute } from '../../scripts/compat/checks.mjs'
+import { HOST, pickPort } from '../support/ports.mjs'
+import { execute } from '../compat/checks.mjs'
 
 const MARKUP = '<img src=x onerror=alert(1)>'
 const dataDir = mkdtempSync(join(tmpdir(), 'balsa-jobs-'))

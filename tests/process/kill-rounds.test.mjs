@@ -10,11 +10,11 @@ import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Journal } from '../../scripts/journal.mjs'
-import { LocalCluster, sleep, until } from '../../scripts/local-cluster.mjs'
+import { Journal } from '../support/journal.mjs'
+import { LocalCluster, sleep, until } from '../support/local-cluster.mjs'
 import { generator } from './generator.mjs'
 
-/** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../support/local-cluster.mjs').LocalMember} LocalMember */
 
 const ROUNDS = Number(process.env.BALSA_ROUNDS ?? 30)
 const SEED = Number(process.env.BALSA_SEED ?? 1)

@@ -12,13 +12,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { growAndShrink } from '../../scripts/demo/grow.mjs'
 import { agreement, currentLeader, sameState } from '../../scripts/demo/stage.mjs'
-import { Journal } from '../../scripts/journal.mjs'
-import { LocalCluster, sleep, until } from '../../scripts/local-cluster.mjs'
+import { Journal } from '../support/journal.mjs'
+import { LocalCluster, sleep, until } from '../support/local-cluster.mjs'
 import { asMemberId } from '@balsa/raft'
 import { connect } from '../../packages/balsa/dist/index.js'
 import { generator } from './generator.mjs'
 
-/** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../support/local-cluster.mjs').LocalMember} LocalMember */
 
 const ROUNDS = Number(process.env.BALSA_ROUNDS ?? 3)
 const SEED = Number(process.env.BALSA_SEED ?? 1)

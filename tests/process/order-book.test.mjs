@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import ts from 'typescript'
-import { until } from '../../scripts/local-cluster.mjs'
+import { until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from './apps.mjs'
 

@@ -6,8 +6,8 @@ import { writeFileSync } from 'node:fs'
 import { get } from 'node:https'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { TestAuthority } from '../../scripts/certificates.mjs'
-import { until } from '../../scripts/local-cluster.mjs'
+import { TestAuthority } from '../support/certificates.mjs'
+import { until } from '../support/local-cluster.mjs'
 import { balsad, call, credentials, freeUrl, request, scratch, tlsFlags, writeEverywhere } from './deployment.mjs'
 
 const LONG_TIMEOUTS = { ETCD_HEARTBEAT_INTERVAL: '100', ETCD_ELECTION_TIMEOUT: '1000' }

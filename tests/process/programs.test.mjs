@@ -8,8 +8,8 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { until } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { until } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 import { root } from '../../scripts/processes.mjs'
 
 const program = (/** @type {string} */ name) => join(root, `packages/balsa/bin/${name}.js`)

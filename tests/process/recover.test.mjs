@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { agreement } from '../../scripts/demo/stage.mjs'
-import { Journal } from '../../scripts/journal.mjs'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { Journal } from '../support/journal.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 
 test('recovers the last of three members with all its data, and adds two new members', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-recover-'))

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect } from '../../packages/balsa/dist/index.js'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 
-/** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../support/local-cluster.mjs').LocalMember} LocalMember */
 
 const TIMEOUT_MS = 90_000
 const VALUE = '<the only value>'

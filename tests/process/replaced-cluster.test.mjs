@@ -10,12 +10,12 @@ import { pathToFileURL } from 'node:url'
 import { MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { dailyCallConformance } from '@balsa/kv/conformance'
 import { connect } from '../../packages/balsa/dist/connect.js'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
-import { HOST, pickPort } from '../../scripts/ports.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
+import { HOST, pickPort } from '../support/ports.mjs'
 import { releasedBuild } from '../release/released-build.mjs'
 
 /** @typedef {import('@balsa/kv').Store} Store */
-/** @typedef {import('../../scripts/local-cluster.mjs').LocalMember} LocalMember */
+/** @typedef {import('../support/local-cluster.mjs').LocalMember} LocalMember */
 
 const release = releasedBuild()
 /** @type {typeof connect} */

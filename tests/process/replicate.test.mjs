@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
-import { BALSACTL, until } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { BALSACTL, until } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 import { appDirectory } from './apps.mjs'
 
 const IDS = ['a', 'b', 'c']

@@ -5,7 +5,7 @@ import { mkdtempSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 
 test('a store member that restarts without a quorum never serves an older state than it served before', async (context) => {
   const cluster = await LocalCluster.start({ directory: mkdtempSync(join(tmpdir(), 'balsa-restart-')), size: 2 })

@@ -11,7 +11,7 @@ import { EtcdClient } from '../../packages/client/dist/index.js'
 import { NodeClock, NodeRandom } from '../../packages/host/dist/index.js'
 import { LARGE_REQUEST_BYTES, MAX_DELETED_KEYS, MAX_KEY_BYTES } from '../../packages/kv/dist/index.js'
 import { etcdserverpb } from '../../packages/proto/dist/index.js'
-import { LocalCluster } from '../../scripts/local-cluster.mjs'
+import { LocalCluster } from '../support/local-cluster.mjs'
 
 const { DeleteRange, Put, Range, Txn } = etcdserverpb.KVService.methods
 const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = etcdserverpb.LeaseService.methods

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { connect } from '../../packages/balsa/dist/index.js'
-import { LocalCluster } from '../../scripts/local-cluster.mjs'
+import { LocalCluster } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 
 const BALSACTL = join(root, 'packages/balsa/bin/balsactl.js')

@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url'
 import { encodeCommand } from '@balsa/kv'
 import { asMemberId } from '@balsa/raft'
 import { Member } from '@balsa/server'
-import { memberOptions } from '../../scripts/member-options.mjs'
-import { HOST, pickPorts } from '../../scripts/ports.mjs'
+import { memberOptions } from '../support/member-options.mjs'
+import { HOST, pickPorts } from '../support/ports.mjs'
 
 const ROUNDS = 8
 const KEYS = 40_000

@@ -5,7 +5,7 @@ import { copyFile, mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { LocalCluster, until } from '../../scripts/local-cluster.mjs'
+import { LocalCluster, until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 
 const pem = (/** @type {string} */ name) => join(root, 'packages/host/src/testdata/tls', name)

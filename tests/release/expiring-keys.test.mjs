@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect } from 'balsa'
-import { BALSAD } from '../../scripts/local-cluster.mjs'
+import { BALSAD } from '../support/local-cluster.mjs'
 import { RELEASES, releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 

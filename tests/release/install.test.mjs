@@ -7,9 +7,9 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { execute, succeed } from '../../scripts/compat/checks.mjs'
-import { until } from '../../scripts/local-cluster.mjs'
-import { pickPort } from '../../scripts/ports.mjs'
+import { execute, succeed } from '../compat/checks.mjs'
+import { until } from '../support/local-cluster.mjs'
+import { pickPort } from '../support/ports.mjs'
 import { root, signalGroup, tool } from '../../scripts/processes.mjs'
 
 // Remove npm's variables. Under `npm test` they would point nested npm commands at this checkout.

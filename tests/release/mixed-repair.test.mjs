@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect } from 'balsa'
-import { BALSAD, until } from '../../scripts/local-cluster.mjs'
+import { BALSAD, until } from '../support/local-cluster.mjs'
 import { releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 

@@ -1,8 +1,8 @@
 /** Starts real members of an earlier release, with old and new clients that keep writing. */
 import assert from 'node:assert/strict'
 import { connect } from 'balsa'
-import { Journal } from '../../scripts/journal.mjs'
-import { until } from '../../scripts/local-cluster.mjs'
+import { Journal } from '../support/journal.mjs'
+import { until } from '../support/local-cluster.mjs'
 import { startCluster } from './support.mjs'
 
 /** A timeout long enough to convert or hash a large store. */

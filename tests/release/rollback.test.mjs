@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
 import { connect } from 'balsa'
-import { BALSAD, until } from '../../scripts/local-cluster.mjs'
+import { BALSAD, until } from '../support/local-cluster.mjs'
 import { clusterVersionOf, RELEASES, releasedBuild } from './released-build.mjs'
 import { startCluster } from './support.mjs'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect } from 'balsa'
-import { BALSAD, until } from '../../scripts/local-cluster.mjs'
+import { BALSAD, until } from '../support/local-cluster.mjs'
 import { oldClusterUnderWrites } from './old-cluster.mjs'
 import { clusterVersionOf, RELEASES, releasedBuild } from './released-build.mjs'
 

@@ -20,7 +20,8 @@ async function builds(succeeds = (): boolean => true): Promise<boolean> {
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'balsa-stamp-'))
-  for (const folder of ['packages/a/src', 'packages/a/dist', 'scripts']) mkdirSync(join(root, folder), { recursive: true })
+  for (const folder of ['packages/a/src', 'packages/a/dist', 'scripts', 'tests/mutants/catalogue'])
+    mkdirSync(join(root, folder), { recursive: true })
 })
 afterEach(() => rmSync(root, { recursive: true }))
 

@@ -25,7 +25,7 @@ const pages = sources.filter(({ path }) => path.endsWith('.md'))
 const nameOf = ({ page, line }: Block): string => `${page}:${line}`
 const listed = NOT_RUN.flatMap(([place, language, , index = 0]) => selectBlocks(place, language, index)).map(nameOf)
 const run = sources
-  .filter(({ path }) => hasTests(path) || path.startsWith('scripts/compat/apps/'))
+  .filter(({ path }) => hasTests(path) || path.startsWith('tests/compat/apps/'))
   .flatMap(({ text }) => [...text.matchAll(/codeOf\('(.+?)', '(\w+)'(?:, (\d+))?\)/g)])
   .flatMap(([, place = '', language = '', index]) => selectBlocks(place, language, index === undefined ? undefined : Number(index)))
   .map(nameOf)

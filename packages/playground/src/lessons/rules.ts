@@ -1,4 +1,4 @@
-/** The Raft rules that a user can break. To break one, the build applies a mutant from scripts/mutants to a copy of the worker. */
+/** The Raft rules that a user can break. To break one, the build applies a mutant from tests/mutants to a copy of the worker. */
 import type { ScenarioName } from './scenarios.js'
 
 export const RULE_NAMES = ['old-term', 'no-majority', 'stale-read', 'no-dedup'] as const

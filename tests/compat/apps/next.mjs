@@ -1,0 +1,81 @@
+// @ts-check
+import { existsSync, renameSync } from 'node:fs'
+import { join } from 'node:path'
+import { codeOf } from '../../docs/blocks.mjs'
+import { until } from '../../support/local-cluster.mjs'
+import { pickPort } from '../../support/ports.mjs'
+import { equal, includes } from '../checks.mjs'
+import { firstResponse, request } from './project.mjs'
+
+/** @typedef {import('./project.mjs').Project} Project */
+
+const BUILDS = [
+  { name: 'turbopack', flags: [], config: {} },
+  { name: 'webpack', flags: ['--webpack'], config: {} },
+  { name: 'external', flags: [], config: { serverExternalPackages: ['balsa'] } },
+]
+
+/** A preload that blocks the Next.js development server's update check, which no setting turns off. */
+const NO_UPDATE_CHECK = `const { fetch } = globalThis
+globalThis.fetch = (url, ...rest) => (String(url).startsWith('https:') ? Promise.reject(new Error('offline')) : fetch(url, ...rest))`
+
+/** @param {Project} project */
+export async function next(project) {
+  await project.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1')
+  await project.writeRecipe(codeOf('docs/recipes/nextjs.md', 'js'))
+  project.write('app/layout.js', 'export default ({ children }) => <html><body>{children}</body></html>')
+  project.write('offline.cjs', NO_UPDATE_CHECK)
+  const port = await pickPort()
+  const envOf = (/** @type {string} */ name) => ({
+    DATA_DIR: join(project.setup.directory, `next-data-${name}`),
+    HOSTNAME: '127.0.0.1',
+    PORT: String(port),
+    NODE_OPTIONS: `--require ${JSON.stringify(join(project.cwd, 'offline.cjs'))}`,
+  })
+
+  await project.check('development, with a hot reload and a restart', async () => {
+    const start = () => project.start([project.bin('next'), 'dev', '--hostname', '127.0.0.1'], envOf('dev'))
+    await serving(start(), 'SIGTERM', async () => {
+      await counts(port, 0)
+      project.edit('lib/store.js', '30_000', '31_000')
+      project.edit('app/page.js', 'Count', 'Edited Count')
+      await until(async () => (await request(port, '/')).text.includes('Edited'), { what: 'the hot reload', timeoutMs: 120_000 })
+      await counts(port, 1)
+    })
+    await serving(start(), 'SIGTERM', () => counts(port, 2))
+  })
+
+  project.edit('lib/store.js', 'openStore({', `openStore({ id: 'a', members: { a: '127.0.0.1:${await pickPort()}' },`)
+  for (const { name, flags, config } of BUILDS) {
+    await project.check(`standalone output (${name}), as a cluster member`, async () => {
+      project.write('next.config.js', `module.exports = ${JSON.stringify({ output: 'standalone', ...config })}`)
+      const build = project.start([project.bin('next'), 'build', ...flags], envOf(name))
+      if ((await build.ended) !== 0 || /warning/i.test(build.out + build.err)) throw new Error(build.out + build.err)
+      equal(existsSync(envOf(name).DATA_DIR), false)
+      // Move the output, so that it cannot use the project's node_modules.
+      const deployed = join(project.setup.directory, `next-${name}`)
+      renameSync(join(project.cwd, '.next/standalone'), deployed)
+      for (const before of [0, 1])
+        await serving(project.start([join(deployed, 'server.js')], envOf(name)), 'SIGKILL', () => counts(port, before))
+    })
+  }
+}
+
+/** Checks that the page and the route share one store. @param {number} port @param {number} before */
+async function counts(port, before) {
+  includes((await firstResponse(port, '/')).text, `Count: ${before}`)
+  equal((await request(port, '/count', { method: 'POST' })).text, String(before + 1))
+  includes((await request(port, '/')).text, `Count: ${before + 1}`)
+}
+
+/** @param {import('../checks.mjs').Running} server @param {NodeJS.Signals} signal @param {() => Promise<void>} work */
+async function serving(server, signal, work) {
+  try {
+    await work()
+    equal(server.err.match(/BalsaWarning/), null)
+  } catch (cause) {
+    throw new Error(`${cause}\n${server.out}${server.err}`, { cause })
+  } finally {
+    await server.end(signal)
+  }
+}
