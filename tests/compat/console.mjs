@@ -8,7 +8,8 @@ import { root } from '../../scripts/processes.mjs'
 export const prepare = (/** @type {string} */ _directory) => installed('chromium', ['chromium'])
 
 /**
- * @typedef {{ cluster: import('../support/local-cluster.mjs').LocalCluster, checks: import('./checks.mjs').Checks, directory: string }} Context
+ * @typedef {{ cluster: import('../support/local-cluster.mjs').LocalCluster,
+ *   checks: import('./checks.mjs').Checks, directory: string }} Context
  */
 
 /** @param {Context} context */

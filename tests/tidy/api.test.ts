@@ -12,9 +12,21 @@ const checker = program.getTypeChecker()
 const exported = exportsOf(program)
 const written = entries().filter(({ file }) => !isGenerated(file))
 
+/** The export statements of an entry point, with those of its deprecated.ts. */
 function statementsOf(file: string): readonly ts.ExportDeclaration[] {
-  return ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true).statements.filter(ts.isExportDeclaration)
+  const { statements } = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true)
+  const isList = (node: ts.Node): boolean => node.getText().startsWith("export * from './deprecated.js'")
+  return statements
+    .filter(ts.isExportDeclaration)
+    .flatMap((node) => (isList(node) ? statementsOf(file.replace(/index(?=(\.d)?\.ts$)/, 'deprecated')) : [node]))
 }
+
+it.each(written)('$name keeps its deprecated names, and no others, in deprecated.ts', ({ file }) => {
+  const misplaced = statementsOf(file)
+    .flatMap(({ exportClause }) => (exportClause !== undefined && ts.isNamedExports(exportClause) ? [...exportClause.elements] : []))
+    .filter((name) => (ts.getJSDocDeprecatedTag(name) !== undefined) !== name.getSourceFile().fileName.endsWith('deprecated.ts'))
+  expect(misplaced.map((name) => name.getText())).toEqual([])
+})
 
 it.each(written)('$name lists its exports by name, without `export *`', ({ file }) => {
   expect(statementsOf(file).flatMap((node) => (node.exportClause === undefined ? [node.getText()] : []))).toEqual([])

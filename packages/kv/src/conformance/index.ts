@@ -1,9 +1,1 @@
-// Earlier releases exported these names, so they stay. Applications should not need them.
-export {
-  /** @deprecated Internal. */ type BackendCapabilities,
-  /** @deprecated Internal. */ backendConformance,
-  /** @deprecated Internal. */ type BackendConformanceCase,
-  /** @deprecated Internal. */ type BackendFixture,
-} from './backend.js'
-export { /** @deprecated Internal. */ type DailyCallCase, /** @deprecated Internal. */ dailyCallConformance } from './convenience-calls.js'
-export { /** @deprecated Internal. */ storeConformance, /** @deprecated Internal. */ type StoreConformanceCase } from './key-value-store.js'
+export * from './deprecated.js'

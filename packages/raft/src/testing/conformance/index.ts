@@ -3,5 +3,4 @@ export { type FileSystemCapabilities, fileSystemConformance, type FileSystemFixt
 export { stateMachineConformance, type StateMachineFixture } from './state-machine.js'
 export { transportConformance, type TransportFixture } from './transport.js'
 
-// Earlier releases exported these names, so they stay. Applications should not need them.
-export { /** @deprecated Internal. */ demand, /** @deprecated Internal. */ demandBytes } from './case.js'
+export * from './deprecated.js'
