@@ -22,7 +22,13 @@ export const elections = [
   {
     key: 'A1b',
     title: 'following a leader forgets the vote (redpanda)',
-    patches: [['raft/core/election', 'state.promisedTo = leaderId;', 'state.promisedTo = leaderId;\n    state.votedFor = null;']],
+    patches: [
+      [
+        'raft/core/election',
+        'state.stickiness.promisedTo = leaderId;',
+        'state.stickiness.promisedTo = leaderId;\n    state.votedFor = null;',
+      ],
+    ],
     swarm: ['churn', 'deposed', 'elections', 'default'],
   },
   {
@@ -178,7 +184,7 @@ export const elections = [
     key: 'A10',
     title: 'grants are counted, so a duplicated one counts twice',
     patches: [
-      ['raft/core/election', 'state.voteRetries = 0;', 'state.voteRetries = 0;\n    state.grants = 0;'],
+      ['raft/core/election', 'state.voteRetry.count = 0;', 'state.voteRetry.count = 0;\n    state.grants = 0;'],
       [
         'raft/core/election',
         'if (!state.votes.has(message.from))',
@@ -243,8 +249,8 @@ export const elections = [
     key: 'A14',
     title: 'a member that knows a leader rejects every pre-vote, however long ago it heard from that leader',
     patches: [
-      ['raft/core/election', 'if (state.promisedTo === message.from)\n        return false;', ''],
-      ['raft/core/election', 'return state.nowMs < state.promisedUntilMs;', 'return state.leaderId !== null;'],
+      ['raft/core/election', 'if (state.stickiness.promisedTo === message.from)\n        return false;', ''],
+      ['raft/core/election', 'return state.nowMs < state.stickiness.promisedUntilMs;', 'return state.leaderId !== null;'],
     ],
     swarm: ['deposed', 'churn', 'elections', 'default'],
     budget: 10,
@@ -278,7 +284,7 @@ export const elections = [
         "changeRole(state, 'preCandidate', null, reason);",
         "changeRole(state, 'preCandidate', state.leaderId, reason);",
       ],
-      ['raft/core/election', 'return state.nowMs < state.promisedUntilMs;', 'return state.leaderId !== null;'],
+      ['raft/core/election', 'return state.nowMs < state.stickiness.promisedUntilMs;', 'return state.leaderId !== null;'],
     ],
     swarm: ['churn', 'elections', 'deposed', 'default'],
   },

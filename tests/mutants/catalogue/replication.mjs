@@ -224,8 +224,8 @@ export const replication = [
       ['raft/core/leader', 'id === state.id ? state.log.stableIndex :', 'id === state.id ? state.log.lastIndex :'],
       [
         'raft/core/leader',
-        'state.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);',
-        'state.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);\n    advanceCommit(state, leadership);',
+        'state.effects.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);',
+        'state.effects.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);\n    advanceCommit(state, leadership);',
       ],
     ],
     swarm: ['default'],

@@ -16,7 +16,7 @@ export function change(state: CoreState, leadership: Leadership, input: Extract<
   const next =
     busyRefusal(state, leadership) ?? checkAvailability(state, leadership, nextConfiguration(state.configuration, changes), force)
   if ('refused' in next) {
-    state.changeOutcome({ ref, ...next, leaderId: state.id })
+    state.effects.changeOutcome({ ref, ...next, leaderId: state.id })
     return
   }
   leadership.change = { ref }
@@ -95,14 +95,14 @@ export function changeCommitted(state: CoreState, leadership: Leadership): void 
   const { change: pending } = leadership
   if (pending === null) return
   leadership.change = null
-  state.changeOutcome({ ref: pending.ref, index: state.membership.activeIndex, configuration: state.configuration })
+  state.effects.changeOutcome({ ref: pending.ref, index: state.membership.activeIndex, configuration: state.configuration })
 }
 
 /** Called when the leader steps down. The outcome is unknown: the next leader may complete the change or overwrite it. */
 export function abandonChange(state: CoreState, leadership: Leadership): void {
   if (leadership.change === null) return
   const reason = 'this member lost its leadership before the change was committed: it may still be made'
-  state.changeOutcome({ ref: leadership.change.ref, refused: 'LEADERSHIP_LOST', reason, leaderId: state.leaderId })
+  state.effects.changeOutcome({ ref: leadership.change.ref, refused: 'LEADERSHIP_LOST', reason, leaderId: state.leaderId })
   leadership.change = null
 }
 

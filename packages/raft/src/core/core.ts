@@ -84,7 +84,7 @@ export class RaftCore {
     if (state.leadership !== null) return leaderDeadlineMs(state, state.leadership)
     const election = state.promotable || state.leaderId !== null ? state.electionDeadlineMs : Infinity
     const transfer = state.pendingTransfer?.deadlineMs ?? Infinity
-    return Math.min(election, transfer, state.voteRetryAtMs, state.reads.retryAtMs(state.options.electionTimeoutMs))
+    return Math.min(election, transfer, state.voteRetry.atMs, state.reads.retryAtMs(state.options.electionTimeoutMs))
   }
 
   /** Starts an election as if the election timeout had elapsed. For tests and tools. */

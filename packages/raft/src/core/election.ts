@@ -38,8 +38,8 @@ export function followLeader(state: CoreState, leaderId: MemberId): void {
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
     changeRole(state, 'follower', leaderId, `follows ${leaderId}`)
   }
-  state.promisedTo = leaderId
-  state.promisedUntilMs = state.nowMs + state.options.electionTimeoutMs
+  state.stickiness.promisedTo = leaderId
+  state.stickiness.promisedUntilMs = state.nowMs + state.options.electionTimeoutMs
   resetElectionTimer(state)
 }
 
@@ -51,8 +51,8 @@ export function followLeader(state: CoreState, leaderId: MemberId): void {
 export function handleLeaderDisconnect(state: CoreState, peer: MemberId): void {
   const { preVote, checkQuorum, leaseReads, heartbeatIntervalMs } = state.options
   if (state.leaderId !== peer || !preVote || !checkQuorum) return
-  if (leaseReads === null) state.promisedUntilMs = -Infinity
-  const earliestMs = Math.max(state.nowMs, state.promisedUntilMs)
+  if (leaseReads === null) state.stickiness.promisedUntilMs = -Infinity
+  const earliestMs = Math.max(state.nowMs, state.stickiness.promisedUntilMs)
   const waitMs = heartbeatIntervalMs * (1 + state.random.next())
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, earliestMs + waitMs)
 }
@@ -69,17 +69,17 @@ function changeRole(state: CoreState, role: Role, leaderId: MemberId | null, rea
   state.role = role
   state.leaderId = leaderId
   state.votes = new Map()
-  state.voteRetryAtMs = Infinity
+  state.voteRetry.atMs = Infinity
   if (wasLeader) {
     stopLeading(state)
     resetElectionTimer(state)
   }
   resolveTransfer(state)
-  state.event({ type: 'role', role, term: state.term, leaderId, reason })
+  state.effects.event({ type: 'role', role, term: state.term, leaderId, reason })
 }
 
 function refuseForwardedReads(state: CoreState): void {
-  for (const ref of state.reads.clearForwarded()) state.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
+  for (const ref of state.reads.clearForwarded()) state.effects.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
 }
 
 export function campaign(state: CoreState, reason: string): void {
@@ -102,7 +102,7 @@ export function handleCandidateTimeout(state: CoreState): void {
   resetElectionTimer(state)
   // Resend only if the candidate's own vote is durable. Until then, the first requests have not been sent.
   if (state.votes.has(state.id)) resendVoteRequests(state)
-  else state.voteRetryAtMs = Infinity
+  else state.voteRetry.atMs = Infinity
 }
 
 function becomePreCandidate(state: CoreState, reason: string): void {
@@ -124,14 +124,14 @@ export function becomeCandidate(state: CoreState, transfer: number | null, reaso
 }
 
 function requestVotes(state: CoreState, preVote: boolean, transfer: number | null): void {
-  state.voteRetries = 0
-  state.voteRetryAtMs = ++state.unansweredCampaigns > 1 ? Infinity : nextRetryMs(state.options.retryMs, 0, state.nowMs)
+  state.voteRetry.count = 0
+  state.voteRetry.atMs = ++state.voteRetry.unansweredCampaigns > 1 ? Infinity : nextRetryMs(state.options.retryMs, 0, state.nowMs)
   sendVoteRequests(state, preVote, transfer)
 }
 
 /** Repeats the vote request, in the same term, to the voters that have not responded. */
 export function resendVoteRequests(state: CoreState): void {
-  state.voteRetryAtMs = nextRetryMs(state.options.retryMs, ++state.voteRetries, state.nowMs)
+  state.voteRetry.atMs = nextRetryMs(state.options.retryMs, ++state.voteRetry.count, state.nowMs)
   // Resend without the transfer flag: only the first request of a leadership transfer may bypass leader stickiness.
   sendVoteRequests(state, state.role === 'preCandidate', null)
 }
@@ -161,8 +161,8 @@ export function isSticky(state: CoreState, message: RequestVote): boolean {
   if (message.transfer !== null && permitsTransfer(state, message.term - 1, message.transfer)) return false
   if (state.role === 'leader') return true
   // The former leader may get the vote, because its vote request shows that it has stepped down.
-  if (state.promisedTo === message.from) return false
-  return state.nowMs < state.promisedUntilMs
+  if (state.stickiness.promisedTo === message.from) return false
+  return state.nowMs < state.stickiness.promisedUntilMs
 }
 
 /**
@@ -172,7 +172,7 @@ export function isSticky(state: CoreState, message: RequestVote): boolean {
 export function permitsTransfer(state: CoreState, leaderTerm: number, untilRound: number): boolean {
   const { leaseReads, electionTimeoutMs } = state.options
   if (leaseReads !== null && state.nowMs < state.startedMs + electionTimeoutMs) return false
-  return state.heardTerm !== leaderTerm || state.heardRound <= untilRound
+  return state.stickiness.heardTerm !== leaderTerm || state.stickiness.heardRound <= untilRound
 }
 
 /** The election restriction (paper, section 5.4.1): compare the last terms, then the last indexes, compacted entries included. */
@@ -188,7 +188,7 @@ function isUpToDate(state: CoreState, message: RequestVote): boolean {
  */
 function campaignEarly(state: CoreState): void {
   const { heartbeatIntervalMs } = state.options
-  if (state.role !== 'follower' || state.nowMs < state.promisedUntilMs) return
+  if (state.role !== 'follower' || state.nowMs < state.stickiness.promisedUntilMs) return
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, state.nowMs + state.random.next() * heartbeatIntervalMs)
 }
 
@@ -221,7 +221,7 @@ export function refuseVote(state: CoreState, message: RequestVote): void {
 }
 
 export function handleVoteResponse(state: CoreState, message: RequestVoteResponse): void {
-  state.unansweredCampaigns = 0
+  state.voteRetry.unansweredCampaigns = 0
   const expected = state.role === (message.preVote ? 'preCandidate' : 'candidate')
   const term = message.preVote && message.granted ? state.term + 1 : state.term
   if (!expected || message.term !== term) return

@@ -14,14 +14,14 @@ import { requireData } from './witness.js'
 
 function recordLeaderContact(state: CoreState, { from, term, round, fresh, keepFrom }: AppendEntries | Heartbeat): void {
   // The same term means the same leader process, so this gap between its messages is a delay and not a restart.
-  if (state.heardTerm === term) state.timeout.recordGap(state.nowMs - state.heardAtMs, state.nowMs)
-  state.heardAtMs = state.nowMs
+  if (state.stickiness.heardTerm === term) state.timeout.recordGap(state.nowMs - state.stickiness.heardAtMs, state.nowMs)
+  state.stickiness.heardAtMs = state.nowMs
   followLeader(state, from)
-  state.keepFrom = keepFrom
-  if (keepFrom >= state.compactTo) compactLog(state)
-  if (state.heardTerm !== term) state.heardRound = 0
-  state.heardTerm = term
-  state.heardRound = Math.max(state.heardRound, round)
+  state.retention.keepFrom = keepFrom
+  if (keepFrom >= state.retention.compactTo) compactLog(state)
+  if (state.stickiness.heardTerm !== term) state.stickiness.heardRound = 0
+  state.stickiness.heardTerm = term
+  state.stickiness.heardRound = Math.max(state.stickiness.heardRound, round)
   if (fresh !== null) state.freshness.heard(fresh, state.appliedIndex)
 }
 
@@ -74,7 +74,7 @@ function replaceFrom(state: CoreState, entries: readonly Entry[]): void {
   invariant(first.index > state.commitIndex, 'committed entries are never replaced', { index: first.index, commitIndex: state.commitIndex })
   const { lastIndex } = state.log
   if (first.index <= lastIndex) {
-    state.event({ type: 'truncated', fromIndex: first.index, lastIndex })
+    state.effects.event({ type: 'truncated', fromIndex: first.index, lastIndex })
     if (state.membership.truncateFrom(first.index)) configurationChanged(state)
     if (state.strippedFrom !== null && first.index <= state.strippedFrom) state.strippedFrom = null
   }

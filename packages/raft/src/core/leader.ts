@@ -10,10 +10,11 @@ import { fullDiskRefusal } from './full-disk.js'
 import { startRoundIfDue } from './lease.js'
 import { isJoint, leaveJoint, mayFollow, replicationTargets } from './membership.js'
 import { AdaptiveTimeout } from './adaptive-timeout.js'
+import { commitDelayMs, endDelay, paceAfterCommit, paceAfterSync } from './pacing.js'
 import { Progress } from './progress.js'
 import { isVoter, quorumValue } from './quorum.js'
 import { confirmReads, refuseAllReads, startRound } from './read-index.js'
-import { sendDelayed, commitDelayMs, replicate } from './replication.js'
+import { replicate, sendEntries } from './replication.js'
 import { startRetryTimer, retransmit } from './retry.js'
 import { compactLog } from './snapshot-receiving.js'
 import type { CoreState, Leadership } from './state.js'
@@ -109,7 +110,7 @@ export function adoptConfiguration(state: CoreState, entry: Entry): void {
 }
 
 export function configurationChanged(state: CoreState): void {
-  state.event({ type: 'configuration', index: state.membership.activeIndex, configuration: state.configuration })
+  state.effects.event({ type: 'configuration', index: state.membership.activeIndex, configuration: state.configuration })
   const { leadership } = state
   if (leadership === null) return
   leadership.quorumUntilMs = -Infinity
@@ -133,7 +134,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
   const isDiskBehind = state.log.cacheBytes > 2 * (logCacheBytes + maxUncommittedBytes)
   for (const proposal of proposals) {
     if (full !== null && !(full === 'NO_SPACE' && isAdmittedWhenFull(state, proposal))) {
-      state.proposalOutcome({ ref: proposal.ref, refused: full, leaderId: state.id })
+      state.effects.proposalOutcome({ ref: proposal.ref, refused: full, leaderId: state.id })
       continue
     }
     // A proposal larger than `maxUncommittedBytes` is accepted if nothing else is uncommitted. Otherwise it could never be appended.
@@ -144,7 +145,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
         ? 'TRANSFER_IN_PROGRESS'
         : configurationRefusal(state, accepted, proposal)
     if (refused !== null) {
-      state.proposalOutcome({ ref: proposal.ref, refused, leaderId: state.id })
+      state.effects.proposalOutcome({ ref: proposal.ref, refused, leaderId: state.id })
       continue
     }
     bytes += proposal.payload.length
@@ -156,7 +157,7 @@ export function propose(state: CoreState, leadership: Leadership, proposals: rea
     const forwarder = origin === null ? undefined : leadership.progress.get(origin)
     if (forwarder !== undefined) forwarder.pacing.neededIndex = index
     if (awaitedBy !== undefined) for (const peer of leadership.peers) if (awaitedBy.includes(peer.id)) peer.pacing.neededIndex = index
-    state.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
+    state.effects.proposalOutcome({ ref, index: asIndex(index++), term: state.term })
   }
   broadcast(state, leadership, false)
 }
@@ -189,8 +190,14 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
   const index = asIndex(quorumValue(state.configuration, matchIndexOf))
   if (index <= state.commitIndex || index > state.log.lastIndex || state.log.termAt(index) !== state.term) return
   state.commitTo(index)
-  chooseAwaited(state, leadership, index)
-  if (state.log.stableIndex < index) leadership.unsyncedCommit ??= { index, sinceMs: leadership.uncommitted[0]?.atMs ?? -Infinity }
+  paceAfterCommit(state, leadership, index)
+  forgetCommitted(leadership, index)
+  startRound(state, leadership)
+  settleConfiguration(state, leadership)
+  if (state.leadership === leadership) notifyCommit(state, leadership)
+}
+
+function forgetCommitted(leadership: Leadership, index: LogIndex): void {
   let done = 0
   for (const batch of leadership.uncommitted) {
     if (batch.lastIndex > index) break
@@ -198,41 +205,12 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
     done++
   }
   leadership.uncommitted.splice(0, done)
-  startRound(state, leadership)
-  settleConfiguration(state, leadership)
-  if (state.leadership === leadership) notifyCommit(state, leadership)
-}
-
-/**
- * Chooses the followers that get entries without delay: those that acknowledged this commit. A follower whose entries were delayed
- * joins them only if the commit took at least `commitNotifyMs`. It then races the late follower that it replaced for the next commit,
- * so that one slow fsync does not permanently put a slower follower in the quorum.
- */
-function chooseAwaited(state: CoreState, leadership: Leadership, index: LogIndex): void {
-  const waitedMs = state.nowMs - (leadership.uncommitted[0]?.atMs ?? -Infinity)
-  const usedSpare = leadership.peers.some(({ pacing, matchIndex }) => !pacing.isAwaited && matchIndex >= index)
-  if (usedSpare && waitedMs < state.options.commitNotifyMs) return
-  for (const { pacing, matchIndex } of leadership.peers) pacing.isAwaited = matchIndex >= index || (usedSpare && pacing.isAwaited)
 }
 
 /** Called when the leader's own log write is durable. */
 export function handleLeaderPersisted(state: CoreState, leadership: Leadership): void {
   advanceCommit(state, leadership)
-  const { unsyncedCommit } = leadership
-  if (unsyncedCommit === null || state.log.stableIndex < unsyncedCommit.index) return
-  leadership.unsyncedCommit = null
-  if (state.nowMs - unsyncedCommit.sinceMs < state.options.commitNotifyMs) awaitOneLess(state, leadership)
-}
-
-/**
- * Delays the entries for one more follower. Called when the followers committed an entry just before the leader's fsync ended. The
- * leader's disk could replace one follower in the quorum, but while they all write at once, the followers would keep finishing first.
- */
-function awaitOneLess(state: CoreState, leadership: Leadership): void {
-  const { configuration, id } = state
-  const areQuorum = quorumValue(configuration, (voter) => (leadership.progress.get(voter)?.pacing.isAwaited === true ? 1 : 0)) === 1
-  const last = leadership.peers.findLast(({ pacing }) => pacing.isAwaited)
-  if (areQuorum && last !== undefined && isVoter(configuration, id)) last.pacing.isAwaited = false
+  paceAfterSync(state, leadership)
 }
 
 /** Acts on a committed configuration: leaves joint consensus, or steps down if the leader was removed (thesis, sections 4.2.2 and 4.3). */
@@ -279,7 +257,7 @@ export function sendHeartbeat(state: CoreState, progress: Progress): void {
     commit,
     round,
     fresh: progress.reads.fresh,
-    keepFrom: state.keepFrom,
+    keepFrom: state.retention.keepFrom,
   })
 }
 
@@ -301,9 +279,10 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
 
 /** Runs one peer's timers. Returns whether delayed entries were sent. */
 function tickPeer(state: CoreState, leadership: Leadership, progress: Progress): boolean {
-  const hasSent = state.nowMs >= progress.pacing.appendAtMs && sendDelayed(state, leadership, progress)
+  const isDue = state.nowMs >= progress.pacing.appendAtMs && endDelay(state, leadership, progress)
+  if (isDue) sendEntries(state, progress, false)
   if (state.nowMs >= progress.retry.atMs) retransmit(state, progress)
-  return hasSent
+  return isDue
 }
 
 const isHeartbeatDue = ({ pacing }: Progress, nowMs: number): boolean => pacing.nextHeartbeatMs <= nowMs || pacing.notifyAtMs <= nowMs

@@ -26,9 +26,9 @@ export function readOnLeader(state: CoreState, leadership: Leadership, origin: R
 /** A follower asks the leader for a read index, then reads its own state. */
 export function readOnFollower(state: CoreState, ref: number): void {
   if (state.leaderId === null) {
-    state.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
+    state.effects.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
   } else if (state.reads.pending >= state.options.maxPendingReads) {
-    state.readOutcome({ ref, refused: 'OVERLOADED', leaderId: state.leaderId })
+    state.effects.readOutcome({ ref, refused: 'OVERLOADED', leaderId: state.leaderId })
   } else {
     state.reads.addForwarded(ref)
     requestReadIndex(state)
@@ -81,7 +81,7 @@ export function confirmReads(state: CoreState, leadership: Leadership): void {
 }
 
 function releaseRead(state: CoreState, origin: ReadOrigin, index: LogIndex): void {
-  if (origin.kind === 'local') state.readOutcome({ ref: origin.ref, index })
+  if (origin.kind === 'local') state.effects.readOutcome({ ref: origin.ref, index })
   else sendReadIndex(state, origin, index)
 }
 
@@ -90,7 +90,7 @@ function sendReadIndex(state: CoreState, origin: Extract<ReadOrigin, { kind: 're
 }
 
 function refuseRead(state: CoreState, origin: ReadOrigin, code: 'OVERLOADED' | 'NOT_LEADER'): void {
-  if (origin.kind === 'local') state.readOutcome({ ref: origin.ref, refused: code, leaderId: state.leaderId })
+  if (origin.kind === 'local') state.effects.readOutcome({ ref: origin.ref, refused: code, leaderId: state.leaderId })
   else sendReadIndex(state, origin, code)
 }
 
@@ -136,8 +136,8 @@ export function handleReadIndexResponse(state: CoreState, message: ReadIndexResp
   const { index } = message
   if (typeof index === 'number') state.freshness.prove(pending.sentMs, index, state.appliedIndex)
   for (const ref of pending.refs) {
-    if (typeof index === 'number') state.readOutcome({ ref, index })
-    else state.readOutcome({ ref, refused: index, leaderId: state.leaderId })
+    if (typeof index === 'number') state.effects.readOutcome({ ref, index })
+    else state.effects.readOutcome({ ref, refused: index, leaderId: state.leaderId })
   }
   requestReadIndex(state)
 }

@@ -3,6 +3,7 @@ import { asIndex } from '../base/types.js'
 import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from './messages.js'
 import { transferIfFull } from './full-disk.js'
 import { startRoundIfDue } from './lease.js'
+import { delayIfSpare, mustWait } from './pacing.js'
 import type { Progress } from './progress.js'
 import { confirmRound } from './read-index.js'
 import { advanceCommit, lacksCommit, notifyCommit } from './leader.js'
@@ -39,43 +40,6 @@ export function replicate(state: CoreState, progress: Progress, evenEmpty: boole
   if (evenEmpty || !delayIfSpare(state, progress)) sendEntries(state, progress, evenEmpty)
 }
 
-/**
- * Delays the entries for a spare follower (see `isSpare`), and returns whether it did. They are sent later in one batch, with the next
- * commit index. That leaves more disk and CPU time for the followers that commits and reads depend on.
- */
-function delayIfSpare(state: CoreState, progress: Progress): boolean {
-  const { nowMs, options } = state
-  if (!isSpare(state, progress) || options.commitNotifyMs === 0 || progress.state !== 'replicate') return false
-  if (progress.nextIndex > lastIndexFor(state, progress)) return false
-  progress.pacing.appendAtMs = Math.min(progress.pacing.appendAtMs, progress.pacing.notifyAtMs, nowMs + options.commitNotifyMs)
-  return true
-}
-
-/** A follower is spare if it is outside the commit quorum, it is not catching up, and no client waits for it to apply entries. */
-const isSpare = ({ nowMs }: CoreState, { pacing }: Progress): boolean =>
-  !pacing.isAwaited && !pacing.isBehind && nowMs >= pacing.readsUntilMs && pacing.sentCommit >= pacing.neededIndex
-
-/** How long the leader may delay sending a new commit index to this follower. */
-export const commitDelayMs = (state: CoreState, progress: Progress): number =>
-  isSpare(state, progress) ? Math.max(state.options.spareDelayMs, state.options.commitNotifyMs) : state.options.commitNotifyMs
-
-/**
- * Called when the delay of a follower's entries ends. If entries still commit promptly without that follower, extends the delay, up to
- * `spareDelayMs` after its last append. Otherwise sends the entries. Returns whether it sent them.
- */
-export function sendDelayed(state: CoreState, leadership: Leadership, progress: Progress): boolean {
-  const { nowMs, options } = state
-  const untilMs = progress.pacing.lastAppendMs + options.spareDelayMs
-  const isCommitLate = nowMs - (leadership.uncommitted[0]?.atMs ?? Infinity) >= options.commitNotifyMs
-  if (nowMs < untilMs && !isCommitLate && isSpare(state, progress)) {
-    progress.pacing.appendAtMs = Math.min(untilMs, nowMs + options.commitNotifyMs)
-    return false
-  }
-  progress.pacing.appendAtMs = Infinity
-  sendEntries(state, progress, false)
-  return true
-}
-
 /** Sends as many entries as the follower's window allows, even if it is spare. */
 export function sendEntries(state: CoreState, progress: Progress, evenEmpty: boolean): void {
   if (progress.isRemoved) return
@@ -100,14 +64,6 @@ export function sendEntries(state: CoreState, progress: Progress, evenEmpty: boo
   }
 }
 
-/** Enforces `appendIntervalMs` for a follower that is caught up. The first append after a pause is not delayed. */
-function mustWait(state: CoreState, progress: Progress): boolean {
-  const readyAtMs = progress.pacing.lastAppendMs + state.options.appendIntervalMs
-  if (progress.state !== 'replicate' || state.options.appendIntervalMs === 0 || state.nowMs >= readyAtMs) return false
-  progress.pacing.appendAtMs = readyAtMs
-  return true
-}
-
 /** Returns the next entries for the follower. If they are not cached, requests them from storage for `handleLoaded`, and returns null. */
 function entriesFor(state: CoreState, progress: Progress): readonly Entry[] | null {
   const { maxMessageBytes, maxEntriesPerMessage } = state.options
@@ -116,7 +72,7 @@ function entriesFor(state: CoreState, progress: Progress): readonly Entry[] | nu
   const entries = state.log.slice(progress.nextIndex, last, maxMessageBytes, maxEntriesPerMessage)
   if (entries !== null) return entries
   progress.loadingFrom = progress.nextIndex
-  state.load({ peer: progress.id, from: progress.nextIndex, to: last, maxBytes: maxMessageBytes })
+  state.effects.load({ peer: progress.id, from: progress.nextIndex, to: last, maxBytes: maxMessageBytes })
   return null
 }
 
@@ -134,7 +90,7 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
     leaderCommit: state.commitIndex,
     round: state.reads.currentRound,
     fresh: progress.reads.fresh,
-    keepFrom: state.keepFrom,
+    keepFrom: state.retention.keepFrom,
     entries,
   })
   // An append replaces the next heartbeat only if no earlier append is in flight. On a slow link it might wait behind earlier ones.
@@ -225,7 +181,7 @@ export function startReplicating(state: CoreState, progress: Progress): void {
     progress.catchUp.keepLogUntilMs = state.nowMs + Math.max(CATCHING_UP_PER_TRANSFER * tookMs, 10 * state.options.electionTimeoutMs)
   }
   progress.becomeReplicate()
-  state.event({ type: 'peerState', peer: progress.id, state: 'replicate' })
+  state.effects.event({ type: 'peerState', peer: progress.id, state: 'replicate' })
 }
 
 /**
@@ -240,7 +196,7 @@ function backUpNextIndex(state: CoreState, progress: Progress, rejection: Append
   const wanted = knownLast === null ? conflictIndex : knownLast + 1
   // nextIndex must decrease, or the leader would loop.
   const next = asIndex(Math.max(1, Math.min(wanted, prevLogIndex)))
-  if (progress.state === 'replicate') state.event({ type: 'peerState', peer: progress.id, state: 'probe' })
+  if (progress.state === 'replicate') state.effects.event({ type: 'peerState', peer: progress.id, state: 'probe' })
   progress.becomeProbe(next)
   return true
 }

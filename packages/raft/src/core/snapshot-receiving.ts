@@ -18,7 +18,7 @@ export function handleInstallSnapshot(state: CoreState, message: InstallSnapshot
     acknowledge(state, snapshot.index)
     return
   }
-  state.storeChunk({ meta: snapshot, offset, data, done })
+  state.effects.storeChunk({ meta: snapshot, offset, data, done })
 }
 
 /**
@@ -82,23 +82,25 @@ export function handleSnapshotTaken(state: CoreState, input: Extract<Input, { ty
   const { meta } = input
   if (state.snapshotMeta !== null && meta.index <= state.snapshotMeta.index) return
   state.snapshotMeta = meta
-  state.compactTo = asIndex(Math.min(input.firstIndexToKeep, meta.index + 1))
-  state.isLogCostly = input.isLogCostly === true
+  state.retention.compactTo = asIndex(Math.min(input.firstIndexToKeep, meta.index + 1))
+  state.retention.isLogCostly = input.isLogCostly === true
   compactLog(state)
 }
 
 /** Compacts as far as the latest snapshot and the followers allow. Called again as the followers catch up. */
 export function compactLog(state: CoreState): void {
-  const { leadership, log, compactTo } = state
+  const { leadership, log } = state
+  const { compactTo } = state.retention
   if (leadership !== null) {
     let held: number = log.lastIndex
     for (const peer of leadership.peers) if (needsLog(state, peer)) held = Math.min(held, peer.sending?.meta.index ?? peer.matchIndex)
-    state.keepFrom = asIndex(held + 1)
+    state.retention.keepFrom = asIndex(held + 1)
   }
   if (compactTo <= log.firstIndex) return
   // Compact only durable entries: an entry can be committed and applied before it is durable on this member.
   let keepFrom: number = Math.min(compactTo, log.stableIndex + 1)
-  if (state.keepFrom > 0 && (leadership !== null || !state.isLogCostly)) keepFrom = Math.min(keepFrom, state.keepFrom)
+  if (state.retention.keepFrom > 0 && (leadership !== null || !state.retention.isLogCostly))
+    keepFrom = Math.min(keepFrom, state.retention.keepFrom)
   if (!log.compactBelow(asIndex(keepFrom))) return
   state.membership.compact(asIndex(keepFrom - 1))
   state.compactBelow(asIndex(keepFrom))
@@ -119,5 +121,5 @@ function needsLog(state: CoreState, progress: Progress): boolean {
     if (nowMs < progress.catchUp.keepLogUntilMs) return true
   }
   // For a new leader, `lastContactMs` starts at the election. It thus keeps entries for a former leader that is restarting.
-  return progress.sending === null && !state.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
+  return progress.sending === null && !state.retention.isLogCostly && nowMs - progress.lastContactMs < options.absenceMs
 }

@@ -30,7 +30,7 @@ export function beginSnapshot(state: CoreState, progress: Progress): void {
   const meta = state.snapshotMeta
   invariant(meta !== null, 'a compacted log has a snapshot below it', { firstIndex: state.log.firstIndex, peer: progress.id })
   progress.becomeSnapshot(snapshotTo(state, progress, meta), state.nowMs)
-  state.event({ type: 'peerState', peer: progress.id, state: 'snapshot' })
+  state.effects.event({ type: 'peerState', peer: progress.id, state: 'snapshot' })
   requestChunks(state, progress)
 }
 
@@ -61,7 +61,7 @@ function requestChunks(state: CoreState, progress: Progress): void {
     const inFlight = sending.offset - sending.stored
     if (inFlight > 0 && inFlight + snapshotChunkBytes > snapshotWindowBytes) return
     const maxBytes = Math.min(snapshotChunkBytes, meta.sizeBytes - sending.offset)
-    state.readSnapshot({ peer: progress.id, meta, offset: sending.offset, maxBytes, stored: sending.stored })
+    state.effects.readSnapshot({ peer: progress.id, meta, offset: sending.offset, maxBytes, stored: sending.stored })
     sending.sentMs = state.nowMs
     sending.offset += maxBytes
     if (maxBytes === 0) return

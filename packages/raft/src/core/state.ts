@@ -2,22 +2,13 @@ import { invariant } from '../base/errors.js'
 import type { Random } from '../ports/clock.js'
 import type { Configuration, HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import { asIndex, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
-import {
-  type ChangeOutcome,
-  type CoreEvent,
-  type Effects,
-  NO_EFFECTS,
-  type ProposalOutcome,
-  type ReadOutcome,
-  type RecoveredState,
-  type Role,
-  type TransferOutcome,
-} from './effects.js'
+import type { Effects, RecoveredState, Role } from './effects.js'
 import { LogView } from './log-view.js'
 import { Membership } from './membership.js'
 import type { Health, Message } from './messages.js'
 import type { ResolvedCoreOptions } from './options.js'
 import { AdaptiveTimeout } from './adaptive-timeout.js'
+import { PendingEffects } from './pending-effects.js'
 import type { Progress } from './progress.js'
 import { isVoter } from './quorum.js'
 import { FreshnessLog } from './freshness.js'
@@ -55,6 +46,34 @@ export interface Leadership {
   readonly timeout: AdaptiveTimeout
 }
 
+/** Leader stickiness (thesis, section 4.2.3). */
+interface Stickiness {
+  /** Until this time, the member votes only for `promisedTo`, its latest leader, even if its term changes. */
+  promisedUntilMs: number
+  promisedTo: MemberId | null
+  /** The term and highest round received from a leader, used to recognize an aborted leadership transfer. */
+  heardTerm: Term
+  heardRound: number
+  heardAtMs: number
+}
+
+interface VoteRetry {
+  /** When a candidate repeats its vote requests, or Infinity. */
+  atMs: number
+  count: number
+  /** Consecutive campaigns without any response. They indicate a partition, in which retries are useless. */
+  unansweredCampaigns: number
+}
+
+interface LogRetention {
+  /** The latest snapshot allows compacting the entries below this index. */
+  compactTo: LogIndex
+  /** The first entry that a lagging peer needs, according to the latest leader. 0 if unknown. */
+  keepFrom: LogIndex
+  /** The log has grown too large to keep for lagging peers. */
+  isLogCostly: boolean
+}
+
 /** A message that must not be sent until the write with this sequence number is durable. */
 interface HeldMessage {
   readonly sequence: number
@@ -69,68 +88,62 @@ const repeats = ({ sequence, message }: HeldMessage, { sequence: earlierSequence
   message.to === earlier.to &&
   acknowledgedIndex(message) === acknowledgedIndex(earlier)
 
-/** All state of one member's core, and its pending effects. The protocol rules are functions over it in the other files of this folder. */
+/** All state of one member's core. The protocol rules are functions over it in the other files of this folder. */
 export class CoreState {
   readonly options: ResolvedCoreOptions
   readonly id: MemberId
   readonly random: Random
+  readonly startedMs: number
   nowMs: number
+  readonly effects = new PendingEffects()
 
-  role: Role = 'follower'
+  // Figure 2 of the paper. `term`, `votedFor` and `log` are persistent.
   term: Term
   votedFor: MemberId | null
-  /** This member neither votes for a candidate whose last log term is below this, nor campaigns with such a log. See repair/fence.ts. */
-  readonly voteFloor: Term
-  leaderId: MemberId | null = null
   readonly log: LogView
-  readonly membership: Membership
   commitIndex: LogIndex
   appliedIndex: LogIndex
+  /** Holds each follower's `nextIndex` and `matchIndex`. */
+  leadership: Leadership | null = null
+  role: Role = 'follower'
+  leaderId: MemberId | null = null
+  electionDeadlineMs = Infinity
+  votes = new Map<MemberId, boolean>()
+
+  // Sections 6 to 8: membership, snapshots and reads.
+  readonly membership: Membership
   snapshotMeta: SnapshotMeta | null
+  readonly reads: Reads
+
+  // Extensions: docs/raft-deviations.md.
+  readonly stickiness: Stickiness = {
+    promisedUntilMs: -Infinity,
+    promisedTo: null,
+    heardTerm: ZERO_TERM,
+    heardRound: 0,
+    heardAtMs: -Infinity,
+  }
+  readonly voteRetry: VoteRetry = { atMs: Infinity, count: 0, unansweredCampaigns: 0 }
+  readonly retention: LogRetention = { compactTo: ZERO_INDEX, keepFrom: ZERO_INDEX, isLogCostly: false }
+  readonly freshness: FreshnessLog
+  /** A follower's election timeout while it has a leader. */
+  readonly timeout: AdaptiveTimeout
+  /** This member neither votes for a candidate whose last log term is below this, nor campaigns with such a log. See repair/fence.ts. */
+  readonly voteFloor: Term
   /** The first entry whose command was stripped for a witness, or null. */
   strippedFrom: LogIndex | null
-  /** The latest snapshot allows compacting the entries below this index. */
-  compactTo: LogIndex = ZERO_INDEX
-  /** The first entry that a lagging peer needs, according to the latest leader. 0 if unknown. */
-  keepFrom: LogIndex = ZERO_INDEX
-  /** The log has grown too large to keep for lagging peers. */
-  isLogCostly = false
   /**
    * The cluster time of the last entry. Truncation moves it back: an uncommitted entry's time may be far ahead of the committed log, and a
    * leader that continued from there would expire leases early.
    */
   timeMs: number
-
   /** The driver's assessment of this member's disk and event loop. */
   health: Health = 'unknown'
   isDiskStalled = false
-
-  electionDeadlineMs = Infinity
-  /** When a candidate repeats its vote requests, or Infinity. */
-  voteRetryAtMs = Infinity
-  voteRetries = 0
-  /** Consecutive campaigns without any response. They indicate a partition, in which retries are useless. */
-  unansweredCampaigns = 0
-  /**
-   * Leader stickiness (thesis, section 4.2.3): until this time, the member votes only for `promisedTo`, its latest leader, even if its term
-   * changes.
-   */
-  promisedUntilMs = -Infinity
-  promisedTo: MemberId | null = null
-  /** The term and highest round received from a leader, used to recognize an aborted leadership transfer. */
-  heardTerm: Term = ZERO_TERM
-  heardRound = 0
-  heardAtMs = -Infinity
-  /** A follower's election timeout while it has a leader. */
-  readonly timeout: AdaptiveTimeout
-  readonly startedMs: number
-  votes = new Map<MemberId, boolean>()
-  leadership: Leadership | null = null
-  readonly reads: Reads
-  readonly freshness: FreshnessLog
   /** The transfer for which this member stepped down, kept until it learns who the new leader is. */
   pendingTransfer: { readonly ref: number; readonly target: MemberId; readonly deadlineMs: number } | null = null
 
+  // Writes, and the messages that wait for them.
   #restoredTerm: Term | null
   #hardStateDirty = false
   #durableTerm: Term
@@ -144,18 +157,7 @@ export class CoreState {
   #installing: SnapshotMeta | null = null
   #compactBelow: LogIndex | null = null
   #announcedCommit: LogIndex
-
-  #messages: Message[] = []
   #selfMessages: Message[] = []
-  #restore: SnapshotMeta | null = null
-  #loads: Effects['loads'][number][] = []
-  #snapshotReads: Effects['snapshotReads'][number][] = []
-  #snapshotChunks: Effects['snapshotChunks'][number][] = []
-  #proposals: ProposalOutcome[] = []
-  #readOutcomes: ReadOutcome[] = []
-  #transfers: TransferOutcome[] = []
-  #changes: ChangeOutcome[] = []
-  #events: CoreEvent[] = []
 
   constructor(options: ResolvedCoreOptions, recovered: RecoveredState, nowMs: number) {
     this.options = options
@@ -168,7 +170,7 @@ export class CoreState {
     this.startedMs = nowMs
     this.timeout = new AdaptiveTimeout(options.electionTimeoutMs)
     // Leases rely on promises that a restart loses, so grant no vote until any such promise has expired.
-    if (options.leaseReads !== null) this.promisedUntilMs = nowMs + options.electionTimeoutMs
+    if (options.leaseReads !== null) this.stickiness.promisedUntilMs = nowMs + options.electionTimeoutMs
     const { hardState, snapshot } = recovered
     // A snapshot can become durable before its term does. Adopt that term with no vote: the member cannot have sent a vote in it yet.
     const isBehind = snapshot !== null && snapshot.term > hardState.term
@@ -257,7 +259,7 @@ export class CoreState {
     const promisesTerm =
       !(message.type === 'requestVote' && message.preVote) && message.term > this.#durableTerm && message.term <= this.term
     if (promisesTerm) this.sendAfterPersist(message)
-    else this.#push(message)
+    else this.effects.release(message)
   }
 
   /** Sends the message once the current term, vote and log are durable. */
@@ -275,13 +277,7 @@ export class CoreState {
 
   #release(message: Message): void {
     if (message.to === this.id) this.#selfMessages.push(message)
-    else this.#push(message)
-  }
-
-  /** Queues a message. Most iterations send only one, and an array literal allocates a tenth of what the first `push` does. */
-  #push(message: Message): void {
-    if (this.#messages.length === 0) this.#messages = [message]
-    else this.#messages.push(message)
+    else this.effects.release(message)
   }
 
   get #isDirty(): boolean {
@@ -321,86 +317,18 @@ export class CoreState {
 
   installSnapshot(meta: SnapshotMeta): void {
     this.#installing = meta
-    this.#restore = meta
+    this.effects.restore(meta)
   }
 
   compactBelow(index: LogIndex): void {
     this.#compactBelow = index
   }
 
-  load(request: Effects['loads'][number]): void {
-    this.#loads.push(request)
-  }
-
-  readSnapshot(request: Effects['snapshotReads'][number]): void {
-    this.#snapshotReads.push(request)
-  }
-
-  storeChunk(chunk: Effects['snapshotChunks'][number]): void {
-    this.#snapshotChunks.push(chunk)
-  }
-
-  proposalOutcome(outcome: ProposalOutcome): void {
-    this.#proposals.push(outcome)
-  }
-
-  readOutcome(outcome: ReadOutcome): void {
-    this.#readOutcomes.push(outcome)
-  }
-
-  transferOutcome(outcome: TransferOutcome): void {
-    this.#transfers.push(outcome)
-  }
-
-  changeOutcome(outcome: ChangeOutcome): void {
-    this.#changes.push(outcome)
-  }
-
-  event(event: CoreEvent): void {
-    this.#events.push(event)
-  }
-
-  get #isQuiet(): boolean {
-    return (
-      this.#messages.length === 0 &&
-      !this.#isDirty &&
-      this.commitIndex === this.#announcedCommit &&
-      this.#restore === null &&
-      this.#proposals.length + this.#readOutcomes.length + this.#events.length + this.#loads.length === 0 &&
-      this.#transfers.length + this.#changes.length + this.#snapshotReads.length + this.#snapshotChunks.length === 0
-    )
-  }
-
-  /** Returns and clears the pending effects. Most lists are usually empty: for those, the caller gets a shared empty list. */
+  /** Returns and clears the pending effects. */
   takeEffects(): Effects {
-    if (this.#isQuiet) return NO_EFFECTS
-    const none = NO_EFFECTS
-    const effects: Effects = {
-      messages: this.#messages.length === 0 ? none.messages : this.#messages,
-      persist: this.#takePersist(),
-      commitIndex: this.commitIndex > this.#announcedCommit ? this.commitIndex : null,
-      restore: this.#restore,
-      loads: this.#loads.length === 0 ? none.loads : this.#loads,
-      snapshotReads: this.#snapshotReads.length === 0 ? none.snapshotReads : this.#snapshotReads,
-      snapshotChunks: this.#snapshotChunks.length === 0 ? none.snapshotChunks : this.#snapshotChunks,
-      proposals: this.#proposals.length === 0 ? none.proposals : this.#proposals,
-      reads: this.#readOutcomes.length === 0 ? none.reads : this.#readOutcomes,
-      transfers: this.#transfers.length === 0 ? none.transfers : this.#transfers,
-      changes: this.#changes.length === 0 ? none.changes : this.#changes,
-      events: this.#events.length === 0 ? none.events : this.#events,
-    }
+    const commitIndex = this.commitIndex > this.#announcedCommit ? this.commitIndex : null
     this.#announcedCommit = this.commitIndex
-    this.#restore = null
-    if (this.#messages.length > 0) this.#messages = []
-    if (this.#loads.length > 0) this.#loads = []
-    if (this.#snapshotReads.length > 0) this.#snapshotReads = []
-    if (this.#snapshotChunks.length > 0) this.#snapshotChunks = []
-    if (this.#proposals.length > 0) this.#proposals = []
-    if (this.#readOutcomes.length > 0) this.#readOutcomes = []
-    if (this.#transfers.length > 0) this.#transfers = []
-    if (this.#changes.length > 0) this.#changes = []
-    if (this.#events.length > 0) this.#events = []
-    return effects
+    return this.effects.take(this.#takePersist(), commitIndex)
   }
 
   #takePersist(): Effects['persist'] {

@@ -65,18 +65,18 @@ const forPeer = <A extends { readonly peer: Message['from'] }>(
 
 const refuseProposals: InputHandler<'propose'> = (state, { proposals }) => {
   const refused = state.leaderId === null ? 'NO_LEADER' : 'NOT_LEADER'
-  for (const { ref } of proposals) state.proposalOutcome({ ref, refused, leaderId: state.leaderId })
+  for (const { ref } of proposals) state.effects.proposalOutcome({ ref, refused, leaderId: state.leaderId })
 }
 
-const refuseRead: InputHandler<'read'> = (state, { ref }) => state.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
+const refuseRead: InputHandler<'read'> = (state, { ref }) => state.effects.readOutcome({ ref, refused: 'NO_LEADER', leaderId: null })
 
 const refuseChange: InputHandler<'change'> = (state, { ref }) => {
   const { leaderId } = state
-  if (leaderId === null) state.changeOutcome({ ref, refused: 'NO_LEADER', reason: 'no leader is known', leaderId })
-  else state.changeOutcome({ ref, refused: 'NOT_LEADER', reason: `member ${leaderId} is the leader`, leaderId })
+  if (leaderId === null) state.effects.changeOutcome({ ref, refused: 'NO_LEADER', reason: 'no leader is known', leaderId })
+  else state.effects.changeOutcome({ ref, refused: 'NOT_LEADER', reason: `member ${leaderId} is the leader`, leaderId })
 }
 
-const refuseTransfer: InputHandler<'transfer'> = (state, { ref }) => state.transferOutcome({ ref, refused: 'NOT_LEADER' })
+const refuseTransfer: InputHandler<'transfer'> = (state, { ref }) => state.effects.transferOutcome({ ref, refused: 'NOT_LEADER' })
 
 const SILENCE = 'no contact with a leader for an election timeout'
 
@@ -90,7 +90,7 @@ const tickFollower: InputHandler<'tick'> = (state) => {
 
 const tickCandidate: InputHandler<'tick'> = (state) => {
   if (state.nowMs >= state.electionDeadlineMs) handleCandidateTimeout(state)
-  else if (state.nowMs >= state.voteRetryAtMs) resendVoteRequests(state)
+  else if (state.nowMs >= state.voteRetry.atMs) resendVoteRequests(state)
 }
 
 const everyRole = {

@@ -15,17 +15,17 @@ const ROUNDS_OF_TRANSFER = 2 ** 32
 /** Leadership transfer: thesis, section 3.10. The leader refuses proposals meanwhile, and aborts after one adaptive election timeout. */
 export function startTransfer(state: CoreState, leadership: Leadership, input: Extract<Input, { type: 'transfer' }>): void {
   if (leadership.transfer !== null || leadership.retiresAtMs !== null) {
-    state.transferOutcome({ ref: input.ref, refused: 'TRANSFER_IN_PROGRESS' })
+    state.effects.transferOutcome({ ref: input.ref, refused: 'TRANSFER_IN_PROGRESS' })
     return
   }
   const target = input.target ?? bestSuccessor(state, leadership)
   if (target === state.id) {
-    state.transferOutcome({ ref: input.ref, target })
+    state.effects.transferOutcome({ ref: input.ref, target })
     return
   }
   const progress = target === null ? undefined : leadership.progress.get(target)
   if (target === null || progress === undefined || !mayLead(state, target)) {
-    state.transferOutcome({ ref: input.ref, refused: 'INVALID' })
+    state.effects.transferOutcome({ ref: input.ref, refused: 'INVALID' })
     return
   }
   const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs)
@@ -74,10 +74,10 @@ export function expireTransfer(state: CoreState): void {
     // Skip the transfer's round numbers, so that followers ignore its delayed messages. Leases resume once a quorum sees a later round.
     state.reads.skipTo(transfer.untilRound)
     state.leadership.leaseAboveRound = transfer.untilRound
-    state.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })
+    state.effects.transferOutcome({ ref: transfer.ref, refused: 'TRANSFER_FAILED' })
   }
   if (state.pendingTransfer !== null && state.nowMs >= state.pendingTransfer.deadlineMs) {
-    state.transferOutcome({ ref: state.pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
+    state.effects.transferOutcome({ ref: state.pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
     state.pendingTransfer = null
   }
 }
@@ -93,8 +93,8 @@ export function resolveTransfer(state: CoreState): void {
   const pendingTransfer = state.pendingTransfer
   if (pendingTransfer === null || state.leaderId === null) return
   state.pendingTransfer = null
-  if (state.leaderId === pendingTransfer.target) state.transferOutcome({ ref: pendingTransfer.ref, target: pendingTransfer.target })
-  else state.transferOutcome({ ref: pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
+  if (state.leaderId === pendingTransfer.target) state.effects.transferOutcome({ ref: pendingTransfer.ref, target: pendingTransfer.target })
+  else state.effects.transferOutcome({ ref: pendingTransfer.ref, refused: 'TRANSFER_FAILED' })
 }
 
 /** Accepts TimeoutNow only from the current leader, because an outdated one would start a needless election. */
