@@ -26,7 +26,7 @@ for (const name of RELEASES) {
     await lead(a)
 
     for (const member of cluster.members) await restart(member, BALSAD)
-    for (const member of cluster.members) await until(async () => (await version(member)) === 4, { what: 'cluster version 4' })
+    for (const member of cluster.members) await until(async () => (await version(member)) === 5, { what: 'cluster version 5' })
     await writes()
     await verify()
   })
