@@ -5,10 +5,11 @@ import { join } from 'node:path'
 import { crc32, NodeClock, NodeFileSystem } from '@balsa/host'
 import { type AppliedCommand, asMemberId, BalsaError, type FileSystem, type ReplicaStatus, retryCall } from '@balsa/raft'
 import { type Logger, Member, parseConfig } from '@balsa/server'
+import type { EmbeddingOptions } from '@balsa/server/internal'
 import { connect, openStore, Replica, replicate } from 'balsa'
 import { freePorts } from 'test-ports'
 import { onTestFinished, vi } from 'vitest'
-import { discoveryOf, peerProbes, startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
+import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 
 export interface Node {
   /** Increments the counter, and returns its new value. */
@@ -125,8 +126,7 @@ export const ENTRY_POINTS = {
       Object.entries(flags).map(([flag, value]) => `--${flag}=${String(value)}`),
       {},
     )
-    const search = { logger, ...peerProbes(config) }
-    const start = { ...(await startingPoint(config, search)), discovery: discoveryOf(config, search) }
+    const start: EmbeddingOptions = { findPlace: (_, probes) => startingPoint(config, { logger, ...probes }) }
     const member = await Member.start({ ...config, ...start, ...core, logger, waitForSpace: true })
     const change = (changes: Parameters<typeof member.replica.changeMembership>[0]) =>
       member.service.admin({ type: 'change', changes, force: false }, { untilMs: performance.now() + TIMEOUT_MS })

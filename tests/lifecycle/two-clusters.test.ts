@@ -128,3 +128,30 @@ it.each(['replicate', 'Replica'] as const)('%s: an empty member that started alo
   await expect.poll(() => site.log(), LONG_TIMEOUT).toContain('starting again with the current')
   expect(await m2.add()).toBe(2)
 })
+
+describe.each(['replicate', 'Replica'] as const)('%s: members that are opened in turn', (entryPoint) => {
+  it('form a cluster without sitting out the wait for all members', async () => {
+    const site = await nodeSite(entryPoint)
+    for (const name of ['m1', 'm2']) await site.start(name)
+    expect(await (await site.start('m3')).add()).toBe(1)
+    expect(site.log()).not.toContain('without having heard from m3')
+  })
+
+  it('go on waiting for a node with data, even after a restart', async () => {
+    const site = await siteWithData(entryPoint)
+    await site.start('m2')
+    await (await site.start('m3')).close()
+    const m3 = await site.start('m3')
+    await expect.poll(() => site.log(), LONG_TIMEOUT).toMatch(/is waiting: .*missing m1/)
+    await site.start('m1')
+    await expect.poll(() => site.log().match(/starting again with the current/g)?.length, LONG_TIMEOUT).toBe(2)
+    expect(await m3.add()).toBe(2)
+  })
+
+  it('elect a leader without the last member when the wait is over', async () => {
+    const site = await nodeSite(entryPoint)
+    await site.start('m1')
+    expect(await (await site.start('m2', { openTimeoutMs: 3000 })).add()).toBe(1)
+    expect(site.log()).toContain('without having heard from m3')
+  })
+})

@@ -1,12 +1,12 @@
 // @ts-check
 /** Tests the directory lock between real processes. tests/release/directory-lock.test.mjs adds the earlier releases. */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
-import { cpSync, lstatSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { contend, newDirectory, skip } from './lock-holder.mjs'
+import { until } from '../support/local-cluster.mjs'
+import { contend, deleteClaims, newDirectory, skip, untilClaimed } from './lock-holder.mjs'
 
 const OPTIONS = { timeout: 120_000, skip }
 const hasNamespaces = spawnSync('unshare', ['--net', '--pid', '--mount-proc', '--fork', 'true']).status === 0
@@ -14,8 +14,8 @@ const CONTAINERS = { ...OPTIONS, skip: skip || (hasNamespaces ? false : 'needs u
 
 /** @type {Record<string, import('./lock-holder.mjs').Surroundings>} */
 const ENVIRONMENTS = {
-  Linux: { imitate: 'short-queue' },
-  'Linux without a shell': { imitate: 'short-queue', noShell: true },
+  Linux: {},
+  'Linux without a shell': { noShell: true },
   'Linux without sockets': { imitate: 'no-sockets' },
   'Linux without sockets or a shell': { imitate: 'no-sockets', noShell: true },
   macOS: { imitate: 'darwin short-queue' },
@@ -23,37 +23,60 @@ const ENVIRONMENTS = {
 }
 
 for (const [name, environment] of Object.entries(ENVIRONMENTS)) {
-  test(`${name}: a paused owner keeps the directory, and a killed one frees it`, OPTIONS, async (context) => {
-    const directory = newDirectory()
-    const owner = await contend(context, directory, environment)
-    assert.equal(owner.outcome, 'held')
-    owner.child.kill('SIGSTOP')
-    assert.match((await contend(context, directory, environment)).outcome, new RegExp(`^LOCKED .* by process ${owner.child.pid} `))
-    await owner.kill()
-    const next = await contend(context, directory, environment)
-    assert.equal(next.outcome, 'held')
-    await next.exit()
-    assert.deepEqual(readdirSync(directory), [])
-  })
+  test(
+    `${name}: an owner renews a deleted lock file, keeps the directory while paused, and frees it when killed`,
+    OPTIONS,
+    async (context) => {
+      const directory = newDirectory()
+      const owner = await contend(context, directory, environment)
+      assert.equal(owner.outcome, 'held')
+      deleteClaims(directory)
+      await untilClaimed(context, directory)
+      // Wait for the contents of a claim that is a regular file.
+      const isRecord = environment.imitate === 'no-sockets'
+      await until(() => !isRecord || readFileSync(join(directory, readdirSync(directory).join())).length > 0 || undefined, {
+        what: 'the record',
+      })
+      owner.child.kill('SIGSTOP')
+      assert.match((await contend(context, directory, environment)).outcome, new RegExp(`^LOCKED .* by process ${owner.child.pid} `))
+      await owner.kill()
+      const next = await contend(context, directory, environment)
+      assert.equal(next.outcome, 'held')
+      await next.exit()
+      assert.deepEqual(readdirSync(directory), [])
+    },
+  )
 }
 
 for (const imitate of ['', 'darwin']) {
   const system = imitate === '' ? 'Linux' : 'macOS'
   test(`${system}: the owner keeps the directory locked when a clean-up job deletes the lock files`, OPTIONS, async (context) => {
     const directory = newDirectory()
-    await contend(context, directory, { imitate })
+    const owner = await contend(context, directory, { imitate })
+    owner.child.kill('SIGSTOP')
     for (const name of readdirSync(directory)) rmSync(join(directory, name))
     assert.match((await contend(context, directory, { imitate })).outcome, /^LOCKED /)
   })
 }
 
-test('the directory of a killed owner holds only regular files, and can be copied', OPTIONS, async (context) => {
-  const [directory, copy] = [newDirectory(), newDirectory()]
-  writeFileSync(join(directory, 'identity'), '')
-  await (await contend(context, directory)).kill()
-  while (readdirSync(directory).length > 1) await sleep(5, null, { signal: context.signal })
-  cpSync(directory, copy, { recursive: true })
-  assert.ok(lstatSync(join(copy, 'identity')).isFile())
+for (const name of ['Linux', 'Linux without a shell', 'Linux without sockets', 'macOS']) {
+  test(`${name}: a copy of a locked directory is not locked, and the owner has no helper process`, OPTIONS, async (context) => {
+    const [directory, copy] = [newDirectory(), newDirectory()]
+    const { child } = await contend(context, directory, ENVIRONMENTS[name])
+    execFileSync('cp', ['-a', `${directory}/.`, copy])
+    assert.equal(readdirSync(copy).length, 1)
+    assert.equal((await contend(context, copy, ENVIRONMENTS[name])).outcome, 'held')
+    assert.equal(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8'), '')
+  })
+}
+
+test("a directory opens under the user's own flock, and still keeps others out", OPTIONS, async (context) => {
+  const directory = newDirectory()
+  const owner = await contend(context, directory, { wrapper: ['flock', '-n', directory, 'sh', '-c', '"$@"; true', 'sh'] })
+  const second = await contend(context, directory, { noShell: true })
+  await owner.exit()
+  assert.equal(owner.outcome, 'held')
+  assert.match(second.outcome, /^LOCKED /)
 })
 
 test('of five processes that start at once, exactly one gets the directory', OPTIONS, async (context) => {
@@ -71,7 +94,7 @@ for (const [name, first, second] of /** @type {const} */ ([
     const directory = newDirectory()
     const owner = await contend(context, directory, { ...first, container: true })
     assert.equal(owner.outcome, 'held')
-    assert.match((await contend(context, directory, { ...second, container: true })).outcome, /^LOCKED /)
+    assert.match((await contend(context, directory, { ...second, container: true })).outcome, /^LOCKED .* process 1 .*waitForDataDirMs/)
     await owner.kill()
     assert.equal((await contend(context, directory, { ...second, container: true })).outcome, 'held')
   })

@@ -2,11 +2,12 @@
 /** Starts processes that lock a data directory, on Linux or on the systems that lock-shim.c imitates. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { root } from '../../scripts/processes.mjs'
 
@@ -17,6 +18,16 @@ const shim = join(scratch, 'shim.so')
 if (!skip) execFileSync('cc', ['-shared', '-fPIC', '-o', shim, fileURLToPath(new URL('lock-shim.c', import.meta.url))])
 after(() => rmSync(scratch, { recursive: true, force: true }))
 
+/** Deletes the lock files, as a start script does that takes them for stale. @param {string} directory */
+export function deleteClaims(directory) {
+  for (const name of readdirSync(directory)) if (name.startsWith('lock-')) rmSync(join(directory, name))
+}
+
+/** @param {import('node:test').TestContext} context @param {string} directory */
+export async function untilClaimed({ signal }, directory) {
+  while (!readdirSync(directory).some((name) => name.startsWith('lock-'))) await sleep(10, null, { signal })
+}
+
 export const newDirectory = () => mkdtempSync(join(scratch, 'd'))
 
 /**
@@ -24,6 +35,7 @@ export const newDirectory = () => mkdtempSync(join(scratch, 'd'))
  * @property {string} [imitate] see lock-shim.c
  * @property {boolean} [noShell] as in a distroless image
  * @property {boolean} [container] in its own network and process namespaces
+ * @property {string[]} [wrapper] a command that runs the process
  * @property {string} [checkout] the build to run; default: this one
  */
 
@@ -53,7 +65,7 @@ const program = (directory, { imitate = '', noShell = false, checkout = root }) 
  * @param {import('node:test').TestContext} context @param {string} directory @param {Surroundings} environment
  */
 export async function contend(context, directory, environment = {}) {
-  const node = [process.execPath, '--input-type=module', '-e', program(directory, environment)]
+  const node = [...(environment.wrapper ?? []), process.execPath, '--input-type=module', '-e', program(directory, environment)]
   const [command = '', ...args] = environment.container ? ['unshare', '--net', '--pid', '--mount-proc', '--kill-child', ...node] : node
   const env = { ...process.env, LD_PRELOAD: shim, LOCK_SHIM: environment.imitate ?? '', UV_USE_IO_URING: '0' }
   const child = spawn(command, args, { env, stdio: ['pipe', 'pipe', 'inherit'] })

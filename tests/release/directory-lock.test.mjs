@@ -1,10 +1,8 @@
 // @ts-check
 /** Tests that each earlier release and this build lock each other out of a data directory. */
 import assert from 'node:assert/strict'
-import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { contend, newDirectory, skip } from '../process/lock-holder.mjs'
+import { contend, deleteClaims, newDirectory, skip, untilClaimed } from '../process/lock-holder.mjs'
 import { RELEASES, releasedBuild } from './released-build.mjs'
 
 for (const release of RELEASES) {
@@ -20,13 +18,23 @@ for (const release of RELEASES) {
 
       const current = await contend(context, directory, { imitate })
       assert.equal(current.outcome, 'held')
+      deleteClaims(directory)
+      await untilClaimed(context, directory)
       current.child.kill('SIGSTOP')
       const refused = await contend(context, directory, { imitate, checkout })
       assert.match(refused.outcome, new RegExp(`^LOCKED .* by process ${current.child.pid} `))
       await current.kill()
 
-      while (readdirSync(directory).length > 0) await sleep(5, null, { signal: context.signal })
+      // On macOS, releases before 0.4.0 take the file of a killed owner for a live one (docs/upgrading.md).
+      if (system === 'macOS' && release < '0.4.0') deleteClaims(directory)
       assert.equal((await contend(context, directory, { imitate, checkout })).outcome, 'held')
     })
   }
 }
+
+test('this release stays out of a directory whose lock file was deleted under 0.4.0', { timeout: 120_000, skip }, async (context) => {
+  const directory = newDirectory()
+  await contend(context, directory, { checkout: releasedBuild('0.4.0').root })
+  deleteClaims(directory)
+  assert.match((await contend(context, directory)).outcome, /^LOCKED .*flock/)
+})

@@ -4,7 +4,7 @@ import { expiryNotice, watchExpiry } from '@balsa/host/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { type Cluster, configError } from './cluster-options.js'
 import type { OpenContext } from './embedded/opening.js'
-import { peerPortFor } from './peer-discovery.js'
+import { accessOf } from './peer-discovery.js'
 
 type Given = Pick<Cluster, 'tls' | 'tlsFiles'>
 type Context = Pick<OpenContext, 'logger' | 'warn'>
@@ -67,7 +67,7 @@ async function open(
  */
 async function explained(error: unknown, cluster: Cluster | null): Promise<unknown> {
   if (!(error instanceof BalsaError) || error.code !== 'DEADLINE' || cluster?.certificates === undefined) return error
-  const port = peerPortFor(cluster, () => null)
+  const port = accessOf(cluster).port(() => null)
   const peers = cluster.founding.filter(({ id }) => id !== cluster.own.id)
   const failures = await Promise.all(
     peers.map(({ name, address }) =>

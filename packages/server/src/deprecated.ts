@@ -50,7 +50,7 @@ export {
 } from './member/member-tls.js'
 export {
   /** @deprecated Internal. */ aloneAfterMs,
-} from './member/own-directory.js'
+} from '@balsa/host/internal'
 export {
   /** @deprecated Internal. */ peerPortOf,
 } from './member/peer-network.js'

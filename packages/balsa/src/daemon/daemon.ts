@@ -16,14 +16,23 @@ import {
   VERSION,
 } from '@balsa/server'
 import { BalsaError, messageOf } from '@balsa/raft'
+import { codeOf } from '@balsa/raft/internal'
+import type { EmbeddingOptions } from '@balsa/server/internal'
 import { NodeClock } from '@balsa/host'
 import { daemonHelp, daemonVersion } from './help.js'
 import { openLogTargets } from './log-output.js'
-import { discoveryOf, peerProbes, startingPoint } from './starting-point.js'
+import { startingPoint } from './starting-point.js'
 import { notifyReady } from './systemd.js'
 
 /** Exit codes of balsad. */
 const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
+
+/** Failures to listen that may pass: the port's previous user exits, or the address or its name appears late at boot. */
+const PASSING_CAUSES = new Set<unknown>(['EADDRINUSE', 'EADDRNOTAVAIL', 'EAI_AGAIN', 'ENOTFOUND'])
+
+/** Supervisors do not restart after `EXIT.configuration`, so it is only for errors that a restart cannot cure. */
+export const exitCodeOf = (error: unknown): number =>
+  error instanceof BalsaError && error.code === 'CONFIG' && !PASSING_CAUSES.has(codeOf(error.cause)) ? EXIT.configuration : EXIT.fatal
 
 /** A signal within this time of the first is a duplicate: the terminal and a wrapper such as npm or timeout both deliver one Ctrl-C. */
 const SAME_SIGNAL_MS = 500
@@ -97,7 +106,7 @@ export async function runDaemon(args: readonly string[]): Promise<void> {
   } catch (error) {
     process.stderr.write(`${fatalLine(error)}\n`)
     exitSoon()
-    process.exitCode = error instanceof BalsaError && error.code === 'CONFIG' ? EXIT.configuration : EXIT.fatal
+    process.exitCode = exitCodeOf(error)
   }
 }
 
@@ -120,13 +129,10 @@ async function runMember(config: ServerConfig, logger: Logger): Promise<void> {
 
 async function runWith(tls: MemberTls, config: ServerConfig, logger: Logger): Promise<void> {
   const certificates = tls.clientTls?.source.current
-  const search = {
-    logger,
-    tls: certificates === undefined ? null : { ...certificates, ...certificates.outgoing },
-    ...peerProbes({ ...config, ...tls }),
-  }
-  const start = { ...(await startingPoint(config, search)), discovery: discoveryOf(config, search) }
-  const member = await Member.start({ ...config, ...start, ...tls, logger, waitForSpace: true, allowRename: true })
+  const clientTls = certificates === undefined ? null : { ...certificates, ...certificates.outgoing }
+  const embedding: EmbeddingOptions = { findPlace: (_, probes) => startingPoint(config, { logger, tls: clientTls, ...probes }) }
+  const member = await Member.start({ ...config, ...embedding, ...tls, logger, waitForSpace: true, allowRename: true })
+  const start = member.status()
   logger.info(
     {
       memberId: formatId(start.memberId),

@@ -44,7 +44,7 @@ function begin(config: ServerConfig, pages: readonly unknown[]) {
 
 describe('startingPoint', () => {
   it('bootstraps a cluster from its flags when the directory is empty', async () => {
-    expect(await begin(base, [])).toEqual({ clusterId: 11, memberId: 5, members: [] })
+    expect(await begin(base, [])).toMatchObject({ clusterId: 11, memberId: 5, members: [] })
   })
 
   it.each([
@@ -99,7 +99,7 @@ describe('startingPoint', () => {
       { clusterId: 'ab', members: [initialMember, row('c3', 'n2', 'b:2380', 'learner')] },
     ]
     const joining = { ...base, state: 'existing', join: ['a:2379'] } as ServerConfig
-    expect(await begin(joining, pages)).toEqual({ clusterId: 0xab, memberId: 0xc3, members: [] })
+    expect(await begin(joining, pages)).toMatchObject({ clusterId: 0xab, memberId: 0xc3, members: [] })
   })
 
   it.each([

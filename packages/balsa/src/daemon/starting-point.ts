@@ -1,30 +1,19 @@
 /** Decides from the flags of `balsad` whether the member bootstraps a cluster, joins one, or restarts. */
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32, NodeClock, NodeFileSystem, openDataDirectory, parseAddress, type TlsOptions } from '@balsa/host'
-import { emptyJson, OPENING_JSON, probePeer, retryAtClientPort, sameAddress, tryAnsweringProbes, whenUnlocked } from '@balsa/host/internal'
+import { crc32, NodeClock, NodeFileSystem, parseAddress, type TlsOptions } from '@balsa/host'
+import { type Place, PROBE_TIMEOUT_MS, planSearch, probePeer, type Probes, retryAtClientPort, sameAddress } from '@balsa/host/internal'
 import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
-import {
-  type BootstrapOptions,
-  type Discovery,
-  findStartingPoint,
-  ownEntry,
-  type PeerState,
-  type StartingPoint,
-} from '@balsa/raft/internal'
-import { formatId, type Logger, type MemberTls, peerPortOf, type ServerConfig } from '@balsa/server'
-import { type HttpResponse, httpGet } from '../http-get.js'
+import { type BootstrapOptions, type Discovery, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
+import { formatId, type Logger, type ServerConfig } from '@balsa/server'
+import { httpGet } from '../http-get.js'
 
-export interface StartingPointOptions {
+export interface StartingPointOptions extends Partial<Probes> {
   readonly logger: Pick<Logger, 'info' | 'warn'>
   /** The TLS options for requests to other members' client ports. Default: no TLS. */
   readonly tls?: TlsOptions | null
   /** Sends an HTTP GET request to a client port. */
   readonly get?: typeof httpGet
-  /** Gets the member list from a peer port. */
-  readonly getMembers?: (address: string, timeoutMs: number) => Promise<HttpResponse>
-  /** Serves `body` to probes on the peer listeners, until the returned function is called. */
-  readonly answerProbes?: (body: object) => Promise<() => Promise<void>>
   readonly pause?: (ms: number) => Promise<void>
   readonly clock?: Clock
   readonly fileSystem?: FileSystem
@@ -33,49 +22,24 @@ export interface StartingPointOptions {
 
 /** How many times to try a DNS lookup, once a second. The DNS record of a new pod appears some time after the pod starts. */
 const DNS_ATTEMPTS = 30
-const PROBE_TIMEOUT_MS = 2000
 /** How long a joining member waits to appear in the member list. A membership change takes a moment to reach every member. */
 const JOIN_TIMEOUT_MS = 6000
 const WAIT_LOG_MS = 5000
 
-/** Sends and serves discovery probes, on the member's peer listeners and with its TLS settings. */
-export function peerProbes(config: ServerConfig & Partial<MemberTls>): Required<Pick<StartingPointOptions, 'getMembers' | 'answerProbes'>> {
-  const clock = new NodeClock()
-  const port = peerPortOf(config, clock)
-  return {
-    getMembers: (address, timeoutMs) => port.getMembers(address, timeoutMs),
-    answerProbes: (body) =>
-      tryAnsweringProbes(
-        peerPortOf(config, clock, () => body),
-        [config.listenPeer, ...(config.morePeerListeners ?? [])],
-      ),
-  }
-}
-
-/** Returns the settings for detecting a second cluster among the --initial-cluster peers. With --join, there are no peers to probe. */
-export function discoveryOf(config: ServerConfig, options: StartingPointOptions): Discovery {
-  const { peers, addresses } = planOf(config, options)
-  return {
-    peers: config.join.length > 0 ? [] : peers,
-    addresses,
-    sameAddress,
-    probe: (address) => probePeerPort(address, false, options),
-    announceData: () => answer(OPENING_JSON, options),
-  }
-}
-
-const answer = async (body: object, { answerProbes }: StartingPointOptions): Promise<() => Promise<void>> =>
-  answerProbes?.(body) ?? (() => Promise.resolve())
-
 /**
- * Decides which cluster and member this process starts as.
+ * Decides which cluster and member this process starts as. The caller holds the directory's lock.
  * @throws CONFIG (nowhere to join, not listed, no member reached), DATA_DIRECTORY, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH (the directory
  * belongs to another cluster, or to a replaced member), CORRUPT or IO_ERROR.
  */
-export async function startingPoint(config: ServerConfig, options: StartingPointOptions): Promise<StartingPoint> {
-  const plan = planOf(config, options)
+export async function startingPoint(config: ServerConfig, options: StartingPointOptions): Promise<Place> {
+  const direct = planSearch(searchOf(config, options), options)
+  const atClientPort = (endpoint: string) => probeClientPort(endpoint, options)
+  const atEitherPort = async (address: string) => retryAtClientPort(address, await direct.probe(address), atClientPort)
+  const plan = direct.joins ? { ...direct, probe: config.join.length > 0 ? atClientPort : atEitherPort } : direct
+  // With --join, there are no peer ports at which to look for a second cluster.
+  const discovery: Discovery = { ...direct, peers: config.join.length > 0 ? [] : direct.peers }
   const isEmpty = (await findIdentity(plan.fileSystem, config.dataDir, crc32)) === null
-  const start = await findStartingPoint(plan)
+  const start = { ...(await findStartingPoint(plan)), name: config.name, discovery }
   if (isEmpty && !plan.joins) await requireListedHere(config, options)
   if (isEmpty) return start
   if (config.join.length > 0) await checkSame(plan, start)
@@ -86,7 +50,7 @@ export async function startingPoint(config: ServerConfig, options: StartingPoint
   return start
 }
 
-function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapOptions {
+function searchOf(config: ServerConfig, options: StartingPointOptions): Parameters<typeof planSearch>[0] {
   const { logger, clock = new NodeClock(), fileSystem = new NodeFileSystem() } = options
   const { name, dataDir, clusterId, memberId, members, join, peerAddresses, waitForAllMembersMs = 0 } = config
   const joins = config.state === 'existing'
@@ -108,20 +72,10 @@ function planOf(config: ServerConfig, options: StartingPointOptions): BootstrapO
     peers,
     joins,
     addresses: urls.map((url) => url.replace(/^\w+:\/\//, '')),
-    sameAddress,
     initial: { clusterId, memberId, members },
     // As in etcd, the first member of a new cluster listens without waiting for the others.
     aloneAfterMs: joins ? Infinity : waitForAllMembersMs,
     waitForAllMs: waitForAllMembersMs,
-    answerProbes: () => answer(emptyJson(clusterId, joins), options),
-    announceData: () => answer(OPENING_JSON, options),
-    probe: (address) => (join.length > 0 ? probeClientPort(address, options) : probePeerPort(address, joins, options)),
-    lock: () =>
-      whenUnlocked(
-        config,
-        (message) => logger.warn({}, message),
-        () => openDataDirectory(dataDir),
-      ),
     onWaiting: (reason) => {
       if (peers.length === 0)
         throw new BalsaError('CONFIG', `cannot join a cluster: ${dataDir} is empty, and no other member is named`, {
@@ -145,11 +99,6 @@ function cannotJoin({ join, name, advertisePeer }: ServerConfig, reason: string)
 
 const probeClientPort = (endpoint: string, { get = httpGet, tls = null }: StartingPointOptions): Promise<PeerState> =>
   probePeer(get(endpoint, '/status', PROBE_TIMEOUT_MS, tls))
-
-async function probePeerPort(address: string, joins: boolean, options: StartingPointOptions): Promise<PeerState> {
-  const state = await probePeer(options.getMembers?.(address, PROBE_TIMEOUT_MS) ?? Promise.reject(new Error('socket hang up')))
-  return joins ? retryAtClientPort(address, state, (endpoint) => probeClientPort(endpoint, options)) : state
-}
 
 /** Throws CONFIG unless --initial-cluster lists this member's advertised address. As in etcd, hosts match if they resolve to one IP. */
 async function requireListedHere({ members, memberId, advertisePeer, name }: ServerConfig, options: StartingPointOptions): Promise<void> {

@@ -61,7 +61,13 @@ export class Opening {
     const waitedMs = performance.now() - this.#blockedSinceMs
     if (waitedMs >= this.timeoutMs)
       throw new BalsaError('DEADLINE', `${this.#call} timed out after ${this.timeoutMs} ms: ${reason}`, { hint: HINT })
-    if (waitedMs >= WARN_AFTER_MS && !this.#warned) {
+    this.report(reason)
+  }
+
+  /** Warns once, if opening has been blocked for long. */
+  report(reason: string): void {
+    this.#blockedSinceMs ??= performance.now()
+    if (performance.now() - this.#blockedSinceMs >= WARN_AFTER_MS && !this.#warned) {
       this.#warned = true
       this.#context.warn(`${this.#call} is waiting: ${reason}`)
     }

@@ -2,10 +2,10 @@
 import type { TlsSource } from '@balsa/host'
 import { BalsaError } from '@balsa/raft'
 import { describePeer } from '@balsa/raft/internal'
-import { Member, type MemberOptions } from '@balsa/server'
+import { DEFAULT_IDENTITY, Member, type MemberOptions, soleMember } from '@balsa/server'
 import type { EmbeddingOptions } from '@balsa/server/internal'
 import { withCredentials } from '../credentials.js'
-import { findPlace, lockAndAnnounce } from '../peer-discovery.js'
+import { findPlace } from '../peer-discovery.js'
 import { errorsAsWarnings, type OpenContext, Opening, repairsAsWarnings } from './opening.js'
 import type { StoreSettings } from './store-options.js'
 
@@ -19,22 +19,18 @@ export const startMember = (settings: StoreSettings, context: OpenContext): Prom
 async function start(settings: StoreSettings, source: TlsSource | undefined, context: OpenContext): Promise<Member> {
   const { logger, warn } = context
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
-  // Lock the directory first, so that an unusable directory is reported before any wait for peers.
-  const lock = await lockAndAnnounce(settings.cluster, { ...settings, ...context }, warn)
-  const search = { kind: 'store', directory: lock.path, aloneAfterMs: Infinity, opening, logger, warn } as const
-  let member: Member
-  try {
-    const options: MemberOptions & EmbeddingOptions = {
-      ...commonOptions(settings, context),
-      ...(await findPlace(settings.cluster, { ...search, electionTimeoutMs: settings.tuning.electionTimeoutMs })),
-      clientTls: source === undefined ? null : { source, demandCertificate: true },
-      heldLock: lock,
-    }
-    member = await Member.start(options)
-  } catch (error) {
-    await lock.close()
-    throw error
+  const { cluster, waitForDataDirMs = 0, tuning } = settings
+  const search = { kind: 'store', aloneAfterMs: Infinity, opening, logger, warn, electionTimeoutMs: tuning.electionTimeoutMs } as const
+  const options: MemberOptions & EmbeddingOptions = {
+    ...commonOptions(settings, context),
+    ...soleMember(),
+    name: cluster?.own.name ?? DEFAULT_IDENTITY.name,
+    clientTls: source === undefined ? null : { source, demandCertificate: true },
+    waitForDataDirMs,
+    warn,
+    findPlace: (ports) => findPlace(ports, cluster, search),
   }
+  const member = await Member.start(options)
   try {
     await untilReady(member, opening)
     return member

@@ -1,6 +1,6 @@
 /** Runs any state machine on the member lifecycle, with files and TCP. `Replica.open` and `replicate` load it on first use. */
-import { crc32, type DataDirectory, formatAddress, TcpTransport } from '@balsa/host'
-import { holdFile, type MemberPlan, nodePorts, openMember, viewJson } from '@balsa/host/internal'
+import { crc32, formatAddress } from '@balsa/host'
+import { holdFile, type MemberPlan, type NodePorts, networkOf, openMember, type Place } from '@balsa/host/internal'
 import {
   BalsaError,
   type Configuration,
@@ -9,20 +9,13 @@ import {
   type RepairEvent,
   type StoredIdentity,
 } from '@balsa/raft'
-import {
-  type MemberNetwork,
-  type MemberPorts,
-  type ReplicaSettings,
-  RULE_VERSIONS,
-  type StateKind,
-  StorageHealth,
-} from '@balsa/raft/internal'
-import { ABSENCE_MS, aloneAfterMs, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
+import { type MemberNetwork, type ReplicaSettings, RULE_VERSIONS, type StateKind, StorageHealth } from '@balsa/raft/internal'
+import { ABSENCE_MS, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
 import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
 import { withCredentials } from '../credentials.js'
 import { DEFAULT_OPEN_TIMEOUT_MS, errorsAsWarnings, Opening } from '../embedded/opening.js'
-import { findPlace, lockAndAnnounce, type Place, peerPortFor } from '../peer-discovery.js'
+import { accessOf, findPlace } from '../peer-discovery.js'
 import { raiseVersionWhenSupported } from './first-version.js'
 import type { OperatingOptions } from './operating-options.js'
 import { ReplicaFront } from './replica-front.js'
@@ -50,39 +43,38 @@ export async function openNodeMember<Result, Query, Answer>(options: NodeMemberO
   const warn = (text: string): void =>
     logger === undefined ? process.emitWarning(`${call}: ${dataDir}: ${text}`, 'BalsaWarning') : logger.warn({}, text)
   const { member } = await withCredentials(options, { logger, warn }, (cluster) =>
-    openMember(
-      () => lockAndAnnounce(cluster, options, warn),
-      cluster && { peers: [cluster.listen], clients: [] },
-      async (lock) => planMember({ ...options, cluster }, lock, await placeOf({ ...options, cluster }, lock.path, warn), warn),
+    openMember({ ...options, warn, access: cluster && accessOf(cluster) }, async (ports) =>
+      planMember({ ...options, cluster }, ports, await placeOf({ ...options, cluster }, ports, warn), warn),
     ),
   )
   return member
 }
 
-async function placeOf(options: AnyOptions, directory: string, warn: (text: string) => void): Promise<Place> {
+async function placeOf(options: AnyOptions, ports: NodePorts, warn: (text: string) => void): Promise<Place> {
   const { call, kind, cluster, logger, join = false, signal = new AbortController().signal } = options
   const opening = new Opening(call, { signal, logger, warn }, options.openTimeoutMs ?? DEFAULT_OPEN_TIMEOUT_MS)
   // Warn only through a logger: the first member of every new cluster bootstraps alone, which is not worth a process warning.
-  const search = { kind, directory, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS, mayRejoin: true }
-  const place = await findPlace(cluster && { ...cluster, joins: cluster.joins || join }, search)
+  const search = { kind, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS, mayRejoin: true }
+  const place = await findPlace(ports, cluster && { ...cluster, joins: cluster.joins || join }, search)
   // After `balsactl recover`, do not add the missing `members` automatically: they are the lost ones, which the application replaces.
-  const stored = await findIdentity(nodePorts(directory).fileSystem, directory, crc32)
+  const stored = await findIdentity(ports.fileSystem, ports.directory, crc32)
   const isRecovered = stored !== null && stored.home > 0 && stored.memberId === cluster?.own.id
   return isRecovered ? { ...place, growth: undefined } : place
 }
 
 async function planMember<Result, Query, Answer>(
   options: NodeMemberOptions<Result, Query, Answer>,
-  lock: DataDirectory,
-  { clusterId, memberId, ...place }: Place,
+  given: NodePorts,
+  place: Place,
   warn: (text: string) => void,
 ): Promise<MemberPlan<ReplicaFront, ReplicaFront, { readonly member: SupervisedReplica; readonly stopped: Promise<unknown> }>> {
   const { kind, cluster, reopens, signal, deadlineMs, logger = errorsAsWarnings(warn) } = options
-  const ports = { ...nodePorts(lock.path), identity: { clusterId, memberId }, logger }
+  const { clusterId, memberId } = place
+  const ports = { ...given, identity: { clusterId, memberId }, logger }
   const health = new StorageHealth(ports.clock, logger)
-  const metrics = new ReplicaMetrics(ports.clock, health, lock.path)
+  const metrics = new ReplicaMetrics(ports.clock, health, ports.directory)
   const token = cluster?.token ?? DEFAULT_IDENTITY.token
-  const isNewCluster = place.members.length > 0 && (await findIdentity(ports.fileSystem, lock.path, crc32)) === null
+  const isNewCluster = place.members.length > 0 && (await findIdentity(ports.fileSystem, ports.directory, crc32)) === null
   let member: SupervisedReplica | null = null
   return {
     ...ports,
@@ -93,10 +85,10 @@ async function planMember<Result, Query, Answer>(
     reopens,
     signal,
     acceptsAnyName: memberId === cluster?.own.id,
-    network: cluster && networkOf(cluster, ports),
+    network: cluster && clusterNetwork(cluster, place, ports),
     minGuardedVersion: options.call === 'Replica.open' ? RULE_VERSIONS.replicaRollbackDetection : undefined,
     repair: options.logger === undefined ? { onEvent: (event) => warnOfRepair(event, warn) } : {},
-    checkDirectory: (configuration, stored) => requireToken(lock.path, token, configuration, stored),
+    checkDirectory: (configuration, stored) => requireToken(ports.directory, token, configuration, stored),
     open: async (context) => {
       const settings = options.settings()
       const core = { absenceMs: ABSENCE_MS, ...settings.core }
@@ -112,7 +104,7 @@ async function planMember<Result, Query, Answer>(
       member?.adopt(front.replica)
       return front
     },
-    onStarted: (lifecycle) => {
+    onStarted: (lifecycle, lock) => {
       member = new SupervisedReplica({ lifecycle, lock, metrics, reopens, deadlineMs, isClustered: cluster !== null })
       return { member, stopped: lifecycle.stopped }
     },
@@ -124,29 +116,15 @@ function warnOfRepair(event: RepairEvent, warn: (text: string) => void): void {
   if (event.type === 'repaired') warn(`repaired by a ${event.method}`)
 }
 
-function networkOf(
-  cluster: Cluster,
-  ports: Pick<MemberPorts, 'identity' | 'clock' | 'random'> & { readonly logger: Logger },
-): MemberNetwork {
+function clusterNetwork(cluster: Cluster, place: Place, ports: NodePorts & { readonly logger: Logger }): MemberNetwork {
   const { own, listen, founding, token } = cluster
   // Do not advertise the address from `members` if it may be stale. Up to release 0.2.0, `members` could not change, so applications moved
   // a member with `listen` and a membership update. Advertising the old address would undo that move.
-  const mayBeStale = !cluster.joins && ports.identity.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
+  const mayBeStale = !cluster.joins && place.clusterId === clusterIdOf(token, founding) && formatAddress(listen) !== own.address
+  const settings = () => ({ addressHints: new Map(founding.map(({ id, address }) => [id, address])), onEvent: transportLog(ports.logger) })
   return {
+    ...networkOf({ ...ports, place, settings, access: accessOf(cluster), address: own.address }),
     advertise: mayBeStale ? undefined : { peer: own.address },
-    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, own.address),
-    createTransport: ({ peers, view, ...parts }) =>
-      new TcpTransport({
-        ...ports,
-        ...parts,
-        crc32,
-        listen,
-        memory: peers,
-        peerAddress: () => own.address,
-        addressHints: new Map(founding.map(({ id, address }) => [id, address])),
-        sockets: peerPortFor(cluster, () => viewJson(view())).socketsFor(listen),
-        onEvent: transportLog(ports.logger),
-      }),
   }
 }
 

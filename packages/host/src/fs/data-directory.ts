@@ -1,8 +1,7 @@
 import { resolve } from 'node:path'
 import { resolveDirectory, restrictAccess } from './directory-access.js'
-import { lockDirectory } from './directory-lock.js'
+import { type DirectoryLock, lockDirectory } from './directory-lock.js'
 import { fileThreads } from './file-threads.js'
-import { inSequence } from './system-lock.js'
 
 /** A data directory that this process has locked. */
 export interface DataDirectory {
@@ -26,16 +25,23 @@ export interface DataDirectoryOptions {
  * Creates the directory if it is missing (mode 0700), makes Balsa's files in it private, and locks it until `close` or process exit.
  * @throws DATA_DIRECTORY, LOCKED, DISK_FULL or IO_ERROR (all fatal).
  */
-export async function openDataDirectory(path: string, options: DataDirectoryOptions = {}): Promise<DataDirectory> {
+export function openDataDirectory(path: string, options: DataDirectoryOptions = {}): Promise<DataDirectory> {
+  return lockDataDirectory(path, options)
+}
+
+export type LockedDirectory = DataDirectory & DirectoryLock
+
+/** Like `openDataDirectory`, for a member, which must stop if it loses the lock. */
+export async function lockDataDirectory(path: string, options: DataDirectoryOptions): Promise<LockedDirectory> {
   const { inspectOnly = false, onWarning = (message: string) => process.emitWarning(message, 'BalsaWarning') } = options
   const directory = await resolveDirectory(resolve(path), { create: !inspectOnly })
-  const close = await lockDirectory(directory, options.pause ?? ((ms) => new Promise((wake) => setTimeout(wake, ms))))
+  const lock = await lockDirectory(directory, options.pause ?? ((ms) => new Promise((wake) => setTimeout(wake, ms))))
   try {
     if (!inspectOnly) for (const warning of await restrictAccess(directory)) onWarning(warning)
     const stopThreads = fileThreads()?.hold()
-    return { path: directory, close: stopThreads === undefined ? close : inSequence(close, stopThreads) }
+    return { ...lock, path: directory, close: () => lock.close().finally(stopThreads) }
   } catch (error) {
-    await close()
+    await lock.close()
     throw error
   }
 }

@@ -7,34 +7,55 @@
  * Claims also work without the first lock. A process creates its claim, then lists the others, and gives up if one has a live owner.
  *
  * - Of two processes, the one that lists later sees the other's claim (Dekker's argument).
- * - Dead claims are deleted, and no name is ever reused.
+ * - Dead claims are deleted, and no process uses another's name.
  * - A half-created claim can look dead and be deleted. Its owner lists afterwards, and gives up if its own is gone or another is live.
  * - Two processes that start at once may both give up, so each retries after a random pause.
+ * - If another program deletes the claim, its owner makes it again, unless a second process may have opened the directory meanwhile.
  *
  * Not covered: two machines that share a directory over a network.
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
+import { existsSync, statSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
 import { BalsaError } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
-import { Claims, listen, newClaimName, pidOf } from './lock-claim.js'
+import { Claims, listClaims, listen, ownPrefix, pidOf, shortAlias } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
-import { inSequence, lockOnUnix, lockOnWindows, type Release, type SystemLock } from './system-lock.js'
+import { type Release, trySystemLock } from './system-lock.js'
 
 const ATTEMPTS = 4
 const LONGEST_PAUSE_MS = 40
+const WATCH_INTERVAL_MS = 200
+/** Under the system's lock, which keeps most processes out, writes rely on a look at the claim for this long. */
+const TRUSTED_MS = 1
+/** If a missing claim went unwatched for this long, because the owner was paused, another process may have come and gone. */
+const UNWATCHED_MS = 2000
+
+export interface DirectoryLock {
+  /** Throws LOCKED if the directory was lost to another process. Call it before every write. */
+  readonly verify: () => void
+  /** Resolves if the directory is lost. */
+  readonly lost: Promise<BalsaError>
+  readonly close: Release
+}
+
+type Watch = Omit<DirectoryLock, 'close'>
+type Pause = (ms: number) => Promise<void>
 
 /** @throws LOCKED, DATA_DIRECTORY or DISK_FULL. */
-export async function lockDirectory(directory: string, pause: (ms: number) => Promise<void>): Promise<Release> {
+export async function lockDirectory(directory: string, pause: Pause): Promise<DirectoryLock> {
   const forkPauses = [...FORK_PAUSES_MS]
   for (let attempt = 1; ; attempt++) {
+    const releases: Release[] = []
+    let released: Promise<void> | undefined
+    // Release only once, because a closed descriptor's number may already belong to another file.
+    const close = () => (released ??= releases.reduceRight((done, release) => done.then(release, release), Promise.resolve()))
     try {
-      const release = await (process.platform === 'win32' ? tryOnWindows(directory) : tryOnUnix(directory, pause, forkPauses))
-      let released: Promise<void> | undefined
-      // Release only once, because a closed descriptor's number may already belong to another file.
-      return () => (released ??= release())
+      return { close, ...(await (process.platform === 'win32' ? tryOnWindows : tryOnUnix)(directory, releases, pause, forkPauses)) }
     } catch (error) {
+      await close()
       if (!(error instanceof BalsaError)) throw lockFailure(directory, error)
       if (error.code !== 'LOCKED' || attempt === ATTEMPTS) throw error
     }
@@ -42,59 +63,38 @@ export async function lockDirectory(directory: string, pause: (ms: number) => Pr
   }
 }
 
-/** Acquires a second resource with `next`, and returns a function that frees both. Calls `release` if `next` fails. */
-async function holding(release: Release, next: () => Promise<Release>): Promise<Release> {
-  try {
-    return inSequence(await next(), release)
-  } catch (error) {
-    await release()
-    throw error
-  }
-}
-
-async function tryOnWindows(directory: string): Promise<Release> {
-  const lock = await lockOnWindows(directory)
-  return holding(lock.release, async () => {
-    if (lock.state === 'busy') throw locked(directory)
-    const canonical = (await realpath(directory)).toLowerCase()
-    return listen(`\\\\.\\pipe\\balsa-${createHash('sha256').update(canonical).digest('hex')}`).catch((error: unknown) => {
-      throw codeOf(error) === 'EADDRINUSE' ? locked(directory) : error
-    })
-  })
+async function tryOnWindows(directory: string, releases: Release[]): Promise<Watch> {
+  const lock = await trySystemLock(directory)
+  if (lock.state === 'busy') throw await locked(directory)
+  releases.push(lock.release)
+  const canonical = (await realpath(directory)).toLowerCase()
+  const pipe = listen(`\\\\.\\pipe\\balsa-${createHash('sha256').update(canonical).digest('hex')}`)
+  releases.push(await pipe.catch(async (error: Error) => Promise.reject(codeOf(error) === 'EADDRINUSE' ? await locked(directory) : error)))
+  return { verify: () => undefined, lost: new Promise(() => undefined) }
 }
 
 /** Makes one attempt to take both locks. It waits for a forked child by consuming `forkPauses`, a list of delays shared by all attempts. */
-async function tryOnUnix(directory: string, pause: (ms: number) => Promise<void>, forkPauses: number[]): Promise<Release> {
-  const claims = await Claims.in(directory)
-  return holding(claims.close, async () => {
-    // Look for a live owner first, so that a waiting process does not start the lock helper at every attempt.
-    for (const other of await claims.list()) if (await claims.accepts(other)) throw locked(directory, other)
-    const own = newClaimName()
-    let lock = await lockOnUnix(directory, claims.pathOf(own))
-    // Retry if the lock is busy but no lock file exists. Its owner may have released it while a forked child still has the descriptor.
-    while (lock.state === 'busy' && forkPauses.length > 0 && (await claims.list()).length === 0) {
-      await lock.release()
-      await pause(forkPauses.shift() ?? 0)
-      lock = await lockOnUnix(directory, claims.pathOf(own))
-    }
-    return holding(lock.release, async () => {
-      if (lock.state === 'busy') throw locked(directory, (await claims.list())[0])
-      const release = await claims.make(own, lock)
-      await requireOnlyClaim(directory, claims, own, lock).catch(async (error: unknown) => {
-        await release()
-        throw error
-      })
-      return release
-    })
-  })
-}
-
-async function requireOnlyClaim(directory: string, claims: Claims, own: string, lock: SystemLock): Promise<void> {
-  const names = await claims.list()
-  if (!names.includes(own)) throw locked(directory)
+async function tryOnUnix(directory: string, releases: Release[], pause: Pause, forkPauses: number[]): Promise<Watch> {
+  const claims = new Claims(directory, await shortAlias(directory, releases))
+  // Look for a live owner first, so that a waiting process does not start flock(1) at every attempt.
+  for (const other of listClaims(directory)) if (await claims.accepts(other)) throw await locked(directory, other)
+  let lock = await trySystemLock(directory)
+  // Retry if the lock is busy but no lock file exists. Its owner may have released it while a forked child still has the descriptor.
+  while (lock.state === 'busy' && forkPauses.length > 0 && listClaims(directory).length === 0) {
+    await pause(forkPauses.shift() ?? 0)
+    lock = await trySystemLock(directory)
+  }
+  if (lock.state === 'busy') throw await locked(directory, listClaims(directory)[0])
+  releases.push(lock.release)
+  const own = `${await ownPrefix()}${randomBytes(5).toString('hex')}.sock`
+  let claim: Promise<Release | null> = Promise.resolve(await claims.make(own, lock))
+  const drop = async () => (await claim)?.()
+  releases.push(drop)
+  const names = listClaims(directory)
+  if (!names.includes(own)) throw await locked(directory)
   for (const other of names.filter((name) => name !== own)) {
     const liveness = await claims.livenessOf(other, lock)
-    if (liveness === 'alive') throw locked(directory, other)
+    if (liveness === 'alive') throw await locked(directory, other)
     if (liveness === 'unknown') {
       throw new BalsaError('LOCKED', `${directory} may be in use by process ${pidOf(other)} of another container`, {
         hint: `If that process has ended, delete ${claims.pathOf(other)}. With the flock program in both containers, Balsa can tell.`,
@@ -102,17 +102,56 @@ async function requireOnlyClaim(directory: string, claims: Claims, own: string, 
     }
     await claims.remove(other)
   }
+  const renew = () => (claim = drop().then(() => claims.make(own, lock).catch(() => null)))
+  const { look, ...watch } = watchClaim(claims.pathOf(own), names, lock.state === 'held')
+  let misses = 0
+  const timer = setInterval(() => {
+    misses = look() === 'missing' ? misses + 1 : 0
+    // Under the system's lock, wait for a second look, so that a new claim does not make `rm -r` fail.
+    if (misses > (lock.state === 'held' ? 1 : 0)) void renew().then(look)
+  }, WATCH_INTERVAL_MS).unref()
+  releases.push(async () => clearInterval(timer))
+  return watch
 }
 
-function locked(directory: string, claim?: string): BalsaError {
-  const owner = claim === undefined ? null : pidOf(claim)
-  return new BalsaError('LOCKED', `${directory} is in use${owner === null ? '' : ` by process ${owner}`}`, {
-    hint:
-      owner === process.pid
-        ? 'It is already open in this process: reuse that instance, or close it first. For hot reloading, see docs/recipes/nextjs.md.'
-        : 'One process per data directory: stop the other process, or use a different directory. ' +
-          'If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). See docs/recipes/pm2.md and docs/recipes/nextjs.md.',
-  })
+/** Watches the claim at `path`. If it has been missing, a claim that is not `known` means that another process has got in. */
+function watchClaim(path: string, known: readonly string[], hasSystemLock: boolean) {
+  const directory = dirname(path)
+  const { ino } = statSync(directory)
+  let state: 'present' | 'missing' | BalsaError = 'present'
+  let lookedMs = performance.now()
+  let onLost: (error: BalsaError) => void
+  const look = (): typeof state | 'unknown' => {
+    const wasUnwatched = !hasSystemLock && performance.now() - lookedMs > UNWATCHED_MS
+    lookedMs = performance.now()
+    if (state instanceof BalsaError || (state === 'present' && existsSync(path))) return state
+    try {
+      if (statSync(directory).ino !== ino) return 'unknown'
+      const names = listClaims(directory)
+      if (!wasUnwatched && names.every((name) => known.includes(name)))
+        return (state = names.includes(basename(path)) ? 'present' : 'missing')
+    } catch {
+      // The member itself reports a directory that is gone, replaced or unreadable.
+      return 'unknown'
+    }
+    const hint = 'Never delete lock-*.sock: Balsa removes a stale one itself. Stop any other process there, and start again.'
+    onLost((state = new BalsaError('LOCKED', `${path} was deleted, and another process may have opened the directory`, { hint })))
+    return state
+  }
+  const verify = (): void => {
+    if (!hasSystemLock || state !== 'present' || performance.now() - lookedMs > TRUSTED_MS) look()
+    if (state instanceof BalsaError) throw state
+  }
+  return { look, verify, lost: new Promise<BalsaError>((resolve) => (onLost = resolve)) }
+}
+
+async function locked(directory: string, claim = ''): Promise<BalsaError> {
+  const hint = claim.startsWith(await ownPrefix())
+    ? 'It is already open in this process: reuse that instance, or close it first. For hot reloading, see docs/recipes/nextjs.md.'
+    : 'One process per data directory: stop the other process, or use a different directory. ' +
+      (claim === '' && process.platform !== 'win32' ? 'If a script runs flock on the directory, let it lock another path. ' : '') +
+      'If it is shutting down, set waitForDataDirMs (balsad: --wait-for-data-dir). See docs/recipes/pm2.md and docs/recipes/nextjs.md.'
+  return new BalsaError('LOCKED', `${directory} is in use${claim === '' ? '' : ` by process ${pidOf(claim)}`}`, { hint })
 }
 
 function lockFailure(directory: string, cause: unknown): BalsaError {

@@ -1,5 +1,5 @@
 /**
- * A claim is a lock file `lock-<pid>-<random>.sock` in the data directory, which lets other processes test whether its owner is alive.
+ * A claim is a lock file `lock-<pid>-<container><random>.sock` in the data directory, which lets other processes test whether its owner is alive.
  * Balsa 0.3 and earlier have no other lock: they connect to every claim, and delete those that give ECONNREFUSED. A claim also keeps out
  * processes that cannot take the operating system's lock.
  *
@@ -12,10 +12,11 @@
  *   file holds a `ClaimRecord` in JSON.
  */
 import { execFile } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
-import { rmSync, type Stats } from 'node:fs'
+import { createHash, randomBytes } from 'node:crypto'
+import { lstatSync, readdirSync, rmSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { codeOf } from '@balsa/raft/internal'
@@ -24,11 +25,12 @@ import type { Release, SystemLock } from './system-lock.js'
 const CLAIM_NAME = /^lock-(\d+)-[0-9a-f]{16}\.sock$/
 /** The longest path that fits sockaddr_un on every system that Node supports (macOS has 104 bytes and Linux 108, including the NUL). */
 const MAX_SOCKET_PATH_BYTES = 103
-const MAX_PID_DIGITS = 10
+/** With a process ID of ten digits. Connecting to a truncated socket path would fail, so its owner would look dead. */
+const MAX_NAME_BYTES = 37
 const NO_SOCKETS = new Set(['ENOTSUP', 'EOPNOTSUPP', 'EAFNOSUPPORT', 'ENOSYS', 'EPERM', 'EACCES', 'EINVAL', 'EIO'])
 
 /** Whether a claim's owner still runs. `unknown`: it ran in another container, with no kind of lock that this process can test. */
-export type Liveness = 'alive' | 'dead' | 'unknown'
+type Liveness = 'alive' | 'dead' | 'unknown'
 
 interface ClaimRecord {
   readonly hasSystemLock: boolean
@@ -37,9 +39,14 @@ interface ClaimRecord {
   readonly network: string | null
 }
 
-export const newClaimName = (): string => `lock-${process.pid}-${randomBytes(8).toString('hex')}.sock`
 export const isClaim = (name: string): boolean => CLAIM_NAME.test(name)
 export const pidOf = (claim: string): number => Number(CLAIM_NAME.exec(claim)?.[1])
+
+/** How the names of this process's claims begin. The process ID is not enough, because every container has its own process 1. */
+export async function ownPrefix(): Promise<string> {
+  const container = hostname() + (await fs.readlink('/proc/self/ns/pid').catch(() => ''))
+  return `lock-${process.pid}-${createHash('sha256').update(container).digest('hex').slice(0, 6)}`
+}
 
 /** Listens on a Unix socket or a named pipe, and drops every connection. */
 export function listen(path: string, writableAll = false): Promise<Release> {
@@ -52,36 +59,31 @@ export function listen(path: string, writableAll = false): Promise<Release> {
   })
 }
 
-/** Creates, lists and tests the lock files (claims) of one directory. */
+export const listClaims = (directory: string): string[] => readdirSync(directory).filter(isClaim)
+
+/** Returns a path to the directory that is short enough for a socket address. Adds the step that frees it to `releases`. */
+export async function shortAlias(directory: string, releases: Release[]): Promise<string> {
+  if (Buffer.byteLength(directory) + 1 + MAX_NAME_BYTES <= MAX_SOCKET_PATH_BYTES) return directory
+  if (process.platform === 'linux') {
+    const handle = await fs.open(directory, 'r')
+    releases.push(() => handle.close())
+    return `/proc/self/fd/${handle.fd}`
+  }
+  // Use /tmp, because on macOS os.tmpdir() alone takes half of a socket address.
+  const alias = `/tmp/balsa-${randomBytes(12).toString('hex')}`
+  await fs.symlink(directory, alias)
+  releases.push(() => fs.unlink(alias).catch(() => undefined))
+  return alias
+}
+
+/** Creates and tests the lock files (claims) of one directory. */
 export class Claims {
   readonly #directory: string
-  /** A path to the directory that is short enough for a socket address. */
   readonly #alias: string
-  /** Frees the descriptor or symbolic link behind `#alias`. */
-  readonly close: Release
 
-  private constructor(directory: string, alias: string, close: Release) {
+  constructor(directory: string, alias: string) {
     this.#directory = directory
     this.#alias = alias
-    this.close = close
-  }
-
-  static async in(directory: string): Promise<Claims> {
-    // Leave room for other processes' longer IDs. Connecting to a truncated socket path would fail, so its owner would look dead.
-    if (Buffer.byteLength(join(directory, newClaimName())) + MAX_PID_DIGITS <= MAX_SOCKET_PATH_BYTES)
-      return new Claims(directory, directory, async () => undefined)
-    if (process.platform === 'linux') {
-      const handle = await fs.open(directory, 'r')
-      return new Claims(directory, `/proc/self/fd/${handle.fd}`, () => handle.close())
-    }
-    // Use /tmp, because on macOS os.tmpdir() alone takes half of a socket address.
-    const alias = `/tmp/balsa-${randomBytes(12).toString('hex')}`
-    await fs.symlink(directory, alias)
-    return new Claims(directory, alias, () => fs.unlink(alias).catch(() => undefined))
-  }
-
-  async list(): Promise<string[]> {
-    return (await fs.readdir(this.#directory)).filter(isClaim)
   }
 
   pathOf(name: string): string {
@@ -95,11 +97,11 @@ export class Claims {
       await this.remove(name)
       throw error
     })
-    removeAtExit(path)
+    if (claimsAtExit.add(path).size === 1) process.on('exit', removeClaims)
     return async () => {
       await stopListening?.()
       await this.remove(name)
-      keepAtExit(path)
+      if (claimsAtExit.delete(path) && claimsAtExit.size === 0) process.off('exit', removeClaims)
     }
   }
 
@@ -113,30 +115,22 @@ export class Claims {
   }
 
   async livenessOf(name: string, lock: SystemLock): Promise<Liveness> {
-    const stats = await this.#stat(name)
-    if (stats === null) return 'dead'
+    const stat = () => lstatSync(this.pathOf(name), { throwIfNoEntry: false })
+    const stats = stat()
+    if (stats === undefined) return 'dead'
     if (stats.isFile()) {
       if (process.platform === 'linux') return this.#livenessByRecord(name, lock)
       return lock.state !== 'held' && (await hasRunSince(pidOf(name), stats.mtimeMs)) ? 'alive' : 'dead'
     }
     const outcome = await tryConnect(join(this.#alias, name))
     // Count the owner as dead only if the file is really gone. ENOENT from `connect` may only mean that `#alias` is broken.
-    if (outcome !== 'ECONNREFUSED') return (await this.#stat(name)) === null ? 'dead' : 'alive'
-    // Look for the owner another way, because a paused owner with a full accept queue also refuses connections.
-    const isAlive = process.platform === 'linux' ? await isBound(name) : await hasRunSince(pidOf(name), stats.mtimeMs)
-    return isAlive ? 'alive' : 'dead'
-  }
-
-  #stat(name: string): Promise<Stats | null> {
-    return fs.lstat(this.pathOf(name)).catch((error: unknown) => {
-      if (codeOf(error) === 'ENOENT') return null
-      throw error
-    })
+    if (outcome !== 'ECONNREFUSED') return stat() === undefined ? 'dead' : 'alive'
+    // A paused owner with a full accept queue also refuses connections, except on Linux, where that gives EAGAIN.
+    return process.platform !== 'linux' && (await hasRunSince(pidOf(name), stats.mtimeMs)) ? 'alive' : 'dead'
   }
 
   async #create(name: string, lock: SystemLock): Promise<Release | null> {
-    // Use a regular file only if the helper process will delete it after a crash. Earlier Balsa versions would take it for a live owner.
-    if (process.platform !== 'linux' && lock.state === 'held' && lock.removesClaim) {
+    if (process.platform !== 'linux' && lock.state === 'held') {
       await this.#write(name, '')
       if ((await tryConnect(join(this.#alias, name))) === 'ENOTSOCK') return null
       await this.remove(name)
@@ -207,10 +201,6 @@ function tryConnect(path: string): Promise<string> {
   })
 }
 
-/** Whether the kernel lists a socket with this claim's name. */
-const isBound = async (claim: string): Promise<boolean> =>
-  (await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')).includes(`/${claim}\n`)
-
 /** Whether the process that had this ID at `timeMs` is still running. Returns true if in doubt. */
 async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
   try {
@@ -239,12 +229,4 @@ function removeClaims(): void {
       // Ignore the error: the directory's next owner removes the claim.
     }
   }
-}
-
-function removeAtExit(path: string): void {
-  if (claimsAtExit.add(path).size === 1) process.on('exit', removeClaims)
-}
-
-function keepAtExit(path: string): void {
-  if (claimsAtExit.delete(path) && claimsAtExit.size === 0) process.off('exit', removeClaims)
 }

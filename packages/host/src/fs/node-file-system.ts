@@ -64,6 +64,7 @@ interface Shared {
   readonly calls: FileCalls
   readonly retries: Retries
   readonly fsyncPolicy: FsyncPolicy
+  readonly beforeChange: System['beforeChange']
 }
 
 class NodeFileHandle implements FileHandle {
@@ -72,10 +73,12 @@ class NodeFileHandle implements FileHandle {
   readonly #calls: FileCalls
   readonly #retries: Retries
   readonly #fsyncPolicy: FsyncPolicy
+  readonly #beforeChange: System['beforeChange']
   #unsyncedBytes = 0
   #closed = false
 
-  constructor(path: string, descriptor: number, { calls, retries, fsyncPolicy }: Shared) {
+  constructor(path: string, descriptor: number, { calls, retries, fsyncPolicy, beforeChange }: Shared) {
+    this.#beforeChange = beforeChange
     this.path = path
     this.#descriptor = descriptor
     this.#calls = calls
@@ -123,6 +126,7 @@ class NodeFileHandle implements FileHandle {
 
   write(position: number, data: Uint8Array): void {
     const descriptor = this.#open()
+    this.#beforeChange?.()
     this.#unsyncedBytes += data.length
     try {
       for (let done = 0; done < data.length; ) done += fs.writeSync(descriptor, data, done, data.length - done, position + done)
@@ -152,6 +156,7 @@ class NodeFileHandle implements FileHandle {
 
   async truncate(size: number): Promise<void> {
     const descriptor = this.#open()
+    this.#beforeChange?.()
     await attempt('truncate', this.path, () => this.#calls.ftruncate(descriptor, size))
   }
 
@@ -194,6 +199,8 @@ async function makeMissing(calls: FileCalls, directory: string, hasParent = fals
 interface System {
   readonly calls?: FileCalls | undefined
   readonly clock?: RetryClock
+  /** Throws to refuse a change to any file. */
+  readonly beforeChange?: (() => void) | undefined
 }
 
 /** Maps an options object to its `System`. This lets NodeFileSystem's constructor receive one without a new public parameter. */
@@ -216,14 +223,15 @@ export class NodeFileSystem implements FileSystem {
    * thread. Default: never block.
    */
   constructor(options: { readonly mayWait?: () => boolean } = {}) {
-    const { calls = isRestricted() ? handleCalls() : POOL_CALLS, clock = SYSTEM_CLOCK } = systems.get(options) ?? {}
+    const { calls = isRestricted() ? handleCalls() : POOL_CALLS, clock = SYSTEM_CLOCK, beforeChange } = systems.get(options) ?? {}
     const mayWait = (calls.allowsBlockingSync ? options.mayWait : undefined) ?? (() => false)
     this.#calls = calls
-    this.#shared = { calls, retries: new Retries(clock), fsyncPolicy: new FsyncPolicy(mayWait) }
+    this.#shared = { calls, retries: new Retries(clock), fsyncPolicy: new FsyncPolicy(mayWait), beforeChange }
   }
 
   async open(path: string, mode: 'read' | 'readwrite' | 'create'): Promise<FileHandle> {
     const { calls, retries } = this.#shared
+    if (mode === 'create') this.#shared.beforeChange?.()
     const once = (): Promise<number> => calls.open(path, OPEN_FLAGS[mode], FILE_MODE)
     const descriptor = await attempt('open', path, () => once().catch((error: unknown) => retries.repeat(REFUSED_OPEN, error, once)))
     try {
@@ -273,6 +281,7 @@ export class NodeFileSystem implements FileSystem {
 
   /** Renames or removes `path`, retrying if the failure may be temporary. */
   async #change(path: string, once: () => Promise<void>): Promise<void> {
+    this.#shared.beforeChange?.()
     try {
       await once()
     } catch (error) {

@@ -7,13 +7,14 @@ import { NodeClock } from '../runtime/node-clock.js'
 import { NodeRandom } from '../runtime/node-random.js'
 import { bootId } from './boot-id.js'
 
-/** The file system, clock and randomness ports of a member on Node.js. */
+/** The file system, clock and randomness ports of a member on Node.js. `beforeChange` throws to refuse a change to a file. */
 export const nodePorts = (
   directory: string,
+  beforeChange?: () => void,
 ): Pick<MemberPorts, 'directory' | 'fileSystem' | 'crc32' | 'clock' | 'random' | 'freeBytes'> & { readonly bootId: string } => ({
   bootId: bootId(),
   directory,
-  fileSystem: fileSystemOn({ calls: fileThreads()?.calls }),
+  fileSystem: fileSystemOn({ calls: fileThreads()?.calls, beforeChange }),
   freeBytes: freeDiskBytes,
   crc32,
   clock: new NodeClock(),

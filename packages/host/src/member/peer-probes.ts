@@ -15,6 +15,7 @@ import type { Listener } from '../net/address.js'
 import type { PeerPort } from '../net/peer-port.js'
 import { listenAt } from '../net/sockets.js'
 
+export const PROBE_TIMEOUT_MS = 2000
 const MAX_CONNECTIONS = 256
 
 export const OPENING_JSON = { starting: true, hasData: true } as const
@@ -83,16 +84,36 @@ function readId(value: unknown): number {
   return id
 }
 
-/** Like `answerProbes`, on every listener that is free. Never rejects: the transport reports an unusable listener later. */
-export async function tryAnsweringProbes(port: PeerPort, listeners: readonly Listener[]): Promise<() => Promise<void>> {
-  const stops = await Promise.all(listeners.map((listen) => answerProbes(port, listen).catch(() => null)))
-  return async () => {
-    for (const stop of stops) await stop?.()
+/** Where a member listens for its peers, and how it connects to them. */
+export interface PeerAccess {
+  readonly listeners: readonly [Listener, ...Listener[]]
+  /** Creates the peer port. `answer` supplies the response to a probe. */
+  port(answer: () => object | null): PeerPort
+}
+
+export interface Probes {
+  /** Gets the member list from a peer port. */
+  readonly getMembers: PeerPort['getMembers']
+  /** Serves `body` to probes until the returned function is called. Never rejects: the transport reports an unusable listener later. */
+  readonly answerProbes: (body: object) => Promise<() => Promise<void>>
+}
+
+export function probesOn(access: PeerAccess): Probes {
+  const dialer = access.port(() => null)
+  return {
+    getMembers: (address, timeoutMs) => dialer.getMembers(address, timeoutMs),
+    async answerProbes(body) {
+      const port = access.port(() => body)
+      const stops = await Promise.all(access.listeners.map((listen) => answerProbes(port, listen).catch(() => null)))
+      return async () => {
+        for (const stop of stops) await stop?.()
+      }
+    },
   }
 }
 
 /** Serves only probes at `listen`, until the returned function is called. */
-export async function answerProbes(port: PeerPort, listen: Listener): Promise<() => Promise<void>> {
+async function answerProbes(port: PeerPort, listen: Listener): Promise<() => Promise<void>> {
   const server = port.socketsFor(listen).createServer((socket) => socket.destroy())
   const sockets = new Set<Socket>()
   server.maxConnections = MAX_CONNECTIONS

@@ -174,7 +174,9 @@ export class PeerLink {
   }
 
   #dial(): void {
-    this.#state = 'connecting'
+    // Without an address, wait for `setAddresses`.
+    this.#state = this.#addresses.length === 0 ? 'waiting' : 'connecting'
+    if (this.#state === 'waiting') return
     this.#attempt += 1
     const attempt = this.#attempt
     this.#address = this.#addresses[this.#failures % this.#addresses.length] ?? ''

@@ -54,6 +54,8 @@ export interface TcpTransportOptions {
   readonly memory?: PeerMemory
   /** Additional addresses to try if a member is not at its configured one. */
   readonly addressHints?: ReadonlyMap<MemberId, string | readonly string[]>
+  /** Whether a member's configured address may be dialed before that member has advertised it. Default: yes. */
+  readonly mayDial?: (peer: MemberId, address: string) => boolean
   readonly clock: Clock
   readonly random: Random
   readonly crc32: Crc32
@@ -74,7 +76,7 @@ interface Peer {
   readonly id: MemberId
   /** The address in the configuration. Null for a guest: a peer that is not in this member's configuration. */
   address: string | null
-  /** The address that the peer advertised, if it differs from the configured one. */
+  /** The address that the peer advertised, if it differs from the configured one or `mayDial` refuses that. */
   claimed: string | null
   /** The peer's address at which a different member, possibly this one, last responded. Null if that has not happened. */
   replacedAt: string | null
@@ -109,6 +111,7 @@ export class TcpTransport implements Transport {
   readonly #openByPeer = new Map<MemberId, number>()
   readonly #clientAddresses = new Map<MemberId, string>()
   readonly #hints: ReadonlyMap<MemberId, string | readonly string[]>
+  readonly #mayDial: NonNullable<TcpTransportOptions['mayDial']>
   #removed: ReadonlySet<MemberId> = new Set()
   #servers: Server[] = []
   #handlers: TransportHandlers | null = null
@@ -120,6 +123,7 @@ export class TcpTransport implements Transport {
     this.#listeners = [{ at: { host: '127.0.0.1', port: 0, ...options.listen }, sockets }, ...alsoListen]
     this.#beforeListen = options.beforeListen
     this.#hints = options.addressHints ?? new Map()
+    this.#mayDial = options.mayDial ?? (() => true)
     this.#context = {
       identity,
       incarnation: options.incarnation ?? 1 + Math.floor(random.next() * LARGEST_INCARNATION),
@@ -164,7 +168,7 @@ export class TcpTransport implements Transport {
   /** Whether a peer has left its configured address: it advertises another, or a different member responds there. */
   hasMoved(id: MemberId): boolean {
     const peer = this.#peers.get(id)
-    return peer !== undefined && (peer.claimed !== null || peer.replacedAt === peer.address)
+    return peer !== undefined && ((peer.claimed ?? peer.address) !== peer.address || peer.replacedAt === peer.address)
   }
 
   get statistics(): Readonly<TransportStatistics> {
@@ -224,14 +228,18 @@ export class TcpTransport implements Transport {
     } else if (peer.address !== address) {
       // Keep an advertised address only while it differs from the configured one.
       peer.address = address
-      if (peer.claimed === address) peer.claimed = null
+      if (peer.claimed === this.#dialable(id, address)) peer.claimed = null
       for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
     }
   }
 
   #addressesOf({ id, address, claimed }: Pick<Peer, 'id' | 'address' | 'claimed'>): readonly string[] {
-    const all = [claimed, address, this.#hints.get(id) ?? null].flat()
+    const all = [claimed, this.#dialable(id, address), this.#hints.get(id) ?? null].flat()
     return [...new Set(all.filter((candidate) => candidate !== null))]
+  }
+
+  #dialable(id: MemberId, address: string | null): string | null {
+    return address !== null && this.#mayDial(id, address) ? address : null
   }
 
   #drop(peer: Peer): void {
@@ -383,8 +391,9 @@ export class TcpTransport implements Transport {
     }
     peer.wasRedialed = false
     if (claimed === peer.address) peer.replacedAt = null
-    if (claimed !== null && (peer.claimed ?? peer.address) !== claimed) {
-      peer.claimed = claimed === peer.address ? null : claimed
+    const configured = this.#dialable(id, peer.address)
+    if (claimed !== null && (peer.claimed ?? configured) !== claimed) {
+      peer.claimed = claimed === configured ? null : claimed
       for (const link of peer.links.values()) link.setAddresses(this.#addressesOf(peer))
     }
   }

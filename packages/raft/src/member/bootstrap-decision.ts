@@ -81,9 +81,11 @@ function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, p
   // If no member may start alone, a running peer has already done the waiting. Waiting again could make it time out without a quorum.
   const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
   if (unheard.length === 0 || !isMajority || hasPeerWaited || waitForAllMs === 0) return decision
-  const reason = `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
-  return { ...decision, preferredMs: waitForAllMs, reason, unheard }
+  return { ...decision, preferredMs: waitForAllMs, reason: waitsForAll(unheard), unheard }
 }
+
+export const waitsForAll = (unheard: readonly Peer[]): string =>
+  `a new cluster waits for all members, in case one of them brings data; missing ${listMissing(unheard, false)}`
 
 const isOwnAddress = ({ addresses, sameAddress = Object.is }: StartPlan, address: string): boolean =>
   addresses.some((own) => sameAddress(own, address))

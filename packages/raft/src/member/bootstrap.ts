@@ -1,6 +1,7 @@
 /**
  * Determines the cluster id and member id of a data directory. A directory that has seen an election keeps its stored identity. For any
- * other, the peers are probed first. Nothing is written before the decision, so wrong options can simply be corrected.
+ * other, the peers are probed first. Nothing is written before the decision, so wrong options can simply be corrected. The caller
+ * holds the directory's lock.
  */
 import { BalsaError } from '../base/errors.js'
 import { dumpLog } from '../log/dump-log.js'
@@ -11,7 +12,7 @@ import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { findLogDirectory } from '../log/wal-directory.js'
 import type { Clock } from '../ports/clock.js'
 import { type Configuration, formatId, foundingConfiguration, type Member } from '../base/types.js'
-import { type Decision, decide, type Peer, type StartingPoint, type StartPlan } from './bootstrap-decision.js'
+import { type Decision, decide, type Peer, type StartingPoint, type StartPlan, waitsForAll } from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'
 import type { Discovery, MemberLogger } from './options.js'
@@ -34,8 +35,11 @@ export interface BootstrapOptions extends StartPlan, StoreOptions {
   onWaiting?(reason: string): void
   /** Warns that the cluster is bootstrapped without all members. Default: write to the logger. */
   readonly warn?: ((message: string) => void) | undefined
-  /** Locks the directory, if the caller has not. */
-  lock?(): Promise<{ close(): Promise<void> }>
+  /**
+   * Lets the member start before the wait for all members is over, if a peer already runs: their program may be opening them in turn.
+   * When this is called, the member must send nothing until `awaitMembers` has ended that wait.
+   */
+  readonly onWaitDeferred?: (() => void) | undefined
 }
 
 const PROBE_INTERVAL_MS = 100
@@ -46,8 +50,7 @@ const RIVAL_WAIT_MS = 10_000
 /** @throws DATA_DIRECTORY, CONFIG, DISK_REPLACED, REMOVED, IDENTITY_MISMATCH, CORRUPT (the identity file), or what `onWaiting` throws. */
 export async function findStartingPoint(options: BootstrapOptions): Promise<StartingPoint> {
   const { initial, peers } = options
-  // Answer probes on the peer port only if the directory is already locked. Otherwise the lock's owner may need that port.
-  const stopAnnouncing = peers.length > 0 && options.lock === undefined ? await options.announceData?.() : undefined
+  const stopAnnouncing = peers.length > 0 ? await options.announceData?.() : undefined
   try {
     const found = await fromDirectory(options)
     if (found !== null) return found
@@ -67,6 +70,7 @@ async function fromDirectory(options: BootstrapOptions): Promise<StartingPoint |
   const unused = peers.length === 0 ? null : await unusedConfiguration(options, stored)
   if (unused !== null) await requireKind(options, stored, kind)
   const corrected = unused === null ? null : await reconsider(options, stored, unused)
+  if (unused !== null && !options.joins && (corrected ?? unused).members.length > 0) options.onWaitDeferred?.()
   return corrected ?? { clusterId: stored.clusterId, memberId: stored.memberId, members: initial.members }
 }
 
@@ -74,7 +78,6 @@ async function requireRivalsGone(options: BootstrapOptions, stored: StoredIdenti
   const { clock, name, directory } = options
   let rivals = await recordedRivals(options, stored, options.peers)
   if (rivals.length === 0) return
-  const stopAnswering = options.lock === undefined ? undefined : await options.announceData?.()
   try {
     for (const untilMs = clock.now() + RIVAL_WAIT_MS; ; ) {
       const probed = await Promise.all(rivals.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
@@ -88,13 +91,11 @@ async function requireRivalsGone(options: BootstrapOptions, stored: StoredIdenti
     }
   } catch (error) {
     throw error instanceof BalsaError && error.code === 'DEADLINE' ? rivalError(directory, rivals, 'ran') : error
-  } finally {
-    await stopAnswering?.()
   }
 }
 
 async function discover(options: BootstrapOptions): Promise<StartingPoint> {
-  const { logger, warn = (message: string) => logger.info({}, message) } = options
+  const { logger } = options
   const stopAnswering = await options.answerProbes?.()
   let decision: Decision
   try {
@@ -106,11 +107,38 @@ async function discover(options: BootstrapOptions): Promise<StartingPoint> {
   if (outcome instanceof BalsaError) throw outcome
   if (outcome.members.length === 0)
     logger.info({ clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }, 'joining the cluster')
-  if (unheard !== undefined) {
-    const risk = 'if the cluster already exists there, this starts a second, empty history'
-    warn(`bootstrapping a new cluster without having heard from ${unheard.map(describePeer).join(', ')}: ${risk}`)
-  }
+  if (unheard !== undefined) warnOfUnheard(options, unheard)
   return outcome
+}
+
+function warnOfUnheard({ logger, warn = (message) => logger.info({}, message) }: BootstrapOptions, unheard: readonly Peer[]): void {
+  const risk = 'if the cluster already exists there, this starts a second, empty history'
+  warn(`bootstrapping a new cluster without having heard from ${unheard.map(describePeer).join(', ')}: ${risk}`)
+}
+
+const probeAll = (options: BootstrapOptions) =>
+  Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
+
+/** Continues a deferred wait for all members (see `onWaitDeferred`). Resolves to true when it is over, and to false if stopped. */
+export async function awaitMembers(options: BootstrapOptions, isStopped: () => boolean): Promise<boolean> {
+  const { clock, initial, waitForAllMs = 0, maxWaitForAllMs = Infinity } = options
+  for (const untilMs = clock.now() + Math.min(waitForAllMs, maxWaitForAllMs); !isStopped(); ) {
+    const peers = await probeAll(options)
+    const unheard = peers.filter(({ state }) => !('clusterId' in state) || state.clusterId !== initial.clusterId)
+    const hasElected = peers.some(({ state }) => state.type === 'running' && state.established && state.clusterId === initial.clusterId)
+    if (unheard.length === 0 || hasElected) return true
+    // A node with data will invite this member into its own cluster (rivals.ts).
+    const bringsData = unheard.some(({ state }) =>
+      state.type === 'running' ? state.established && state.yields === true : state.type === 'starting' && state.hasData === true,
+    )
+    if (clock.now() >= untilMs && !bringsData) {
+      warnOfUnheard(options, unheard)
+      return true
+    }
+    options.onWaiting?.(waitsForAll(unheard))
+    await new Promise<void>((resolve) => clock.setTimer(PROBE_INTERVAL_MS, resolve))
+  }
+  return false
 }
 
 async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
@@ -130,6 +158,10 @@ async function awaitDecision(options: BootstrapOptions): Promise<Decision> {
     const nowMs = clock.now()
     if (afterMs !== held.afterMs || preferredMs !== held.preferredMs) held = { afterMs, preferredMs, sinceMs: nowMs }
     if (nowMs - held.sinceMs >= Math.max(afterMs, nowMs >= waitEndsAtMs ? 0 : preferredMs)) return decision
+    if (options.onWaitDeferred !== undefined && afterMs === 0 && peers.some(({ state }) => state?.type === 'running')) {
+      options.onWaitDeferred()
+      return { outcome: decision.outcome, afterMs, reason: decision.reason }
+    }
     options.onWaiting?.(decision.reason)
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(POLL_MS, resolve)
@@ -164,20 +196,13 @@ async function unusedConfiguration(store: StoreOptions, stored: StoredIdentity):
 async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unused: Configuration): Promise<StartingPoint | null> {
   const logged = unused.members.find(({ id }) => id === stored.memberId)
   if (logged !== undefined && logged.name !== options.name) return null
-  const peers = await Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
-  const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, peers)
+  const { outcome, afterMs } = decide({ ...options, aloneAfterMs: Infinity }, await probeAll(options))
   // Keep the stored identity instead of failing. Only the handshake can tell whether the peers know this directory or a different one.
   if (outcome instanceof BalsaError) return null
   // A directory that was created to join must not turn into a new cluster because its peers are down.
   if (afterMs > 0 && (options.joins || logged === undefined)) return null
   if (outcome.clusterId === stored.clusterId && outcome.memberId === stored.memberId) return null
-  const lock = await options.lock?.()
-  try {
-    if ((await unusedConfiguration(options, stored)) === null) return null
-    await replaceLog(options, stored, outcome)
-  } finally {
-    await lock?.close()
-  }
+  await replaceLog(options, stored, outcome)
   const fields = { clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }
   options.logger.info(fields, 'the earlier bootstrap never completed; starting again with the current options')
   return outcome

@@ -1,5 +1,5 @@
 export { waitingForDescriptors } from '../space/waiting-file-system.js'
-export { type BootstrapOptions, findStartingPoint } from './bootstrap.js'
+export { awaitMembers, type BootstrapOptions, findStartingPoint } from './bootstrap.js'
 export { ownEntry, type StartingPoint } from './bootstrap-decision.js'
 export { type ClusterView, describePeer, type ListedMember, type PeerState, roleOf } from './cluster-view.js'
 export { isSingleNodeDirectory, REPLICATE_TAG, type StateKind } from './directory-kind.js'

@@ -20,6 +20,8 @@ export interface Bootstrap extends ClusterIdentity {
   readonly advertisePeerUrls?: readonly string[]
   /** Every address that --initial-cluster gives for each member. */
   readonly peerAddresses?: ReadonlyMap<MemberId, readonly string[]>
+  /** Whether --initial-cluster is set. Without it, `members` holds only this member. */
+  readonly hasMemberList?: boolean
   /** What to do with an empty data directory: bootstrap a cluster, or join a running one. */
   readonly state: 'new' | 'existing'
   /** Client addresses of the cluster to join. */
@@ -89,6 +91,7 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
     advertisePeer,
     advertisePeerUrls: advertised.map((url) => formatUrl(url, tlsByDefault)),
     peerAddresses: new Map([...cluster].map(([member, urls]) => [memberIdOf(token, member), addressesOf(urls)])),
+    ...(listed.has(name) ? { hasMemberList: true } : {}),
     state,
     join,
     ...(settings.has('wait-for-all-members') ? { waitForAllMembersMs: readWaitForAll(settings) } : {}),

@@ -1,18 +1,11 @@
 /** Starts a store member: plugs the tables, state machine, listeners and metrics into the member lifecycle of `@balsa/raft`. */
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
-import { crc32, type DataDirectory, openDataDirectory, TcpTransport } from '@balsa/host'
-import { holdFile, nodePorts, openMember, whenUnlocked } from '@balsa/host/internal'
+import { crc32, type DataDirectory, NodeClock, type TcpTransport } from '@balsa/host'
+import { holdFile, type NodePorts, networkOf, openMember, type Place, type Probes, probesOn } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
-import {
-  type Lifecycle,
-  type MemberNetwork,
-  type MemberPorts,
-  type RunContext,
-  StorageHealth,
-  waitingForDescriptors,
-} from '@balsa/raft/internal'
+import { type Lifecycle, type MemberNetwork, type RunContext, StorageHealth, waitingForDescriptors } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
 import { DiskReserve } from '@balsa/service/internal'
 import type { Logger } from '../base/logger.js'
@@ -31,16 +24,17 @@ import { type ReplicaHooks, replicaOptions } from './member-replica.js'
 import { openMemberTables, tableRepairs } from './member-tables.js'
 import { exportHealth, metersOf, watchReplica } from './member-watch.js'
 import { requireOpenFiles, openFileLimit, withinOpenFiles } from './open-files.js'
-import { aloneAfterMs } from './own-directory.js'
-import { peerNetwork } from './peer-network.js'
+import { accessOf, listOf, peerNetwork } from './peer-network.js'
 import { mayRename } from './rename.js'
 import { RunningMember } from './running-member.js'
 import { type StartOptions, withProbes } from './slow-start.js'
 
 /** What `openStore` and `balsad` pass to `Member.start` besides their public options. */
-export type EmbeddingOptions = Pick<MemberPorts, 'growth' | 'discovery'> & {
-  /** The lock on `dataDir`, if the caller already holds it. The member releases it on close. If the start fails, the caller must. */
-  readonly heldLock?: DataDirectory
+export interface EmbeddingOptions {
+  /** Called once the directory is locked. Its result replaces the name, ids and members in the options. */
+  readonly findPlace?: (ports: NodePorts, probes: Probes | null) => Promise<Place>
+  /** Shows a warning about the data directory. Default: the logger, or a process warning. */
+  readonly warn?: (message: string) => void
 }
 
 /** The objects that live as long as the member, even when its `Parts` are reopened after corruption. */
@@ -81,21 +75,23 @@ interface Newest {
 }
 
 export async function startMember(given: MemberOptions & StartOptions & EmbeddingOptions): Promise<StartedMember> {
-  const options = withDefaults(given)
-  if (options.ports !== 'none') requireOpenFiles(openFileLimit())
-  const ports = nodePorts(options.dataDir)
-  const { logger, clusterId, memberId, walDir, maxClusterVersion, fileSystem = ports.fileSystem } = options
-  const health = new StorageHealth(ports.clock, logger)
-  const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings: options, clock: ports.clock }, health, work)
-  const warn = (message: string): void => logger.warn({}, message)
-  const takeLock = async () => given.heldLock ?? whenUnlocked(given, warn, () => whileOpening(() => lockDirectory(given, health)))
-  const clients = hasClientPort(options) ? [options.listenClient, ...(options.moreClientListeners ?? [])] : []
-  const listeners = hasPeerPort(options) ? { peers: [options.listenPeer, ...(options.morePeerListeners ?? [])], clients } : null
-  return openMember<Parts, RunningMember, StartedMember>(takeLock, listeners, async (lock) => {
-    const reserve = new DiskReserve(fileSystem, lock.path, ports.random)
+  const settings = withDefaults(given)
+  if (settings.ports !== 'none') requireOpenFiles(openFileLimit())
+  const { logger, walDir, maxClusterVersion } = settings
+  const { warn = (text) => (given.logger === undefined ? process.emitWarning(text, 'BalsaWarning') : logger.warn({}, text)) } = given
+  const clock = new NodeClock()
+  const health = new StorageHealth(clock, logger)
+  const whileOpening = <Result>(work: () => Promise<Result>) => withProbes({ settings, clock }, health, work)
+  const whileLocking = <Lock>(attempt: () => Promise<Lock>) => whileOpening(() => whenSpaceAllows(given, health, attempt))
+  const clientListeners = hasClientPort(settings) ? [settings.listenClient, ...(settings.moreClientListeners ?? [])] : []
+  const access = hasPeerPort(settings) ? accessOf(settings, clock) : null
+  return openMember<Parts, RunningMember, StartedMember>({ ...given, warn, access, clientListeners, whileLocking }, async (ports) => {
+    const options = { ...settings, list: listOf(settings), ...(await given.findPlace?.(ports, access && probesOn(access))) }
+    const { clusterId, memberId, fileSystem = ports.fileSystem } = options
+    const reserve = new DiskReserve(fileSystem, ports.directory, ports.random)
     // Free the reserved disk space, which recovery after a crash may need.
     await reserve.release()
-    const host = { ...ports, options, logger, health, reserve, directory: lock.path }
+    const host = { ...ports, options, logger, health, reserve }
     const newest: Newest = {}
     return {
       ...host,
@@ -107,18 +103,18 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
       identity: { clusterId, memberId },
       name: options.name,
       members: options.members,
-      network: hasPeerPort(options) ? networkOf(host, newest) : null,
-      growth: given.growth,
-      discovery: given.discovery,
+      network: access && storeNetwork(host, options, newest),
+      growth: options.growth,
+      discovery: options.discovery,
       storage: { walDirectory: walDir === undefined ? undefined : resolve(walDir) },
-      repair: { maxClusterVersion, ...tableRepairs(waitingForDescriptors(fileSystem, health.descriptors), lock.path) },
+      repair: { maxClusterVersion, ...tableRepairs(waitingForDescriptors(fileSystem, health.descriptors), ports.directory) },
       hidesPartialState: true,
       waitsAtStart: given.waitForSpace,
       signal: given.signal,
       whileOpening,
       open: (context) => openParts(host, context, newest),
       serve: (parts, context) => RunningMember.start(parts, context),
-      onStarted: (lifecycle) => ({ lifecycle, lock }),
+      onStarted: (lifecycle, lock) => ({ lifecycle, lock }),
     }
   })
 }
@@ -132,14 +128,15 @@ function isStoreCommand(command: Uint8Array): boolean {
   }
 }
 
-async function lockDirectory(
-  { dataDir, logger, signal, waitForSpace }: MemberOptions & StartOptions,
+async function whenSpaceAllows<Lock>(
+  { signal, waitForSpace }: StartOptions,
   health: StorageHealth,
-): Promise<DataDirectory> {
+  attempt: () => Promise<Lock>,
+): Promise<Lock> {
   if (waitForSpace === true && signal?.aborted !== true) health.startWaiting()
   signal?.addEventListener('abort', health.stopWaiting)
   try {
-    return await health.space.retry(() => openDataDirectory(dataDir, { onWarning: logger && ((text) => logger.warn({}, text)) }))
+    return await health.space.retry(attempt)
   } finally {
     signal?.removeEventListener('abort', health.stopWaiting)
     health.stopWaiting()
@@ -183,25 +180,26 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
   }
 }
 
-function networkOf({ options, clock, random }: MemberHost, newest: Newest): MemberNetwork {
+function storeNetwork(host: MemberHost, place: Place, newest: Newest): MemberNetwork {
+  const { options, clock } = host
   const { advertisePeer } = options
   const clientAddress = hasClientPort(options) ? advertisedClientAddress(options) : ''
   return {
     // Pass on only an explicitly advertised address, because it overrides the address in the log. A listen address must not do that.
     advertise: advertisePeer === undefined ? undefined : { peer: advertisePeer, client: clientAddress },
     mayRename: (configuration) => options.allowRename === true && mayRename(configuration, options),
-    aloneAfterMs: (storage, peers) => aloneAfterMs(storage, peers, advertisedPeerAddress(options)),
-    createTransport: ({ peers, view, ...parts }) =>
-      (newest.transport = new TcpTransport({
-        ...parts,
-        memory: peers,
-        ...peerNetwork(options, clock, view, newest.metrics?.peers),
+    ...networkOf({
+      ...host,
+      crc32,
+      place,
+      access: accessOf(options, clock),
+      address: advertisedPeerAddress(options),
+      onTransport: (transport) => void (newest.transport = transport),
+      settings: () => ({
+        ...peerNetwork(options, newest.metrics?.peers),
         clientAddress: () => clientAddress,
-        peerAddress: () => advertisedPeerAddress(options),
         limits: { maxConnections: withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit()).peerConnections },
-        clock,
-        random,
-        crc32,
-      })),
+      }),
+    }),
   }
 }

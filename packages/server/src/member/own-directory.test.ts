@@ -1,7 +1,7 @@
+import { aloneAfterMs } from '@balsa/host/internal'
 import { asIndex, asMemberId, foundingConfiguration, type MemberId, ZERO_INDEX } from '@balsa/raft'
 import { describe, expect, it } from 'vitest'
 import { parseConfig } from '../config/config.js'
-import { aloneAfterMs } from './own-directory.js'
 
 const options = (address: string) =>
   parseConfig(['--name=n1', `--initial-cluster=n1=${address}`, `--listen-peer-urls=${address}`, '--insecure'], {})

@@ -1,7 +1,6 @@
 import { PeerPort, pskPeerSockets, type TcpTransportOptions, tlsPeerSockets } from '@balsa/host'
-import { viewJson } from '@balsa/host/internal'
+import type { PeerAccess, Place } from '@balsa/host/internal'
 import type { Clock } from '@balsa/raft'
-import type { TransportParts } from '@balsa/raft/internal'
 import type { PeerMetrics } from '../base/metrics/peer-metrics.js'
 import type { MemberOptions, MemberSettings } from './member-options.js'
 import { transportLog } from './member-watch.js'
@@ -14,14 +13,22 @@ export function peerPortOf(options: MemberOptions, clock: Clock, members: () => 
   return new PeerPort({ listeners: [listenPeer, ...morePeerListeners], secure, insecure, clock, members })
 }
 
+export const accessOf = (options: MemberOptions, clock: Clock): PeerAccess => ({
+  listeners: [options.listenPeer, ...(options.morePeerListeners ?? [])],
+  port: (members) => peerPortOf(options, clock, members),
+})
+
+/** Returns the configured member list. A sole entry counts only if the user wrote it, because that is also the default. */
+export function listOf(options: MemberOptions & { readonly hasMemberList?: boolean }): Place['list'] {
+  const { members, peerAddresses, advertisePeer, hasMemberList = members.length > 1, clusterId } = options
+  const addresses = [advertisePeer ?? [], ...members.map(({ id, address }) => [address, ...(peerAddresses?.get(id) ?? [])])].flat()
+  return hasMemberList ? { clusterId, addresses } : undefined
+}
+
 /** Returns the network options of the peer transport. `metrics` is absent while the transport runs without a replica. */
-export function peerNetwork(options: MemberSettings, clock: Clock, view: TransportParts['view'], metrics?: PeerMetrics) {
-  const port = peerPortOf(options, clock, () => viewJson(view()))
+export function peerNetwork(options: MemberSettings, metrics?: PeerMetrics) {
   const log = transportLog(options.logger)
   return {
-    listen: options.listenPeer,
-    sockets: port.socketsFor(options.listenPeer),
-    alsoListen: (options.morePeerListeners ?? []).map((at) => ({ at, sockets: port.socketsFor(at) })),
     addressHints: new Map(
       options.members.map(({ id, address }) => [id, [...new Set([address, ...(options.peerAddresses?.get(id) ?? [])])]]),
     ),

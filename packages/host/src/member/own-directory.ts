@@ -1,6 +1,7 @@
 /** What a member learns from its data directory before it starts. */
-import { DEFAULT_LIMITS, isLocalHost, parseAddress } from '@balsa/host'
 import type { Configuration, IncarnationTable, Storage } from '@balsa/raft'
+import { isLocalHost, parseAddress } from '../net/address.js'
+import { DEFAULT_LIMITS } from '../net/peer-context.js'
 
 type Recovered = Pick<Storage, 'recovered'>
 

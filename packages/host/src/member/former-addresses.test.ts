@@ -1,0 +1,36 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { asMemberId } from '@balsa/raft'
+import { expect, it, onTestFinished } from 'vitest'
+import { formerAddresses } from './former-addresses.js'
+
+const LOGGED = ['a:1', 'b:1']
+const CLUSTER_ID = 7
+
+function directory() {
+  const ignore = () => undefined
+  const ports = { directory: mkdtempSync(join(tmpdir(), 'balsa-former-')), logger: { info: ignore, warn: ignore, error: ignore } }
+  onTestFinished(() => rmSync(ports.directory, { recursive: true }))
+  return (addresses: string[] | undefined, logged = LOGGED, clusterId = 8) => {
+    const members = logged.map((address, at) => ({ id: asMemberId(at + 1), name: '', address, clientAddress: '' }))
+    return [...formerAddresses(ports, { clusterId: CLUSTER_ID, memberId: asMemberId(1) }, addresses && { addresses, clusterId }, members)]
+  }
+}
+
+it('allows the addresses in the log if the list is outdated or absent', () => {
+  const start = directory()
+  expect(start(['x:1', 'B:1'])).toEqual([])
+  expect(start(['x:1', 'y:1'], LOGGED, CLUSTER_ID)).toEqual([])
+  expect(start(undefined)).toEqual([])
+})
+
+it('refuses them from the first start with an unrelated list, until a list names one of them', () => {
+  const start = directory()
+  const former = ['1 a:1', '2 b:1']
+  expect(start(['x:1'])).toEqual(former)
+  expect(start(['x:1'], ['x:1', 'b:1'])).toEqual(former)
+  expect(start(undefined)).toEqual(former)
+  expect(start(['x:1', 'b:1'])).toEqual([])
+  expect(start(undefined)).toEqual([])
+})
