@@ -9,7 +9,17 @@ export type {
   Lease,
   LockOptions,
 } from './libraries/coordination/index.js'
-export type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from './api/convenience/types.js'
+export type {
+  ConvertingJsonStore,
+  GetManyOptions,
+  IncrementOptions,
+  JsonStore,
+  Namespace,
+  Store,
+  UpdateOptions,
+  Updater,
+} from './api/convenience/types.js'
+export type { JsonInput, JsonOf } from './model/json.js'
 export type { JsonEvent } from './api/store-types.js'
 export type {
   AddedJob,

@@ -441,7 +441,7 @@ export class KeyValue implements KeyMetadata {
   }
 
   /**
-   * Parses the value as JSON, without checking its shape.
+   * Parses the value as JSON, without checking its shape. `T` is a cast: pass `JsonOf<T>` for a type that has a `Date`.
    * @throws INVALID if the value is not JSON.
    */
   json<T = unknown>(): T {
@@ -449,10 +449,25 @@ export class KeyValue implements KeyMetadata {
     try {
       return JSON.parse(text) as T
     } catch (cause) {
-      throw new BalsaError('INVALID', 'the value is not JSON', { cause, hint: 'Read the bytes from `value`.' })
+      throw new BalsaError('INVALID', `the value is not JSON: key ${JSON.stringify(encodeForJson(this.key)[0])}`, {
+        cause,
+        hint: 'Read the bytes from `value`.',
+      })
     }
   }
 }
+
+const textOrBytes = (bytes: Uint8Array): BytesLike => {
+  const [text, encoding] = encodeForJson(bytes)
+  return encoding === 'utf8' ? text : bytes
+}
+
+// Makes `console.log` show UTF-8 as text. The hook is not declared in the class, so that it stays out of the public type.
+Object.defineProperty(KeyValue.prototype, Symbol.for('nodejs.util.inspect.custom'), {
+  value(this: KeyValue): object {
+    return { ...this, key: textOrBytes(this.key), value: textOrBytes(this.value) }
+  },
+})
 
 /** An event of `JsonStore.watch`, with a text key and a parsed value. */
 export type JsonEvent<T> =

@@ -1,3 +1,4 @@
+import type { Random } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 
 /**
@@ -17,3 +18,13 @@ export const keyLeaseId = (seed: number, nth = 0): bigint => FIRST_KEY_LEASE + B
 
 /** The key of a lease's owner in the queue of a lock or an election, in etcd's layout. */
 export const queueKey = (prefix: Uint8Array, lease: bigint): Uint8Array => keyFromString(keyToString(prefix) + lease.toString(16))
+
+/** The leases of this client's locks and elections share their top 20 bits. They lie below the store's own ids and those of key leases. */
+const LOCK_LEASE_MARK = 0x2ba15n
+
+export function drawLockLease(random: Random): bigint {
+  const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 22))
+  return (LOCK_LEASE_MARK << 44n) | (bits() << 22n) | bits()
+}
+
+export const isLockLease = (id: bigint): boolean => id >> 44n === LOCK_LEASE_MARK

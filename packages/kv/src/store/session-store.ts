@@ -39,7 +39,16 @@ import { expiringPut, expiringTransaction, touch } from '../api/convenience/expi
 import { getMany } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
 import { namespaceOf } from './namespace.js'
-import type { GetManyOptions, IncrementOptions, JsonStore, Namespace, Store, UpdateOptions, Updater } from '../api/convenience/types.js'
+import type {
+  ConvertingJsonStore,
+  GetManyOptions,
+  IncrementOptions,
+  JsonStore,
+  Namespace,
+  Store,
+  UpdateOptions,
+  Updater,
+} from '../api/convenience/types.js'
 import { Updates } from '../api/convenience/updates.js'
 import { JobService } from '../libraries/jobs/job-service.js'
 import type { Jobs } from '../libraries/jobs/types.js'
@@ -84,6 +93,7 @@ import {
 import type { SessionStoreOptions } from '../api/calls/store-options.js'
 import { WatchCall } from '../api/calls/watch-call.js'
 import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
+import type { IfJsonChanges } from '../model/json.js'
 
 export type { SessionStoreOptions }
 
@@ -259,7 +269,9 @@ export class SessionStore implements Store {
     return namespaceOf(this, prefix, this.#jobs.in, this.#mirrors)
   }
 
-  json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T> {
+  json<T>(this: IfJsonChanges<T>): ConvertingJsonStore<T>
+  json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T>
+  json<T>(parse?: (value: unknown) => T): JsonStore<T> {
     return jsonStore(this, parse)
   }
 

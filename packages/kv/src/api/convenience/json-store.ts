@@ -1,12 +1,18 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import { unexpectedResponse } from '../calls/transactions.js'
-import { type JsonEvent, keyText, type KeyValue, type WatchEvent } from '../store-types.js'
+import { type EntriesOptions, type Selection, type JsonEvent, keyText, type KeyValue, type WatchEvent } from '../store-types.js'
 import { mapIterable } from './map-iterable.js'
 import type { JsonStore, Namespace } from './types.js'
+import { compareBytes } from '../../backend/byte-string.js'
+import { stringify } from '../../model/json.js'
+import { isInternal } from './internal-keys.js'
+
+export { stringify }
 
 const ALL = { prefix: '' }
 
-export function jsonStore<T>(store: Namespace, parse: (value: unknown) => T = (value) => value as T): JsonStore<T> {
+export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): JsonStore<T> {
+  const parse = parser ?? ((value: unknown) => value as T)
   const read = (entry: KeyValue | null): T | undefined => (entry === null ? undefined : parse(entry.json()))
   const eventOf = (event: WatchEvent): JsonEvent<T> => {
     if (event.type === 'progress') throw unexpectedResponse(event.type)
@@ -16,41 +22,70 @@ export function jsonStore<T>(store: Namespace, parse: (value: unknown) => T = (v
   return {
     get: async (key, options) => read(await store.get(key, options)),
     getMany: async (keys, options) => (await store.getMany(keys, options)).map(read),
-    put: async (key, value, options) => store.put(key, stringify(value), options),
+    async put(key, value, options) {
+      const text = encode(key, value, parser)
+      // Await only an asynchronous parser, so that the put keeps its place in the order of writes.
+      return store.put(key, typeof text === 'string' ? text : await text, options)
+    },
     delete: (selection, options) => store.delete(selection, options),
     touch: (key, ttlMs, options) => store.touch(key, ttlMs, options),
     async update(key, updater, options) {
       let written: T | undefined
-      await store.update(key, async (current) => stringify((written = await updater(read(current)))), options)
+      await store.update(key, async (current) => encode(key, (written = await updater(read(current))), parser), options)
       return written as T
     },
     entries: (selection = ALL, options = {}) =>
       mapIterable(
-        () => store.entries(selection, options),
+        () => valueEntries(store, selection, options),
         (entry) => [entry.keyText(), parse(entry.json())],
       ),
-    watch: (selection = ALL, options = {}) => mapIterable(() => store.watch(selection, { ...options, progress: false }), eventOf),
+    watch: (selection = ALL, options = {}) =>
+      mapIterable(() => store.watch(selection, { ...options, progress: false, previous: options.only !== 'puts' }), eventOf, isValueEvent),
     mirror: async (selection = ALL, options = {}) => (await store.mirror(selection, options)).json(parse),
   }
 }
 
-export function stringify(value: unknown): string {
-  try {
-    const text = JSON.stringify(value, refuseLoss) as string | undefined
-    if (text === undefined) throw new Error('it is undefined')
-    return text
-  } catch (cause) {
-    throw new BalsaError('INVALID', `cannot store the value as JSON: ${messageOf(cause)}`, {
+/** Returns the value's JSON text. Throws INVALID if `parse` rejects what a read of that text would give it. */
+function encode(key: string, value: unknown, parse?: (value: unknown) => unknown): string | Promise<string> {
+  const text = stringify(value)
+  const refuse = (cause: unknown): never => {
+    const message = `cannot store ${JSON.stringify(key)}, because the view's parser could not read the value: ${messageOf(cause)}`
+    throw new BalsaError('INVALID', message, {
       cause,
-      hint: 'Use only objects, arrays, strings, finite numbers, booleans and null.',
+      hint: 'The parser gets the value as JSON returns it: a Date as a string, for example.',
     })
+  }
+  try {
+    const parsed = parse?.(JSON.parse(text))
+    return parsed instanceof Promise ? parsed.then(() => text, refuse) : text
+  } catch (cause) {
+    return refuse(cause)
   }
 }
 
-/** A JSON.stringify replacer that throws for values which would be silently dropped, or written as null or {}. */
-function refuseLoss(name: string, value: unknown): unknown {
-  const kind = Object.prototype.toString.call(value).slice('[object '.length, -1)
-  const isLost = typeof value === 'number' ? !Number.isFinite(value) : /^(Map|Set|Promise|Symbol|RegExp|\w*Function)$/.test(kind)
-  if (isLost) throw new Error(`${name === '' ? 'it' : JSON.stringify(name)} is ${typeof value === 'number' ? value : `a ${kind}`}`)
-  return value
+function isValueEvent(event: WatchEvent): boolean {
+  const entry = event.type === 'put' ? event.entry : event.type === 'delete' ? event.previous : null
+  return entry === null || !isInternal(entry)
+}
+
+/** Yields the application's entries. Internal keys do not count towards `limit`. */
+async function* valueEntries(store: Namespace, selection: Selection, options: EntriesOptions): AsyncGenerator<KeyValue, void> {
+  let [seen, shown, revision] = [0, 0, options?.revision ?? 0]
+  let last: Uint8Array | null = null
+  for await (const entry of store.entries(selection, options)) {
+    revision ||= entry.revision
+    last = entry.key
+    seen += 1
+    if (isInternal(entry)) continue
+    shown += 1
+    yield entry
+  }
+  const { limit, ...unlimited } = options
+  if (last === null || seen !== limit || shown === limit) return
+  const direction = options.order === 'descending' ? -1 : 1
+  for await (const entry of store.entries(selection, { ...unlimited, revision })) {
+    if (direction * compareBytes(entry.key, last) <= 0 || isInternal(entry)) continue
+    yield entry
+    if (++shown === limit) return
+  }
 }

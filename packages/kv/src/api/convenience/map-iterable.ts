@@ -1,5 +1,9 @@
-/** Maps an async iterable. Unlike an async generator, it starts its source at once and forwards `return` during a pending `next`. */
-export const mapIterable = <From, To>(source: () => AsyncIterable<From>, map: (item: From) => To): AsyncIterable<To> => ({
+/** Filters and maps an async iterable. Unlike a generator, it starts its source at once and forwards `return` during a pending `next`. */
+export const mapIterable = <From, To>(
+  source: () => AsyncIterable<From>,
+  map: (item: From) => To,
+  keeps: (item: From) => boolean = () => true,
+): AsyncIterable<To> => ({
   [Symbol.asyncIterator]() {
     const iterator = source()[Symbol.asyncIterator]()
     const end = async (): Promise<IteratorReturnResult<undefined>> => {
@@ -9,7 +13,8 @@ export const mapIterable = <From, To>(source: () => AsyncIterable<From>, map: (i
     return {
       return: end,
       async next() {
-        const step = await iterator.next()
+        let step = await iterator.next()
+        while (step.done !== true && !keeps(step.value)) step = await iterator.next()
         try {
           return step.done === true ? step : { done: false, value: map(step.value) }
         } catch (error) {

@@ -14,6 +14,7 @@ import type {
   WriteOptions,
 } from '../store-types.js'
 import type { JsonMirror, Mirror, MirrorOptions } from '../../libraries/mirror/types.js'
+import type { IfJsonChanges, JsonInput, JsonOf } from '../../model/json.js'
 
 /** Options of {@link Store.increment}. */
 export interface IncrementOptions extends CallOptions {
@@ -86,8 +87,10 @@ export interface Store extends KeyValueStore, Jobs {
    * await store.namespace('users/').put('ann', 'admin') // writes users/ann
    */
   namespace(prefix: BytesLike): Namespace
+  /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
+  json<T>(this: IfJsonChanges<T>): ConvertingJsonStore<T>
   /**
-   * Returns a view with text keys and JSON values of type `T`. `parse` validates each value that is read; without it `T` is not checked.
+   * Returns a view with text keys and JSON values of type `T`. `parse` validates each read and write; without it `T` is not checked.
    * @example
    * const limits = store.namespace('limits/').json<{ rps: number }>()
    * await limits.put('api', { rps: 100 })
@@ -100,7 +103,8 @@ export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
 
 /**
  * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
- * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a BigInt, a Map, a cycle).
+ * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a Map, an Error, a cycle)
+ * or the parser could not read it. `entries`, `watch` and `mirror` leave out the keys of locks, elections and jobs.
  */
 export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   /** Returns the parsed value, or undefined if the key does not exist. */
@@ -118,3 +122,19 @@ export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   /** Like {@link Store.mirror}. Default: all keys. */
   mirror(selection?: Selection, options?: MirrorOptions): Promise<JsonMirror<T>>
 }
+
+/**
+ * A {@link JsonStore} whose values JSON changes. Reads return `JsonOf<T>`, and writes take either form. It can be assigned to a
+ * `JsonStore<T>`, which is then as unchecked as a cast.
+ */
+export type ConvertingJsonStore<T> = {
+  /** Stores a value as JSON. */
+  put(key: string, value: JsonInput<T>, options?: PutOptions): Promise<PutResult>
+  /** Like {@link JsonStore.update}. Resolves to the value that `updater` returned. */
+  update<Next extends JsonInput<T>>(
+    key: string,
+    updater: (current: JsonOf<T> | undefined) => Next | Promise<Next>,
+    options?: UpdateOptions,
+  ): Promise<Next>
+} & JsonStore<JsonOf<T>> &
+  JsonStore<T>

@@ -348,6 +348,7 @@ describe('an election', () => {
     await log.run(resigned)
     await log.pass(60_000)
     log.fault = null
+    await log.until(() => seen.length === 3, 1000)
     await log.run(first.coordinator.election('boss').campaign('first, again'))
     await log.pass(1000)
     await log.run(end())

@@ -1,5 +1,5 @@
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import type { CallOptions } from '../../api/store-types.js'
+import type { GrantOptions } from '../../api/store-types.js'
 import type { CoordinationEnvironment, LeaseCalls } from './environment.js'
 import type { Lease } from './types.js'
 import { settledWithin } from '../../api/calls/waiting.js'
@@ -59,7 +59,7 @@ export class KeptLease implements Lease {
     this.#renewAt(sentMs + ttlMs * RENEW_SHARE)
   }
 
-  static async grant(environment: CoordinationEnvironment, ttlMs: number, options: CallOptions, isLock = false): Promise<KeptLease> {
+  static async grant(environment: CoordinationEnvironment, ttlMs: number, options: GrantOptions, isLock = false): Promise<KeptLease> {
     const sentMs = environment.clock.now()
     const granted = await environment.store.grantLease(ttlMs, options)
     return new KeptLease(environment, granted.id, granted.ttlMs, sentMs, isLock)

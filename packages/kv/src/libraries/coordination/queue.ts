@@ -9,7 +9,7 @@ import type { BytesLike, CallOptions, KeyValue } from '../../api/store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
-import { queueKey } from '../../model/lease-ids.js'
+import { drawLockLease, queueKey } from '../../model/lease-ids.js'
 import { MIN_LEASE_TTL_MS } from '../../model/limits.js'
 import { isUnavailable } from '../../api/calls/commands.js'
 import { acquireResult } from '../../api/calls/results.js'
@@ -86,7 +86,7 @@ async function tryOnce(
   try {
     const call = waiting.callOptions
     const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
-    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, call, true))
+    lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { ...call, id: drawLockLease(environment.random) }, true))
     const key = queueKey(prefix, lease.id)
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
     const place = { lease, key, createRevision }
@@ -121,9 +121,7 @@ async function enterWithOneCommand(
 ): Promise<{ readonly lease: KeptLease; readonly createRevision: number; readonly isFirst: boolean } | null> {
   const { commands, clock, random } = environment
   if (commands?.mayHave('lockCommand') !== true) return null
-  const bits = (): bigint => BigInt(Math.floor(random.next() * 2 ** 30))
-  // Choose a random lease id in a range below both the store's own ids and the ids of key leases.
-  const id = (1n << 61n) | (bits() << 30n) | bits()
+  const id = drawLockLease(random)
   const sentMs = clock.now()
   const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sentMs, true)
   try {

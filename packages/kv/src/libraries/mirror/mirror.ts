@@ -8,6 +8,7 @@ import { type BytesLike, type CallOptions, type JsonEvent, keyText, type KeyValu
 import { nameOf } from './contents.js'
 import type { Follower } from './follower.js'
 import type { JsonMirror, Mirror, MirrorBase, MirrorChange } from './types.js'
+import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
 const STALE_HINT = 'Check that a majority of the members is running and reachable. Reads resume when the mirror has caught up.'
 
@@ -99,7 +100,9 @@ export class ByteMirror extends MirrorView<MirrorChange> implements Mirror {
     return this.all()
   }
 
-  json<T = unknown>(parse: (value: unknown) => T = (value) => value as T): JsonMirror<T> {
+  json<T>(this: IfJsonChanges<T>): JsonMirror<JsonOf<T>> & JsonMirror<T>
+  json<T = unknown>(parse?: (value: unknown) => T): JsonMirror<T>
+  json<T>(parse: (value: unknown) => T = (value) => value as T): JsonMirror<T> {
     return new ParsedMirror(this.follower, this.clock, parse)
   }
 

@@ -1,5 +1,6 @@
 import type { BalsaError } from '@balsa/raft'
 import type { BytesLike, CallOptions, JsonEvent, KeyValue } from '../../api/store-types.js'
+import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
 /** Options of `store.mirror`. `signal` and `deadlineMs` apply to the first load only. */
 export interface MirrorOptions extends CallOptions {
@@ -55,13 +56,16 @@ export interface Mirror extends MirrorBase<MirrorChange> {
   get(key: BytesLike): KeyValue | null
   /** Returns all entries in key order. */
   entries(): KeyValue[]
+  /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
+  json<T>(this: IfJsonChanges<T>): JsonMirror<JsonOf<T>> & JsonMirror<T>
   /** Returns a view of this mirror with text keys and JSON values. `parse` validates each value; without it `T` is not checked. */
   json<T = unknown>(parse?: (value: unknown) => T): JsonMirror<T>
 }
 
 /**
  * A {@link Mirror} of JSON values. Each version of a value is parsed once and frozen. Reading a value throws if it is not JSON or if
- * `parse` rejects it. Accessing `value` on the change event for such a value also throws.
+ * `parse` rejects it. Accessing `value` on the change event for such a value also throws. The keys of locks, elections and jobs are not
+ * listed, counted or reported.
  */
 export interface JsonMirror<T> extends MirrorBase<JsonEvent<T>> {
   /**

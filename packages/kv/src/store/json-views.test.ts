@@ -1,0 +1,103 @@
+import { inspect } from 'node:util'
+import { expect, expectTypeOf, it } from 'vitest'
+import { currentLog, LinkedStore } from '../libraries/mirror/linked-store.test-support.js'
+import type { JsonStore, Store } from '../api/convenience/types.js'
+
+async function withStore(body: (store: Store) => Promise<void>): Promise<void> {
+  const log = currentLog()
+  await log.run(body(new LinkedStore(log)))
+}
+
+async function keysOf(entries: AsyncIterable<[string, unknown]>): Promise<string[]> {
+  const keys = []
+  for await (const [key] of entries) keys.push(key)
+  return keys
+}
+
+interface Hold {
+  state: 'held' | 'sold'
+  since: Date
+  until?: Date
+}
+
+it('types a read as what JSON returns', () =>
+  withStore(async (store) => {
+    type Stored = { state: 'held' | 'sold'; since: string; until?: string }
+    const [holds, date] = [store.json<Hold>(), new Date(0)]
+    await holds.put('a', { state: 'held', since: date })
+    const written = await holds.update('a', (hold) => ({ state: 'sold', since: hold?.since ?? date, until: date }))
+    expect(written.until.getTime()).toBe(0)
+    const reads = [await holds.get('a'), (await holds.mirror()).get('a'), (await store.mirror('a')).json<Hold>().get('a')]
+    expectTypeOf(reads).toEqualTypeOf<(Stored | undefined)[]>()
+    expect(reads).toEqual(Array(3).fill({ state: 'sold', since: date.toJSON(), until: date.toJSON() }))
+    expectTypeOf(await store.json<[Buffer, Date[]]>().get('b')).toEqualTypeOf<[{ type: 'Buffer'; data: number[] }, string[]] | undefined>()
+    // @ts-expect-error A number is neither a Date nor its JSON form.
+    await holds.put('a', { state: 'held', since: 1 })
+  }))
+
+it('keeps the types of generic code, of annotations, of parsers and of plain values', () =>
+  withStore(async (store) => {
+    interface Tree {
+      readonly children: readonly Tree[]
+      id: string & { brand: 'id' }
+      extra: unknown
+    }
+    type Nested = Date | Nested[] | { [key: string]: Nested }
+    const cached = <T>(key: string): Promise<T | undefined> => store.json<T>().get(key)
+    const boxed = async <T extends object>(key: string): Promise<T | undefined> => (await store.json<{ value: T }>().get(key))?.value
+    const annotated: JsonStore<Hold>[] = [store.json<Hold>(), store.json()]
+    const cast: Hold | undefined = (await store.get('a'))?.json()
+    expectTypeOf(store.json<Tree>()).toEqualTypeOf<JsonStore<Tree>>()
+    expectTypeOf(store.json()).toEqualTypeOf<JsonStore<unknown>>()
+    expectTypeOf(store.json((value) => new Date(String(value)))).toEqualTypeOf<JsonStore<Date>>()
+    await store.json<Nested>().put('n', [{ at: new Date(0) }])
+    expect([await cached('a'), await boxed('a'), await annotated[0]?.get('a'), cast]).toEqual(Array(4).fill(undefined))
+  }))
+
+const number = (value: unknown): unknown => {
+  if (typeof value !== 'number') throw new Error('not a number')
+  return value
+}
+
+it.each([number, async (value: unknown) => number(value)])('refuses a write that the parser could not read (%#)', (parse) =>
+  withStore(async (store) => {
+    const view = store.json(parse)
+    await view.put('a', 1)
+    const refusal = { code: 'INVALID', message: expect.stringMatching(/"a".*not a number/) }
+    await expect(view.put('a', 'x')).rejects.toMatchObject(refusal)
+    await expect(view.update('a', () => 'x')).rejects.toMatchObject(refusal)
+    expect(await view.get('a')).toBe(1)
+  }),
+)
+
+it("lists and reports only the application's values", () =>
+  withStore(async (store) => {
+    const events = store.namespace('events/')
+    const view = events.json()
+    const { revision } = await view.put('42', { seats: 9 })
+    const held = await events.lock('42')
+    await events.lock('43', { value: '1234' })
+    await events.queue('mail').add({})
+    await events.namespace('eu:').queue('mail').add({})
+    const { id: lease } = await store.grantLease(60_000)
+    await events.put(`foreign-lock/${lease.toString(16)}`, '', { lease })
+    await held.release()
+    const keys = ['42', 'cron_jobs/1/runs/5', `registry/${lease.toString(16)}`]
+    for (const key of keys.slice(1)) await view.put(key, {}, { lease })
+    expect(await keysOf(view.entries())).toEqual(keys)
+    expect(await keysOf(view.entries({ prefix: '' }, { limit: 2 }))).toEqual(keys.slice(0, 2))
+    expect(await keysOf(view.entries({ prefix: '' }, { limit: 2, order: 'descending' }))).toEqual([keys[2], keys[1]])
+    const watched = []
+    for await (const { key } of view.watch({ prefix: '' }, { fromRevision: revision })) if (watched.push(key) === 3) break
+    expect(watched).toEqual(keys)
+  }))
+
+it('names the key of a value that is not JSON, and logs an entry as text', () =>
+  withStore(async (store) => {
+    await store.put('greeting', 'héllo')
+    await store.put('bytes', Uint8Array.of(255))
+    await expect(store.json().get('greeting')).rejects.toThrow('"greeting"')
+    expect(inspect(await store.getMany(['greeting', 'bytes']))).toMatch(
+      /key: 'greeting',\s+value: 'héllo'.*value: Uint8Array\(1\) \[ 255 \]/s,
+    )
+  }))
