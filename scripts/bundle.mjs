@@ -3,10 +3,10 @@
  * Builds the self-contained `balsa` package in packages/balsa/dist/bundle from the compiler's output. It holds the code of every
  * `@balsa/*` package, so that one tarball installs alone and an import opens a few files instead of hundreds.
  *
- *     NAME.js, NAME.cjs         each entry point as an ES module, and as CommonJS for loaders that cannot require one
+ *     NAME.cjs, NAME.js         each entry point as CommonJS, and an ES module that re-exports it
  *     NAME.d.ts, NAME.d.cts     both re-export types/, so that a class has one type in both kinds of module
  *     types/                    the declarations, marked as CommonJS so that both kinds of module may import them
- *     NAME-HASH.js, .cjs        the code, which the entry points and balsactl share
+ *     NAME-HASH.cjs             the code, which the entry points and balsactl share
  *     balsad.js                 the server in one file, which V8 optimizes better
  *     worker-source.cjs         the code of a member's thread as one string, which survives an application's bundler
  *     member.worker.js          runs that string
@@ -14,8 +14,9 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { linkEntries } from './bundle/chunks.mjs'
-import { COMMONJS, inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
-import { joinModules, OUTPUT } from './join-modules.mjs'
+import { writeCommonJs } from './bundle/commonjs.mjs'
+import { inlinedLibraries, isExternal, SHARED_WORKER, writeWorker } from './bundle/inlined.mjs'
+import { joinModules } from './join-modules.mjs'
 import { root } from './processes.mjs'
 
 const BALSA = join(root, 'packages/balsa')
@@ -112,17 +113,14 @@ async function writeLibraries() {
   const compiled = (/** @type {string} */ name) => join(BALSA, `dist/${name}.js`)
   const libraries = await inlinedLibraries()
   const entries = Object.fromEntries(entryPoints().map(({ name, file }) => [name, file]))
-  const [write] = await Promise.all([
+  const [chunks] = await Promise.all([
     linkEntries(
       { input: { ...entries, balsactl: compiled('bin/balsactl') }, external: isExternal, plugins: [libraries, SHARED_WORKER] },
       { keyv: compiled('keyv'), connect: compiled('connect'), index: compiled('index') },
     ),
     writeWorker(compiled('embedded/member.worker'), libraries, BUNDLE),
   ])
-  await Promise.all([
-    write([...Object.keys(entries), 'balsactl'], { ...OUTPUT, dir: BUNDLE }),
-    write(Object.keys(entries), { ...COMMONJS, dir: BUNDLE, entryFileNames: '[name].cjs', chunkFileNames: '[name]-[hash].cjs' }),
-  ])
+  writeCommonJs(chunks, BUNDLE)
 }
 
 export async function bundlePackage() {

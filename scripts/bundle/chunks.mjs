@@ -7,7 +7,7 @@
  */
 import { posix } from 'node:path'
 import { rolldown } from 'rolldown'
-import { NO_MODULE_COMMENTS } from '../join-modules.mjs'
+import { NO_MODULE_COMMENTS, OUTPUT } from '../join-modules.mjs'
 import { root } from '../processes.mjs'
 
 const VIRTUAL = '/balsa/'
@@ -33,8 +33,8 @@ function pathOf(modules, file) {
 
 /**
  * Assigns modules to chunks. A tier is an entry file with its static imports, and gets one chunk per package. Imports lead only to
- * earlier tiers and lower packages, so these chunks have no cycles. The `balsa` package's own modules get no chunk here, so that an
- * application's bundler can drop the entry points that the application does not call.
+ * earlier tiers and lower packages, so these chunks have no cycles. The bundler places the `balsa` package's own modules, except
+ * those of `connect`, so that the bundle of an application that only connects can omit the server.
  * @param {Modules} modules @param {Readonly<Record<string, string>>} tiers
  */
 function assignChunks(modules, tiers) {
@@ -45,7 +45,7 @@ function assignChunks(modules, tiers) {
     const module = modules.get(path)
     if (module === undefined || chunks.has(path)) return
     const folder = /packages[\\/](\w+)[\\/]dist/.exec(module.facadeModuleId ?? '')?.[1] ?? 'shared'
-    chunks.set(path, folder === 'balsa' ? null : `${tier}-${folder}`)
+    chunks.set(path, folder === 'balsa' && tier !== 'connect' ? null : `${tier}-${folder}`)
     for (const file of module.imports) visit(VIRTUAL + file, tier)
   }
   for (const [tier, file] of Object.entries(tiers)) visit(pathOf(modules, file), tier)
@@ -74,7 +74,6 @@ const serving = (modules) => ({
 /**
  * @param {Omit<import('rolldown').InputOptions, 'input'> & { input: Record<string, string> }} options
  * @param {Readonly<Record<string, string>>} tiers the entry file of each tier, by name; a later tier may load the earlier ones
- * @returns {Promise<(entries: readonly string[], output: import('rolldown').OutputOptions) => Promise<void>>} writes the given entries
  */
 export async function linkEntries(options, tiers) {
   const modules = await link(options)
@@ -82,19 +81,19 @@ export async function linkEntries(options, tiers) {
   const groups = [
     { name: (/** @type {string} */ path) => chunks.get(path) ?? null, debugName: 'tiers', includeDependenciesRecursively: false },
   ]
-  return async (entries, output) => {
-    const build = await rolldown({
-      cwd: '/',
-      input: Object.fromEntries(entries.map((name) => [name, publicPathOf(modules, pathOf(modules, options.input[name] ?? name))])),
-      platform: 'node',
-      plugins: [serving(modules)],
-      preserveEntrySignatures: 'allow-extension',
-      treeshake: { moduleSideEffects: false },
-      checks: { ineffectiveDynamicImport: false },
-      // Turn off chunk optimization, because it would move shared code into an entry point and export it from there.
-      experimental: { ...NO_MODULE_COMMENTS, chunkOptimization: false },
-    })
-    await build.write({ ...output, codeSplitting: { groups } })
-    await build.close()
-  }
+  const build = await rolldown({
+    cwd: '/',
+    input: Object.fromEntries(Object.entries(options.input).map(([name, file]) => [name, publicPathOf(modules, pathOf(modules, file))])),
+    platform: 'node',
+    plugins: [serving(modules)],
+    preserveEntrySignatures: 'allow-extension',
+    treeshake: { moduleSideEffects: false },
+    checks: { ineffectiveDynamicImport: false },
+    // Turn off chunk optimization, because it would move shared code into an entry point and export it from there.
+    experimental: { ...NO_MODULE_COMMENTS, chunkOptimization: false },
+  })
+  const names = { entryFileNames: '[name].cjs', chunkFileNames: '[name]-[hash].cjs' }
+  const { output } = await build.generate({ ...OUTPUT, ...names, codeSplitting: { groups } })
+  await build.close()
+  return output.filter((file) => file.type === 'chunk')
 }

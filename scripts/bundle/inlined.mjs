@@ -12,7 +12,7 @@ const WS = '\0ws'
 const WORKER_SOURCE = 'worker-source.cjs'
 
 /** CommonJS output options. They avoid `import()`, which Jest refuses by default. @type {import('rolldown').OutputOptions} */
-export const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
+const COMMONJS = { ...OUTPUT, format: 'cjs', exports: 'named', strict: true, dynamicImportInCjs: false }
 
 export const isExternal = (/** @type {string} */ name) => name !== 'ws' && FOREIGN.test(name)
 
@@ -62,7 +62,7 @@ export const inlinedLibraries = async () =>
     ]),
   )
 
-/** Makes the ES and CommonJS builds both import the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
+/** Makes the bundle import the file that `writeWorker` writes. @type {import('rolldown').Plugin} */
 export const SHARED_WORKER = {
   name: 'shared-worker',
   resolveId: { filter: { id: /\/worker-source\.js$/ }, handler: () => ({ id: `./${WORKER_SOURCE}`, external: 'absolute' }) },

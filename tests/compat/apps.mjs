@@ -2,12 +2,12 @@
 /** Installs the tarball into small projects that use common tools. Each writes, restarts and reads. `APPS=jest,pm2` selects some. */
 import { packTarball } from '../support/tarball.mjs'
 import { express } from './apps/express.mjs'
-import { esbuild, jest, pnpm, typescript } from './apps/loaders.mjs'
+import { esbuild, jest, nft, pnpm, typescript } from './apps/loaders.mjs'
 import { next } from './apps/next.mjs'
 import { pm2 } from './apps/pm2.mjs'
 import { Project } from './apps/project.mjs'
 
-const APPS = { jest, typescript, esbuild, pnpm, next, pm2, express }
+const APPS = { jest, typescript, esbuild, nft, pnpm, next, pm2, express }
 const wanted = process.env['APPS']?.split(',') ?? Object.keys(APPS)
 
 export const size = 1

@@ -17,7 +17,7 @@ const LIMIT = { timeout: 180_000 }
 const require = createRequire(import.meta.url)
 const commonJs = (name) => require(join(root, `packages/balsa/dist/bundle/${name}.cjs`))
 
-test('both builds have the same exports, and Node.js loads only one', async () => {
+test('import and require give the same exports of one copy', async () => {
   assert.equal(require('balsa').openStore, (await import('balsa')).openStore)
   for (const { name, file } of entryPoints()) {
     const declared = new Set(Object.keys(await import(pathToFileURL(file).href)))
@@ -47,11 +47,24 @@ for (const [kind, load] of Object.entries({ 'ES modules': (name) => import(`bals
 }
 
 test('every exported error class recognizes the errors of another copy', async () => {
+  const unbundled = new Map(entryPoints().map(({ name, file }) => [name, pathToFileURL(file).href]))
   for (const [entry, name] of Object.entries({ index: 'BalsaError', sim: 'Violation', 'server/grpc': 'GrpcError' })) {
-    const [One, Other] = [commonJs(entry)[name], (await import(`balsa/${entry}`))[name]]
+    const [One, Other] = [commonJs(entry)[name], (await import(unbundled.get(entry)))[name]]
     assert.notEqual(One, Other)
     assert.deepEqual([new One('INVALID', '') instanceof Other, new Error('') instanceof Other], [true, false])
   }
+})
+
+test('require works while an import is loading, and resolves to the file that tracers find', LIMIT, async (context) => {
+  const { write, start } = await appDirectory(context)
+  write('plugin.cjs', `exports.balsa = require('balsa'); exports.file = require.resolve('balsa').split('/').at(-1)`)
+  write(
+    'app.js',
+    `const [balsa, plugin] = await Promise.all([import('balsa'), import('./plugin.cjs')])
+    console.log(plugin.file, String(balsa.connect === plugin.balsa.connect))`,
+  )
+  const app = start(['app.js'])
+  assert.deepEqual([await app.exited, app.output()], [0, 'index.cjs true\n'])
 })
 
 test('the CommonJS build needs no ES module loader', LIMIT, async (context) => {
@@ -108,6 +121,15 @@ for (const [format, file] of Object.entries({ cjs: 'app.cjs', esm: 'app.mjs' }))
     },
   )
 }
+
+test('the bundle of an application that only connects omits the server', LIMIT, async (context) => {
+  const { directory, write } = await appDirectory(context)
+  write('app.js', `export { BalsaError, connect } from 'balsa'`)
+  const bundle = await rolldown({ input: join(directory, 'app.js'), platform: 'node' })
+  const { output } = await bundle.generate({ codeSplitting: false })
+  await bundle.close()
+  assert.deepEqual([/\bSessionStore\b/.test(output[0].code), /\bRaftCore\b/.test(output[0].code)], [true, false])
+})
 
 test('openStore rejects a secret on a runtime without TLS pre-shared keys, and warns about ":memory:"', LIMIT, async (context) => {
   const { members, write, start } = await appDirectory(context)

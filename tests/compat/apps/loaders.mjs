@@ -1,5 +1,6 @@
 // @ts-check
 /** Tools that resolve, compile or load the package in their own way. */
+import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../docs/blocks.mjs'
 import { entryPoints } from '../../../scripts/bundle.mjs'
@@ -112,6 +113,21 @@ export async function esbuild(project) {
       const file = join(project.setup.directory, 'bundles', name)
       await project.run([project.bin('esbuild'), ...flags, '--bundle', '--platform=node', `--outfile=${file}`])
       await runTwice(project, name, [process.execPath, file])
+    })
+  }
+}
+
+/** @param {Project} project */
+export async function nft(project) {
+  await project.install('@vercel/nft@1.11.23')
+  project.write('app.mjs', PROGRAM)
+  project.write('app.cjs', PROGRAM.replace(/.*/, `const ${NAMES} = require('balsa')`))
+  for (const file of ['app.mjs', 'app.cjs']) {
+    await project.check(`${file} runs with only the traced files`, async () => {
+      const traced = join(project.setup.directory, `traced-${file}`)
+      await project.run([project.bin('nft'), 'build', file])
+      renameSync(join(project.cwd, 'dist'), traced)
+      await runTwice(project, `traced-${file}`, [process.execPath, join(traced, file)])
     })
   }
 }

@@ -13,7 +13,9 @@ stdout.on('error', (error: NodeJS.ErrnoException) => {
 })
 stderr.on('error', () => undefined)
 
-process.exitCode = await main(process.argv.slice(2), {
+// The bundle is CommonJS, which has no top-level await. A command that never settles must not exit with 0.
+process.exitCode = EXIT.failed
+void main(process.argv.slice(2), {
   environment: process.env,
   stdin: process.stdin,
   stdoutIsTerminal: stdout.isTTY === true,
@@ -24,4 +26,4 @@ process.exitCode = await main(process.argv.slice(2), {
   },
   hasReader: () => hasReader,
   err: (text) => void stderr.write(text),
-})
+}).then((code) => (process.exitCode = code))

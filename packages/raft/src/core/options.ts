@@ -132,7 +132,7 @@ export function resolveCoreOptions({ id, random, ...given }: CoreOptions): Resol
     'snapshotChunkBytes',
     'snapshotWindowBytes',
   ] as const
-  for (const name of positive) require(resolved[name] > 0, `${name} must be greater than 0, not ${resolved[name]}`)
+  for (const name of positive) demand(resolved[name] > 0, `${name} must be greater than 0, not ${resolved[name]}`)
   for (const name of [
     'aloneAfterMs',
     'logCacheBytes',
@@ -142,12 +142,13 @@ export function resolveCoreOptions({ id, random, ...given }: CoreOptions): Resol
     'retryMs',
     'appendIntervalMs',
   ] as const) {
-    require(resolved[name] >= 0, `${name} must not be negative, not ${resolved[name]}`)
+    demand(resolved[name] >= 0, `${name} must not be negative, not ${resolved[name]}`)
   }
-  require(Number.isSafeInteger(resolved.id) && resolved.id > 0, `id must be a positive safe integer, not ${resolved.id}`)
-  require(resolved.electionTimeoutMs >=
-    2 *
-      resolved.heartbeatIntervalMs, `electionTimeoutMs (${resolved.electionTimeoutMs}) must be at least twice heartbeatIntervalMs (${resolved.heartbeatIntervalMs})`)
+  demand(Number.isSafeInteger(resolved.id) && resolved.id > 0, `id must be a positive safe integer, not ${resolved.id}`)
+  demand(
+    resolved.electionTimeoutMs >= 2 * resolved.heartbeatIntervalMs,
+    `electionTimeoutMs (${resolved.electionTimeoutMs}) must be at least twice heartbeatIntervalMs (${resolved.heartbeatIntervalMs})`,
+  )
   requireLeases(resolved)
   return resolved
 }
@@ -155,10 +156,10 @@ export function resolveCoreOptions({ id, random, ...given }: CoreOptions): Resol
 function requireLeases({ leaseReads, checkQuorum }: ResolvedCoreOptions): void {
   if (leaseReads === null) return
   const { maxClockDrift } = leaseReads
-  require(maxClockDrift >= 0 && maxClockDrift < Infinity, `maxClockDrift must be at least 0, not ${maxClockDrift}`)
-  require(checkQuorum, 'leaseReads needs checkQuorum: without it members vote against a leader that is alive')
+  demand(maxClockDrift >= 0 && maxClockDrift < Infinity, `maxClockDrift must be at least 0, not ${maxClockDrift}`)
+  demand(checkQuorum, 'leaseReads needs checkQuorum: without it members vote against a leader that is alive')
 }
 
-function require(condition: boolean, message: string): void {
+function demand(condition: boolean, message: string): void {
   if (!condition) throw new BalsaError('CONFIG', message)
 }

@@ -121,10 +121,12 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
   checkAgainst(DEFAULT_SNAPSHOTS, 'snapshots', options.snapshots)
   const limits: ReplicaLimits = { ...DEFAULT_LIMITS, ...options.limits }
   const snapshots: SnapshotPolicy = { ...DEFAULT_SNAPSHOTS, ...options.snapshots }
-  for (const [name, value] of Object.entries(limits)) require(value > 0, `${name} must be greater than 0, not ${value}`)
-  require(snapshots.maxLogBytes === -1 ||
-    snapshots.maxLogBytes >= 0, `maxLogBytes must be -1 (never) or at least 0, not ${snapshots.maxLogBytes}`)
-  require(snapshots.trailingEntries >= 0, `trailingEntries must not be negative, not ${snapshots.trailingEntries}`)
+  for (const [name, value] of Object.entries(limits)) demand(value > 0, `${name} must be greater than 0, not ${value}`)
+  demand(
+    snapshots.maxLogBytes === -1 || snapshots.maxLogBytes >= 0,
+    `maxLogBytes must be -1 (never) or at least 0, not ${snapshots.maxLogBytes}`,
+  )
+  demand(snapshots.trailingEntries >= 0, `trailingEntries must not be negative, not ${snapshots.trailingEntries}`)
   const exactlyOnce = resolveExactlyOnce(options.exactlyOnce)
   const {
     identity,
@@ -134,7 +136,7 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
     firstCommand = null,
     addressOf = (member: Member) => member.clientAddress,
   } = options
-  require(gatherMs >= 0, `gatherMs must not be negative, not ${gatherMs}`)
+  demand(gatherMs >= 0, `gatherMs must not be negative, not ${gatherMs}`)
   if (identity !== undefined && identity.memberId !== options.id) {
     throw new BalsaError('IDENTITY_MISMATCH', `the storage belongs to member ${identity.memberId}, this replica is member ${options.id}`, {
       hint: 'Point the member at its own data directory.',
@@ -159,14 +161,14 @@ export function resolveReplicaOptions<Result, Query, Answer>(options: ReplicaOpt
 
 function resolveExactlyOnce(given: boolean | ResultCodec<unknown> = false): boolean {
   const isValid = typeof given === 'boolean' || (typeof given?.encode === 'function' && typeof given.decode === 'function')
-  require(isValid, 'exactlyOnce must be a boolean, or an object with encode and decode functions')
+  demand(isValid, 'exactlyOnce must be a boolean, or an object with encode and decode functions')
   return given !== false
 }
 
 function resolveVersions(min = PEER_PROTOCOL.min, max = PEER_PROTOCOL.max): VersionRange {
   const isKnown = Number.isInteger(max) && max >= PEER_PROTOCOL.min && max <= PEER_PROTOCOL.max
-  require(isKnown, `maxClusterVersion must be an integer from ${PEER_PROTOCOL.min} to ${PEER_PROTOCOL.max}, not ${max}`)
-  require(Number.isInteger(min) && min >= PEER_PROTOCOL.min, `minClusterVersion must be a positive integer, not ${min}`)
+  demand(isKnown, `maxClusterVersion must be an integer from ${PEER_PROTOCOL.min} to ${PEER_PROTOCOL.max}, not ${max}`)
+  demand(Number.isInteger(min) && min >= PEER_PROTOCOL.min, `minClusterVersion must be a positive integer, not ${min}`)
   if (min > max) throw versionTooHigh(min, max)
   return { min, max }
 }
@@ -174,10 +176,10 @@ function resolveVersions(min = PEER_PROTOCOL.min, max = PEER_PROTOCOL.max): Vers
 function resolveSlowness(given: Partial<SlownessPolicy> | null | undefined): SlownessPolicy | null {
   if (given === null) return null
   const policy = { ...DEFAULT_SLOWNESS, ...given }
-  for (const [name, value] of Object.entries(policy)) require(value > 0, `slowness.${name} must be greater than 0, not ${value}`)
+  for (const [name, value] of Object.entries(policy)) demand(value > 0, `slowness.${name} must be greater than 0, not ${value}`)
   return policy
 }
 
-function require(condition: boolean, message: string): void {
+function demand(condition: boolean, message: string): void {
   if (!condition) throw new BalsaError('CONFIG', message)
 }
