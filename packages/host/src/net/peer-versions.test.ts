@@ -13,7 +13,7 @@ async function pair(maxOfSecond: number) {
 
 describe('versions on the peer link', () => {
   it("knows a peer's cluster version only while the peer is connected", async () => {
-    const { a, b } = await pair(4)
+    const { a, b } = await pair(5)
     expect(a.transport.peerVersion(two)).toBeNull()
     await until(() => a.transport.peerVersion(two) === 5, 'the announcement')
     await b.transport.close()

@@ -53,8 +53,8 @@ describe('peer handshake', () => {
   })
 
   it('accepts extra bytes only from a newer version', () => {
-    const newer = encodeHello({ ...hello, protocol: { min: 1, max: 5 } })
-    expect(decodePeerHandshake(Uint8Array.of(...newer, 1, 2, 3))).toMatchObject({ type: 'hello', hello: { protocol: { max: 5 } } })
+    const newer = encodeHello({ ...hello, protocol: { min: 1, max: 6 } })
+    expect(decodePeerHandshake(Uint8Array.of(...newer, 1, 2, 3))).toMatchObject({ type: 'hello', hello: { protocol: { max: 6 } } })
     expect(() => decodePeerHandshake(Uint8Array.of(...encodeHello(hello), 1))).toThrowError(malformed)
   })
 
