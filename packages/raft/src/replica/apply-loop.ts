@@ -53,6 +53,19 @@ interface ForwardedCommands<Result> {
   applied(entry: Entry, result: Result): void
 }
 
+/** What the loop is doing. Only `applying` and `restoring` occupy the state machine. */
+type Phase = 'ready' | 'awaitingDisk' | 'awaitingInstall' | 'applying' | 'restoring' | 'yielding'
+
+/** The phases that may follow each phase. Work starts only from `ready`, so two batches or restores never overlap. */
+const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
+  ready: ['applying', 'awaitingDisk', 'awaitingInstall'],
+  awaitingDisk: ['ready'],
+  awaitingInstall: ['ready', 'restoring', 'yielding'],
+  applying: ['yielding'],
+  restoring: ['yielding'],
+  yielding: ['ready'],
+}
+
 interface PendingRestore {
   readonly meta: SnapshotMeta
   /** Resolves when storage has installed the file. */
@@ -82,12 +95,7 @@ export class ApplyLoop<Result> {
   readonly #startIndex: LogIndex
   #commitIndex: LogIndex
   #restore: PendingRestore | null = null
-  /** The state machine is applying or restoring, so no snapshot or read may start. */
-  #applying = false
-  /** The loop is waiting for a batch, a disk read or the next event-loop iteration. */
-  #busy = false
-  #waitsForDisk = false
-  #restoring = false
+  #phase: Phase = 'ready'
   #stopped = false
   /** Whether this member has skipped commands while it was a witness. */
   #skipped = false
@@ -129,17 +137,17 @@ export class ApplyLoop<Result> {
 
   /** Whether the state can be queried. False while a snapshot is being restored. */
   get readable(): boolean {
-    return !this.#restoring
+    return this.#phase !== 'restoring'
   }
 
   /** True when the state machine is idle and reflects exactly the entries up to `appliedIndex`. */
   get isIdle(): boolean {
-    return !this.#applying
+    return this.#phase !== 'applying' && this.#phase !== 'restoring'
   }
 
   /** Whether the next batch is waiting for the state machine's disk or for a log read. False while the state machine is applying. */
   get waitsForDisk(): boolean {
-    return this.#waitsForDisk
+    return this.#phase === 'awaitingDisk'
   }
 
   /** Allows entries up to `index` to be applied. */
@@ -157,7 +165,7 @@ export class ApplyLoop<Result> {
 
   /** Runs `callback` synchronously between two batches, immediately if possible. A pending restore runs first. */
   whenIdle(callback: (point: SnapshotPoint) => void): void {
-    if (this.#applying || this.#restore !== null) this.#idleCallbacks.push(callback)
+    if (!this.isIdle || this.#restore !== null) this.#idleCallbacks.push(callback)
     else callback(this.#snapshotPoint)
   }
 
@@ -177,7 +185,7 @@ export class ApplyLoop<Result> {
 
   /** Whether `pump` would start a batch or a restore. */
   get hasWork(): boolean {
-    return !this.#busy && !this.#stopped && (this.#restore !== null || this.#position.index < this.#commitIndex)
+    return this.#phase === 'ready' && !this.#stopped && (this.#restore !== null || this.#position.index < this.#commitIndex)
   }
 
   /** Starts the next batch or restore, unless one is running. Applies at most one batch before it returns. */
@@ -187,15 +195,18 @@ export class ApplyLoop<Result> {
     else this.#nextBatch()
   }
 
+  #enter(phase: Phase): void {
+    invariant(NEXT_PHASES[this.#phase].includes(phase), 'the apply loop does one thing at a time', { from: this.#phase, to: phase })
+    this.#phase = phase
+  }
+
   #nextBatch(): void {
     const ready = this.#machine.durable?.ready?.() ?? null
     if (ready !== null) {
-      this.#busy = true
-      this.#waitsForDisk = true
+      this.#enter('awaitingDisk')
       // Do not track this wait, or `close` could hang: after a log failure, the state may never become durable.
       void this.#continueWith(ready, () => {
-        this.#waitsForDisk = false
-        this.#busy = false
+        this.#enter('ready')
         this.pump()
       })
       return
@@ -212,12 +223,10 @@ export class ApplyLoop<Result> {
   }
 
   #readBatch(from: LogIndex, to: LogIndex): void {
-    this.#busy = true
-    this.#waitsForDisk = true
+    this.#enter('awaitingDisk')
     const read = this.#storage.readEntries(from, to, this.#limits.maxApplyBytes)
     this.#await(read, (entries) => {
-      this.#waitsForDisk = false
-      this.#busy = false
+      this.#enter('ready')
       // Apply the entries unless a snapshot that covers them arrived during the read.
       if (this.#restore === null) {
         invariant(entries.length > 0, 'committed entries that are not applied yet are in the log', { from, to })
@@ -231,8 +240,7 @@ export class ApplyLoop<Result> {
   #apply(entries: readonly Entry[]): void {
     const commands = this.#commandsOf(entries)
     this.beforeApply?.(entries.at(-1) ?? this.#position)
-    this.#busy = true
-    this.#applying = true
+    this.#enter('applying')
     const { isWitness } = this.#core
     if (isWitness) this.#skipped ||= commands.length > 0
     else this.#requireAll(entries)
@@ -331,16 +339,16 @@ export class ApplyLoop<Result> {
 
   /** Ends a batch or restore. The next batch starts in a later iteration, so that timers and I/O can run. */
   #finishBatch(report: () => void): void {
-    this.#applying = false
+    this.#enter('yielding')
     if (this.#stopped) return
     report()
     this.#runIdleCallbacks()
     if (this.#restore === null && this.#position.index >= this.#commitIndex) {
-      this.#busy = false
+      this.#enter('ready')
       return
     }
     this.#clock.defer(() => {
-      this.#busy = false
+      this.#enter('ready')
       this.#guard(() => this.pump())
     })
   }
@@ -353,11 +361,11 @@ export class ApplyLoop<Result> {
   }
 
   #beginRestore(pending: PendingRestore): void {
-    this.#busy = true
+    this.#enter('awaitingInstall')
     this.#await(pending.installed, () => {
       // Skip this snapshot if a later one has superseded it.
       if (this.#restore !== pending) {
-        this.#busy = false
+        this.#enter('ready')
         this.pump()
         return
       }
@@ -369,13 +377,11 @@ export class ApplyLoop<Result> {
 
   async #replaceState(meta: SnapshotMeta): Promise<void> {
     this.beforeApply?.(meta)
-    this.#applying = true
-    this.#restoring = true
+    this.#enter('restoring')
     await restoreMachine(this.#machine, this.#storage, meta, () => this.#stopped)
   }
 
   #restored(meta: SnapshotMeta): void {
-    this.#restoring = false
     this.#before = null
     this.#position = { index: meta.index, term: meta.term, timeMs: meta.timeMs }
     this.#finishBatch(() => this.#hooks.restored(meta))
