@@ -24,7 +24,7 @@ describe('an election on slow disks', () => {
       for (const message of cluster.queue.splice(0)) cluster.step(message.to, { type: 'message', message })
       if (ms % 750 === 0) for (const id of cluster.members.keys()) cluster.flush(id)
     }
-    const roles = [...cluster.members.values()].map(({ core }) => core.role)
+    const roles = [...cluster.members.values()].map(({ running }) => running.role)
     expect(roles.filter((role) => role === 'leader')).toHaveLength(1)
   })
 

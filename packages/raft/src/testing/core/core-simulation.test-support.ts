@@ -4,30 +4,23 @@ import type { Configuration, Entry, SnapshotMeta } from '../../base/types.js'
 import { asIndex, asMemberId, EntryType, foundingConfiguration } from '../../base/types.js'
 import { Invariants } from './core-invariants.test-support.js'
 import { Operator } from './core-simulation-membership.test-support.js'
-import { RaftCore } from '../../core/core.js'
+import type { RaftCore } from '../../core/core.js'
 import type { Effects, Input, Proposal } from '../../core/effects.js'
 import { isJoint, replicationTargets } from '../../core/membership.js'
 import type { Message } from '../../core/messages.js'
-import { isSameSnapshot } from '../../core/snapshot-sending.js'
 import { configurationOf } from './test-cluster.test-support.js'
 import { type Profile, profileOf, SNAPSHOT_CHUNK_BYTES } from './core-simulation-profile.test-support.js'
-import { emptyConfiguration, TestDisk } from './test-disk.test-support.js'
+import { emptyConfiguration } from './test-disk.test-support.js'
+import { DrivenCore } from './driven-core.test-support.js'
 
 interface Work {
   readonly ordered: boolean
   readonly run: () => void
 }
 
-interface Node {
-  readonly id: number
-  readonly disk: TestDisk
-  core: RaftCore | null
+interface Node extends DrivenCore {
   readonly clock: { readonly rate: number; readonly offset: number }
   work: Work[]
-  /** Index that the state machine has reached. */
-  applied: number
-  /** The snapshot being received, and the number of bytes stored so far. */
-  partial: { readonly meta: SnapshotMeta; bytes: number } | null
   /** The minimum valid index for each pending read. */
   reads: Map<number, number>
   transfers: Set<number>
@@ -37,6 +30,17 @@ interface Node {
   ledTerm: number | null
   untaken: boolean
 }
+
+/** What a crash erases. */
+const volatileState = (): Omit<Node, keyof DrivenCore | 'clock'> => ({
+  work: [],
+  reads: new Map(),
+  transfers: new Set(),
+  changes: new Set(),
+  snapshotting: false,
+  ledTerm: null,
+  untaken: false,
+})
 
 /**
  * Several cores with simulated disks, network and clocks, driven by one seed. It injects every fault that the core must tolerate:
@@ -75,21 +79,14 @@ export class Simulation {
   }
 
   #create(id: number, configuration: Configuration): void {
-    const node: Node = {
-      id,
-      disk: new TestDisk(configuration),
-      core: null,
+    const driven = new DrivenCore(id, configuration, {
+      nowMs: () => this.#clock(node),
+      observe: (effects) => this.#observe(node, effects),
+      respond: (effects) => this.#respond(node, effects),
+    })
+    const node: Node = Object.assign(driven, volatileState(), {
       clock: { rate: 0.8 + this.random.next() * 0.45, offset: this.random.int(1000) },
-      work: [],
-      applied: 0,
-      partial: null,
-      reads: new Map(),
-      transfers: new Set(),
-      changes: new Set(),
-      snapshotting: false,
-      ledTerm: null,
-      untaken: false,
-    }
+    })
     this.nodes.push(node)
     this.#start(node)
   }
@@ -108,28 +105,18 @@ export class Simulation {
   }
 
   #start(node: Node): void {
-    const random = this.random.fork()
-    const options = { id: asMemberId(node.id), random, ...this.profile.options }
-    node.core = new RaftCore(options, node.disk.recover(), this.#clock(node))
-    node.applied = node.core.appliedIndex
+    node.start({ random: this.random.fork(), ...this.profile.options })
     this.invariants.afterRestart(node)
-    this.#trace(`${node.id} starts in term ${node.core.term}, log ${node.core.firstIndex}..${node.core.lastIndex}`)
+    this.#trace(`${node.id} starts in term ${node.running.term}, log ${node.running.firstIndex}..${node.running.lastIndex}`)
   }
 
   #crash(node: Node): void {
     if (node.core === null) return
     this.count('crash')
     const steps = this.random.bool() ? 0 : this.random.int(node.disk.pendingSteps + 1)
-    node.disk.crash(steps)
+    node.crash(steps)
     this.invariants.afterDisk(node)
-    node.core = null
-    node.work = []
-    node.reads = new Map()
-    node.transfers = new Set()
-    node.changes = new Set()
-    node.snapshotting = false
-    node.ledTerm = null
-    node.untaken = false
+    Object.assign(node, volatileState())
     if (this.random.bool(0.3)) node.partial = null
     this.#trace(`${node.id} crashes, ${steps} steps of its writes survive`)
   }
@@ -140,8 +127,7 @@ export class Simulation {
     const { configuration } = core
     const nowMs = this.#clock(node)
     const role = core.role
-    if (input === 'campaign') core.campaign(nowMs)
-    else core.step(input, nowMs)
+    node.feed(input)
     if (core.role === 'leader' && role !== 'leader') this.count('election')
     this.invariants.afterStep(node, this.nodes, configuration, node.ledTerm)
     node.ledTerm = core.role === 'leader' ? core.term : null
@@ -151,25 +137,21 @@ export class Simulation {
       )
     }
     node.untaken = true
-    if (!this.random.bool(this.profile.batching)) this.#take(node)
+    if (!this.random.bool(this.profile.batching)) node.execute()
   }
 
-  #take(node: Node): void {
-    const { core } = node
-    if (core === null) return
+  #respond(node: Node, effects: Effects): void {
+    for (const load of effects.loads) this.#onLoad(node, load)
+    for (const read of effects.snapshotReads) this.#later(node, () => this.#step(node, node.readSnapshot(read)))
+    for (const chunk of effects.snapshotChunks) this.#later(node, () => this.#storeChunk(node, chunk), true)
+  }
+
+  #observe(node: Node, effects: Effects): void {
     node.untaken = false
-    const effects = core.takeEffects()
     this.invariants.afterEffects(node, effects)
     this.#keepOutcomes(node, effects)
-    if (effects.persist !== null) {
-      node.disk.issue(effects.persist)
-      if (effects.persist.installSnapshot !== null)
-        this.count(effects.persist.installSnapshot.sizeBytes > 0 ? 'install' : 'witness install')
-    }
-    if (effects.restore !== null) node.applied = Math.max(node.applied, effects.restore.index)
-    for (const load of effects.loads) this.#onLoad(node, load)
-    for (const read of effects.snapshotReads) this.#onSnapshotRead(node, read)
-    for (const chunk of effects.snapshotChunks) this.#later(node, () => this.#storeChunk(node, chunk), true)
+    const installed = effects.persist?.installSnapshot ?? null
+    if (installed !== null) this.count(installed.sizeBytes > 0 ? 'install' : 'witness install')
     this.#network.push(...effects.messages)
     for (const event of effects.events) {
       this.#trace(`${node.id} ${event.type === 'role' ? `${event.role} t${event.term}: ${event.reason}` : JSON.stringify(event)}`)
@@ -224,27 +206,9 @@ export class Simulation {
     this.#later(node, () => this.#step(node, { type: 'loaded', peer: load.peer, from: load.from, entries: early ?? read() }))
   }
 
-  #onSnapshotRead(node: Node, read: Effects['snapshotReads'][number]): void {
-    this.#later(node, () => {
-      const { snapshot } = node.disk
-      if (snapshot === null || !isSameSnapshot(snapshot, read.meta)) {
-        this.#step(node, { type: 'snapshotReadFailed', peer: read.peer })
-        return
-      }
-      const length = Math.max(0, Math.min(read.maxBytes, read.meta.sizeBytes - read.offset))
-      const done = read.offset + length >= read.meta.sizeBytes
-      this.#step(node, { type: 'snapshotRead', peer: read.peer, meta: read.meta, offset: read.offset, data: new Uint8Array(length), done })
-    })
-  }
-
-  #storeChunk(node: Node, { meta, offset, data, done }: Effects['snapshotChunks'][number]): void {
+  #storeChunk(node: Node, chunk: Effects['snapshotChunks'][number]): void {
     this.count('chunk')
-    if (node.partial === null || !isSameSnapshot(node.partial.meta, meta)) node.partial = { meta, bytes: 0 }
-    const { partial } = node
-    if (offset <= partial.bytes) partial.bytes = Math.max(partial.bytes, offset + data.length)
-    if (done !== offset + data.length >= meta.sizeBytes) this.invariants.fail('a chunk is wrongly marked as the last')
-    if (partial.bytes >= meta.sizeBytes) this.#step(node, { type: 'snapshotReceived', meta })
-    else this.#step(node, { type: 'chunkStored', meta, nextOffset: partial.bytes })
+    this.#step(node, node.storeChunk(chunk))
   }
 
   // ---- events ----
@@ -420,7 +384,7 @@ export class Simulation {
   chaos(): void {
     const { random } = this
     const node = random.pick(this.nodes)
-    if (node.untaken && random.bool()) this.#take(node)
+    if (node.untaken && random.bool()) node.execute()
     const roll = random.next() * 100
     if (roll < 34) for (let more = random.int(6); more >= 0; more--) this.#deliver()
     else if (roll < 38 + 5 * this.profile.diskPace) this.#completeWrite(this.#among(({ disk }) => disk.pending.length > 0) ?? node)
@@ -516,7 +480,7 @@ export class Simulation {
     for (let turn = 0; turn < 100_000; turn++) {
       let quiet = true
       for (const node of this.nodes) {
-        if (node.untaken) this.#take(node)
+        if (node.untaken) node.execute()
         if (node.disk.pending.length > 0) this.#completeWrite(node)
         else if (node.work.length > 0) this.#doWork(node)
         else if (node.core !== null && node.applied < node.core.commitIndex) this.#apply(node)

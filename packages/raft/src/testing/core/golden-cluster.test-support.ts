@@ -1,24 +1,17 @@
 import { encodeConfiguration } from '../../base/configuration-codec.js'
 import type { Configuration, Entry, SnapshotMeta } from '../../base/types.js'
 import { asIndex, asMemberId, EntryType } from '../../base/types.js'
-import { RaftCore } from '../../core/core.js'
-import type { Effects, Input } from '../../core/effects.js'
+import type { RaftCore } from '../../core/core.js'
+import type { Effects } from '../../core/effects.js'
 import { showConfiguration, showEntries, showEvent, showMessage, showPersist } from './golden-trace.test-support.js'
 import type { Message } from '../../core/messages.js'
 import type { CoreOptions } from '../../core/options.js'
-import { isSameSnapshot } from '../../core/snapshot-sending.js'
 import { configurationOf } from './test-cluster.test-support.js'
-import { TestDisk } from './test-disk.test-support.js'
+import { DrivenCore } from './driven-core.test-support.js'
 
-interface GoldenMember {
-  readonly id: number
-  readonly disk: TestDisk
-  core: RaftCore | null
+interface GoldenMember extends DrivenCore {
   /** Whether writes wait until the script completes them. */
   diskHeld: boolean
-  /** The index that the state machine has applied. */
-  applied: number
-  partial: { readonly meta: SnapshotMeta; bytes: number } | null
 }
 
 export interface Filter {
@@ -65,23 +58,19 @@ export class GoldenCluster {
   }
 
   #add(id: number, configuration: Configuration): void {
-    const member: GoldenMember = { id, disk: new TestDisk(configuration), core: null, diskHeld: false, applied: 0, partial: null }
+    const driven = new DrivenCore(id, configuration, {
+      nowMs: () => this.#nowMs,
+      observe: (effects) => this.#observe(id, effects),
+      respond: (effects) => this.#respond(member, effects),
+    })
+    const member: GoldenMember = Object.assign(driven, { diskHeld: false })
     this.#members.set(id, member)
     this.#start(member)
   }
 
   #start(member: GoldenMember): void {
     const random = { next: (): number => (this.#draws = (this.#draws + 0.381966) % 1) }
-    const options = {
-      id: asMemberId(member.id),
-      random,
-      commitNotifyMs: 0,
-      snapshotChunkBytes: 10,
-      snapshotWindowBytes: 10,
-      ...this.#options,
-    }
-    member.core = new RaftCore(options, member.disk.recover(), this.#nowMs)
-    member.applied = member.core.appliedIndex
+    member.start({ random, commitNotifyMs: 0, snapshotChunkBytes: 10, snapshotWindowBytes: 10, ...this.#options })
   }
 
   #member(id: number): GoldenMember {
@@ -91,45 +80,40 @@ export class GoldenCluster {
   }
 
   core(id: number): RaftCore {
-    const { core } = this.#member(id)
-    if (core === null) throw new Error(`member ${id} is down`)
-    return core
+    return this.#member(id).running
   }
 
-  #step(member: GoldenMember, input: Input | 'campaign'): void {
-    const { core } = member
-    if (core === null) return
-    if (input === 'campaign') core.campaign(this.#nowMs)
-    else core.step(input, this.#nowMs)
-    this.#carryOut(member, core.takeEffects())
-  }
-
-  #carryOut(member: GoldenMember, effects: Effects): void {
-    const { id, disk } = member
+  #observe(id: number, effects: Effects): void {
     for (const event of effects.events) this.say(`${id} ${showEvent(event)}`)
-    if (effects.persist !== null) {
-      disk.issue(effects.persist)
-      this.say(`${id} ${showPersist(effects.persist)}`)
-    }
+    if (effects.persist !== null) this.say(`${id} ${showPersist(effects.persist)}`)
     for (const message of effects.messages) this.say(showMessage(message))
     this.#network.push(...effects.messages)
-    if (effects.restore !== null) {
-      this.say(`${id} restores its state from snapshot ${effects.restore.index}`)
-      member.applied = Math.max(member.applied, effects.restore.index)
-    }
+    if (effects.restore !== null) this.say(`${id} restores its state from snapshot ${effects.restore.index}`)
     if (effects.commitIndex !== null) this.say(`${id} commits up to ${effects.commitIndex}`)
     this.#showOutcomes(id, effects)
+  }
+
+  #respond(member: GoldenMember, effects: Effects): void {
+    const { id, disk } = member
     for (const load of effects.loads) {
       const entries = disk.view.entries.filter((entry) => entry.index >= load.from && entry.index <= load.to)
       this.say(`${id} loads ${load.from}..${load.to} for ${load.peer} from its disk`)
-      this.#step(member, { type: 'loaded', peer: load.peer, from: load.from, entries })
+      member.step({ type: 'loaded', peer: load.peer, from: load.from, entries })
     }
-    for (const read of effects.snapshotReads) this.#readSnapshot(member, read)
-    for (const chunk of effects.snapshotChunks) this.#storeChunk(member, chunk)
+    for (const read of effects.snapshotReads) {
+      const response = member.readSnapshot(read)
+      if (response.type === 'snapshotReadFailed') this.say(`${id} can not read snapshot ${read.meta.index} any more`)
+      member.step(response)
+    }
+    for (const chunk of effects.snapshotChunks) {
+      const response = member.storeChunk(chunk)
+      this.say(`${id} has ${member.partial?.bytes} of ${chunk.meta.sizeBytes} bytes of snapshot ${chunk.meta.index}`)
+      member.step(response)
+    }
     const { core } = member
     if (core !== null && member.applied < core.commitIndex) {
       member.applied = core.commitIndex
-      this.#step(member, { type: 'applied', index: core.commitIndex })
+      member.step({ type: 'applied', index: core.commitIndex })
     }
   }
 
@@ -149,31 +133,10 @@ export class GoldenCluster {
     }
   }
 
-  #readSnapshot(member: GoldenMember, read: Effects['snapshotReads'][number]): void {
-    const { snapshot } = member.disk
-    if (snapshot === null || !isSameSnapshot(snapshot, read.meta)) {
-      this.say(`${member.id} can not read snapshot ${read.meta.index} any more`)
-      this.#step(member, { type: 'snapshotReadFailed', peer: read.peer })
-      return
-    }
-    const data = new Uint8Array(Math.max(0, Math.min(read.maxBytes, read.meta.sizeBytes - read.offset)))
-    const done = read.offset + data.length >= read.meta.sizeBytes
-    this.#step(member, { type: 'snapshotRead', peer: read.peer, meta: read.meta, offset: read.offset, data, done })
-  }
-
-  #storeChunk(member: GoldenMember, { meta, offset, data }: Effects['snapshotChunks'][number]): void {
-    if (member.partial === null || !isSameSnapshot(member.partial.meta, meta)) member.partial = { meta, bytes: 0 }
-    const { partial } = member
-    if (offset <= partial.bytes) partial.bytes = Math.max(partial.bytes, offset + data.length)
-    this.say(`${member.id} has ${partial.bytes} of ${meta.sizeBytes} bytes of snapshot ${meta.index}`)
-    if (partial.bytes >= meta.sizeBytes) this.#step(member, { type: 'snapshotReceived', meta })
-    else this.#step(member, { type: 'chunkStored', meta, nextOffset: partial.bytes })
-  }
-
   // ---- script commands ----
 
   campaign(id: number): void {
-    this.#step(this.#member(id), 'campaign')
+    this.#member(id).step('campaign')
   }
 
   /** Elects a member without printing the messages. */
@@ -199,7 +162,7 @@ export class GoldenCluster {
 
   propose(id: number, texts: readonly string[]): void {
     const proposals = texts.map((text) => ({ ref: ++this.#refs, type: EntryType.command, payload: new TextEncoder().encode(text) }))
-    this.#step(this.#member(id), { type: 'propose', proposals })
+    this.#member(id).step({ type: 'propose', proposals })
   }
 
   proposeConfiguration(id: number, voters: readonly number[], outgoing: readonly number[], learners: readonly number[]): void {
@@ -211,17 +174,17 @@ export class GoldenCluster {
       learners: learners.map(asMemberId),
     }
     const proposal = { ref: ++this.#refs, type: EntryType.configuration, payload: encodeConfiguration(configuration) }
-    this.#step(this.#member(id), { type: 'propose', proposals: [proposal] })
+    this.#member(id).step({ type: 'propose', proposals: [proposal] })
   }
 
   read(id: number): void {
     const ref = ++this.#refs
     this.say(`${id} read #${ref} begins`)
-    this.#step(this.#member(id), { type: 'read', ref })
+    this.#member(id).step({ type: 'read', ref })
   }
 
   transfer(id: number, target: number | null): void {
-    this.#step(this.#member(id), { type: 'transfer', ref: ++this.#refs, target: target === null ? null : asMemberId(target) })
+    this.#member(id).step({ type: 'transfer', ref: ++this.#refs, target: target === null ? null : asMemberId(target) })
   }
 
   /** Takes a local snapshot at `index`, and keeps the last `keep` entries that it covers. */
@@ -241,7 +204,7 @@ export class GoldenCluster {
       checksum: ++this.#snapshots,
     }
     member.disk.writeSnapshot(meta)
-    this.#step(member, { type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(index + 1 - keep) })
+    member.step({ type: 'snapshotTaken', meta, firstIndexToKeep: asIndex(index + 1 - keep) })
   }
 
   /** Delivers the queued messages that match. Throws if none does. */
@@ -255,7 +218,7 @@ export class GoldenCluster {
 
   #receive(message: Message): void {
     this.say(`(${showMessage(message)})`)
-    this.#step(this.#member(message.to), { type: 'message', message })
+    this.#member(message.to).step({ type: 'message', message })
   }
 
   drop(filter: Filter): void {
@@ -279,7 +242,7 @@ export class GoldenCluster {
     const sequence = member.disk.complete()
     if (sequence === null) throw new Error(`member ${id} writes nothing`)
     this.say(`${id} write #${sequence} is durable`)
-    this.#step(member, { type: 'persisted', sequence })
+    member.step({ type: 'persisted', sequence })
   }
 
   holdDisk(id: number, held: boolean): void {
@@ -295,7 +258,7 @@ export class GoldenCluster {
       const writer = chosen.find((id) => this.#canWrite(this.#member(id)))
       const at = this.#network.findIndex((message) => chosen.includes(message.to))
       const [message] = writer === undefined && at >= 0 ? this.#network.splice(at, 1) : []
-      if (writer !== undefined) this.#completeQuietly(this.#member(writer))
+      if (writer !== undefined) this.#member(writer).completeWrite()
       else if (message === undefined) return
       else if (lost.some((filter) => matches(filter, message))) this.say(`lost: ${showMessage(message)}`)
       else if (this.#member(message.to).core === null) this.say(`lost, ${message.to} is down: ${showMessage(message)}`)
@@ -308,22 +271,16 @@ export class GoldenCluster {
     return core !== null && !diskHeld && disk.pending.length > 0
   }
 
-  #completeQuietly(member: GoldenMember): void {
-    const sequence = member.disk.complete()
-    if (sequence !== null) this.#step(member, { type: 'persisted', sequence })
-  }
-
   tick(ms: number, ids: readonly number[]): void {
     this.#nowMs += ms
     for (const member of this.#members.values()) {
-      if (ids.length === 0 || ids.includes(member.id)) this.#step(member, { type: 'tick' })
+      if (ids.length === 0 || ids.includes(member.id)) member.step({ type: 'tick' })
     }
   }
 
   crash(id: number, steps: number): void {
     const member = this.#member(id)
-    member.disk.crash(steps)
-    member.core = null
+    member.crash(steps)
     member.diskHeld = false
   }
 

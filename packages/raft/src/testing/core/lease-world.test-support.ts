@@ -1,16 +1,13 @@
 import { SeededRandom } from '../memory/seeded-random.js'
-import { asIndex, asMemberId, EntryType } from '../../base/types.js'
-import { RaftCore } from '../../core/core.js'
+import { asIndex, EntryType } from '../../base/types.js'
+import type { Effects } from '../../core/effects.js'
 import type { Message } from '../../core/messages.js'
 import { configurationOf } from './test-cluster.test-support.js'
-import { TestDisk } from './test-disk.test-support.js'
+import { DrivenCore } from './driven-core.test-support.js'
 
-interface Node {
-  readonly id: number
-  readonly disk: TestDisk
+interface Node extends DrivenCore {
   readonly rate: number
   readonly offset: number
-  core: RaftCore | null
   restartAtMs: number
 }
 
@@ -51,7 +48,12 @@ export class LeaseWorld {
     const ids = Array.from({ length: this.#voters }, (_, at) => at + 1)
     for (const id of ids) {
       const rate = this.#random.bool() ? this.#random.pick([SLOWEST, FASTEST]) : SLOWEST + this.#random.next() * (FASTEST - SLOWEST)
-      const node = { id, disk: new TestDisk(configurationOf(ids)), rate, offset: this.#random.int(1000), core: null, restartAtMs: 0 }
+      const driven = new DrivenCore(id, configurationOf(ids), {
+        nowMs: () => this.#clock(node),
+        observe: (effects) => this.#observe(node, effects),
+        respond: () => this.#respond(node),
+      })
+      const node: Node = Object.assign(driven, { rate, offset: this.#random.int(1000), restartAtMs: 0 })
       this.#nodes.push(node)
       this.#start(node)
     }
@@ -67,25 +69,15 @@ export class LeaseWorld {
 
   #start(node: Node): void {
     const random = this.#random.fork()
-    const options = {
-      id: asMemberId(node.id),
+    node.start({
       // Elections start almost as early as the timeout allows.
       random: { next: () => random.next() * 0.1 },
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       leaseReads: { maxClockDrift: FASTEST / SLOWEST - 1 },
-    }
-    node.core = new RaftCore(options, node.disk.recover(), this.#clock(node))
+    })
   }
 
-  #step(node: Node, input: Parameters<RaftCore['step']>[0]): void {
-    const { core } = node
-    if (core === null) return
-    core.step(input, this.#clock(node))
-    this.#take(node, core)
-  }
-
-  #take(node: Node, core: RaftCore): void {
-    const effects = core.takeEffects()
+  #observe(node: Node, effects: Effects): void {
     for (const message of effects.messages) this.#send(message)
     for (const event of effects.events) if (event.type === 'role' && event.role === 'leader') this.#count('election')
     for (const outcome of effects.reads) {
@@ -95,18 +87,16 @@ export class LeaseWorld {
       this.#count(outcome.ref === this.#submittingRef ? 'lease read' : 'read')
       if (outcome.index < needed) this.#fail(`member ${node.id} answered a read with ${outcome.index}, but ${needed} was committed before`)
     }
-    if (effects.persist !== null) {
-      node.disk.issue(effects.persist)
-      for (let sequence = node.disk.complete(); sequence !== null; sequence = node.disk.complete()) {
-        core.step({ type: 'persisted', sequence }, this.#clock(node))
-        this.#take(node, core)
-      }
-    }
+  }
+
+  #respond(node: Node): void {
+    node.flush()
+    const core = node.running
     if (core.commitIndex > this.#committed) {
       this.#committed = core.commitIndex
       this.#commits.push({ atMs: this.#nowMs, index: core.commitIndex })
     }
-    if (core.commitIndex > core.appliedIndex) core.step({ type: 'applied', index: core.commitIndex }, this.#clock(node))
+    if (core.commitIndex > core.appliedIndex) node.feed({ type: 'applied', index: core.commitIndex })
   }
 
   #fail(text: string): never {
@@ -127,7 +117,7 @@ export class LeaseWorld {
     this.#network = this.#network.filter(({ atMs }) => atMs > this.#nowMs)
     for (const { message } of this.#random.shuffle(due)) {
       const node = this.#nodes[message.to - 1]
-      if (node !== undefined && !this.#blocked.has(`${message.from}>${message.to}`)) this.#step(node, { type: 'message', message })
+      if (node !== undefined && !this.#blocked.has(`${message.from}>${message.to}`)) node.step({ type: 'message', message })
     }
   }
 
@@ -156,7 +146,7 @@ export class LeaseWorld {
   #read(node: Node): void {
     this.#submittingRef = ++this.#refs
     this.#reads.set(this.#submittingRef, this.#committed)
-    this.#step(node, { type: 'read', ref: this.#submittingRef })
+    node.step({ type: 'read', ref: this.#submittingRef })
     this.#submittingRef = 0
   }
 
@@ -167,13 +157,12 @@ export class LeaseWorld {
     for (const node of this.#nodes) if (node.core === null && this.#nowMs >= node.restartAtMs) this.#start(node)
     if (this.#nowMs >= this.#blockedUntilMs) this.#blocked.clear()
     this.#deliver()
-    for (const node of this.#nodes)
-      if (node.core !== null && node.core.deadlineMs() <= this.#clock(node)) this.#step(node, { type: 'tick' })
+    for (const node of this.#nodes) if (node.core !== null && node.core.deadlineMs() <= this.#clock(node)) node.step({ type: 'tick' })
     const [leader] = random.shuffle([...this.#leaders()])
     if (leader !== undefined) {
       if (random.bool(0.3))
-        this.#step(leader, { type: 'propose', proposals: [{ ref: ++this.#refs, type: EntryType.command, payload: new Uint8Array(1) }] })
-      if (random.bool(0.005)) this.#step(leader, { type: 'transfer', ref: ++this.#refs, target: null })
+        leader.step({ type: 'propose', proposals: [{ ref: ++this.#refs, type: EntryType.command, payload: new Uint8Array(1) }] })
+      if (random.bool(0.005)) leader.step({ type: 'transfer', ref: ++this.#refs, target: null })
       if (random.bool(0.008)) this.#cutOff(leader)
     }
     if (random.bool(0.003)) this.#restart(random.pick(this.#nodes))
@@ -210,8 +199,7 @@ export class LeaseWorld {
   #restart(node: Node): void {
     if (node.core === null) return
     this.#count('restart')
-    node.disk.crash()
-    node.core = null
+    node.crash()
     node.restartAtMs = this.#nowMs + this.#random.int(20)
   }
 }

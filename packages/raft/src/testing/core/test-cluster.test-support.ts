@@ -1,10 +1,10 @@
 import type { Configuration, LogIndex } from '../../base/types.js'
 import { asMemberId, EntryType, foundingConfiguration, ZERO_INDEX } from '../../base/types.js'
-import { RaftCore } from '../../core/core.js'
+import type { RaftCore } from '../../core/core.js'
 import type { CoreEvent, Effects, Input, ProposalOutcome, ReadOutcome, TransferOutcome } from '../../core/effects.js'
 import type { Message } from '../../core/messages.js'
 import type { CoreOptions } from '../../core/options.js'
-import { TestDisk } from './test-disk.test-support.js'
+import { DrivenCore } from './driven-core.test-support.js'
 
 /** Returns an initial configuration with these voters and learners. */
 export function configurationOf(ids: readonly number[], learners: readonly number[] = []): Configuration {
@@ -12,16 +12,18 @@ export function configurationOf(ids: readonly number[], learners: readonly numbe
   return { ...foundingConfiguration(members), voters: ids.map(asMemberId), learners: learners.map(asMemberId) }
 }
 
-export interface TestMember {
-  core: RaftCore
-  disk: TestDisk
-  alive: boolean
+/** What a member has reported since its last start. */
+interface Outcomes {
   events: CoreEvent[]
   proposals: ProposalOutcome[]
   reads: ReadOutcome[]
   transfers: TransferOutcome[]
   committed: LogIndex
 }
+
+const noOutcomes = (): Outcomes => ({ events: [], proposals: [], reads: [], transfers: [], committed: ZERO_INDEX })
+
+type TestMember = DrivenCore & Outcomes
 
 /** Cores joined by a queue of messages that the test delivers, drops or reorders; disks complete when the test says so. */
 export class TestCluster {
@@ -37,15 +39,10 @@ export class TestCluster {
     this.configuration = configurationOf(ids)
     this.#options = options
     for (const id of ids) {
-      const disk = new TestDisk(this.configuration)
-      this.members.set(id, this.#start(id, disk))
+      const hooks = { nowMs: () => this.nowMs, observe: (effects: Effects) => this.#record(this.member(id), effects) }
+      this.members.set(id, Object.assign(new DrivenCore(id, this.configuration, hooks), noOutcomes()))
+      this.restart(id)
     }
-  }
-
-  #start(id: number, disk: TestDisk): TestMember {
-    const random = { next: (): number => (this.#draw = (this.#draw + 0.381966) % 1) }
-    const core = new RaftCore({ id: asMemberId(id), random, commitNotifyMs: 0, ...this.#options }, disk.recover(), this.nowMs)
-    return { core, disk, alive: true, events: [], proposals: [], reads: [], transfers: [], committed: ZERO_INDEX }
   }
 
   member(id: number): TestMember {
@@ -55,57 +52,48 @@ export class TestCluster {
   }
 
   core(id: number): RaftCore {
-    return this.member(id).core
+    return this.member(id).running
   }
 
   /** Steps a core without completing its writes, and queues the messages that it releases. */
   step(id: number, input: Input): Effects {
     const member = this.member(id)
-    member.core.step(input, this.nowMs)
-    return this.collect(id)
+    member.feed(input)
+    return member.execute()
   }
 
-  collect(id: number): Effects {
-    const member = this.member(id)
-    const effects = member.core.takeEffects()
+  #record(member: TestMember, effects: Effects): void {
     this.queue.push(...effects.messages)
-    if (effects.persist !== null) member.disk.issue(effects.persist)
     member.events.push(...effects.events)
     member.proposals.push(...effects.proposals)
     member.reads.push(...effects.reads)
     member.transfers.push(...effects.transfers)
     if (effects.commitIndex !== null) member.committed = effects.commitIndex
-    return effects
   }
 
   campaign(id: number): void {
-    this.core(id).campaign(this.nowMs)
-    this.collect(id)
+    this.member(id).step('campaign')
   }
 
   /** Completes all writes of a member. */
   flush(id: number): void {
-    for (;;) {
-      const sequence = this.member(id).disk.complete()
-      if (sequence === null) return
-      this.step(id, { type: 'persisted', sequence })
-    }
+    this.member(id).flush()
   }
 
   /** Delivers the messages that `accept` allows and completes writes, until the cluster is idle. */
   settle(accept: (message: Message) => boolean = () => true): void {
     for (let round = 0; round < 10_000; round++) {
-      for (const [id, member] of this.members) if (member.alive) this.flush(id)
+      for (const member of this.members.values()) member.flush()
       const message = this.queue.shift()
       if (message === undefined) return
-      if (accept(message) && this.member(message.to).alive) this.step(message.to, { type: 'message', message })
+      if (accept(message)) this.member(message.to).step({ type: 'message', message })
     }
     throw new Error('the cluster does not settle')
   }
 
   advance(ms: number): void {
     this.nowMs += ms
-    for (const [id, member] of this.members) if (member.alive) this.step(id, { type: 'tick' })
+    for (const member of this.members.values()) member.step({ type: 'tick' })
   }
 
   elect(id: number): void {
@@ -120,11 +108,12 @@ export class TestCluster {
   }
 
   crash(id: number): void {
-    this.member(id).alive = false
+    this.member(id).crash()
     this.queue = this.queue.filter((message) => message.from !== id)
   }
 
   restart(id: number): void {
-    this.members.set(id, this.#start(id, this.member(id).disk))
+    const random = { next: (): number => (this.#draw = (this.#draw + 0.381966) % 1) }
+    Object.assign(this.member(id), noOutcomes()).start({ random, commitNotifyMs: 0, ...this.#options })
   }
 }

@@ -1,0 +1,95 @@
+import { asMemberId, type Configuration, type SnapshotMeta } from '../../base/types.js'
+import { RaftCore } from '../../core/core.js'
+import type { Effects, Input } from '../../core/effects.js'
+import type { CoreOptions } from '../../core/options.js'
+import { isSameSnapshot } from '../../core/snapshot-sending.js'
+import { TestDisk } from './test-disk.test-support.js'
+
+export interface DriverHooks {
+  nowMs(): number
+  /** Sees the effects before their write is issued. It sends the messages. */
+  observe(effects: Effects): void
+  /** Called after the write is issued. It decides when storage responds, and when entries are applied. */
+  respond?(effects: Effects): void
+}
+
+/** One core with its disk and the executor of its effects. The test clusters differ only in when each effect completes. */
+export class DrivenCore {
+  readonly id: number
+  readonly disk: TestDisk
+  readonly hooks: DriverHooks
+  /** Null while the member is down. */
+  core: RaftCore | null = null
+  /** The index that the state machine has reached. */
+  applied = 0
+  /** The snapshot being received, and the number of bytes stored so far. */
+  partial: { readonly meta: SnapshotMeta; bytes: number } | null = null
+
+  constructor(id: number, configuration: Configuration, hooks: DriverHooks) {
+    this.id = id
+    this.disk = new TestDisk(configuration)
+    this.hooks = hooks
+  }
+
+  get running(): RaftCore {
+    if (this.core === null) throw new Error(`member ${this.id} is down`)
+    return this.core
+  }
+
+  start(options: Omit<CoreOptions, 'id'>): void {
+    this.core = new RaftCore({ ...options, id: asMemberId(this.id) }, this.disk.recover(), this.hooks.nowMs())
+    this.applied = this.core.appliedIndex
+  }
+
+  /** Only the first `steps` steps of the pending writes survive. */
+  crash(steps = 0): void {
+    this.disk.crash(steps)
+    this.core = null
+  }
+
+  /** Steps the core, and leaves its effects pending. */
+  feed(input: Input | 'campaign'): void {
+    if (input === 'campaign') this.core?.campaign(this.hooks.nowMs())
+    else this.core?.step(input, this.hooks.nowMs())
+  }
+
+  step(input: Input | 'campaign'): void {
+    this.feed(input)
+    if (this.core !== null) this.execute()
+  }
+
+  execute(): Effects {
+    const effects = this.running.takeEffects()
+    this.hooks.observe(effects)
+    if (effects.persist !== null) this.disk.issue(effects.persist)
+    if (effects.restore !== null) this.applied = Math.max(this.applied, effects.restore.index)
+    this.hooks.respond?.(effects)
+    return effects
+  }
+
+  /** Completes the oldest pending write. Returns false if there is none. */
+  completeWrite(): boolean {
+    const sequence = this.disk.complete()
+    if (sequence !== null) this.step({ type: 'persisted', sequence })
+    return sequence !== null
+  }
+
+  flush(): void {
+    while (this.completeWrite());
+  }
+
+  readSnapshot({ peer, meta, offset, maxBytes }: Effects['snapshotReads'][number]): Input {
+    const { snapshot } = this.disk
+    if (snapshot === null || !isSameSnapshot(snapshot, meta)) return { type: 'snapshotReadFailed', peer }
+    const data = new Uint8Array(Math.max(0, Math.min(maxBytes, meta.sizeBytes - offset)))
+    return { type: 'snapshotRead', peer, meta, offset, data, done: offset + data.length >= meta.sizeBytes }
+  }
+
+  storeChunk({ meta, offset, data, done }: Effects['snapshotChunks'][number]): Input {
+    if (done !== offset + data.length >= meta.sizeBytes) throw new Error('a chunk is wrongly marked as the last')
+    if (this.partial === null || !isSameSnapshot(this.partial.meta, meta)) this.partial = { meta, bytes: 0 }
+    const { partial } = this
+    if (offset <= partial.bytes) partial.bytes = Math.max(partial.bytes, offset + data.length)
+    return partial.bytes >= meta.sizeBytes ? { type: 'snapshotReceived', meta } : { type: 'chunkStored', meta, nextOffset: partial.bytes }
+  }
+}
