@@ -4,7 +4,7 @@
  *
  *   --only A1,B7        these mutants, with their variants
  *   --checks            one mutant for each check of the simulator
- *   --stale             mutants without a recorded catch: new, changed or surviving ones
+ *   --stale             mutants that seeds.json lacks: new or surviving ones
  *   --quick             a few that are caught within a few seeds; records nothing (part of test:full)
  *   --first-twenty      the twenty most important Raft bugs
  *   --seeds N           at most N simulator runs per mutant (default 200, or the mutant's own budget)
@@ -13,24 +13,25 @@
  *   --again             ignores cached results of this build
  *   --json FILE         writes the results to FILE
  *   --no-tests          uses the simulator only
- *   --no-table          leaves results.json unchanged
- *   --table             prints the recorded results as Markdown
+ *   --no-table          leaves seeds.json unchanged
+ *   --table             prints this build's results as Markdown
  *   --no-build          uses the last build
  *   --list              lists the mutants and their results on this build
  *   --replay A1 --profile P --seed N   shows one run of a mutant
  *   --help              prints this text
  *
- * Results are cached per build in node_modules/.cache/balsa-mutants, so an interrupted run resumes. They are merged into
- * tests/mutants/results.json. The exit code is 1 if a mutant survives.
+ * Results are cached per build in node_modules/.cache/balsa-mutants, so an interrupted run resumes. The seeds go to
+ * tests/mutants/seeds.json. The exit code is 1 if a mutant survives.
  */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { catalogue, entryOf, FIRST_TWENTY, mutantOf, patchedFiles } from '../tests/mutants/catalogue.mjs'
-import { buildHash, isRecorded, Ledger, readRecord, updateRecord } from '../tests/mutants/ledger.mjs'
+import { buildHash, Ledger } from '../tests/mutants/ledger.mjs'
 import { SeedRunner } from '../tests/mutants/processes.mjs'
 import { Progress } from '../tests/mutants/progress.mjs'
 import { checkProvedBy } from '../tests/mutants/proofs.mjs'
 import { budgetOf, Control, hunt } from '../tests/mutants/runner.mjs'
+import { hasHint, recordSeeds } from '../tests/mutants/seeds.mjs'
 import { document } from '../tests/mutants/table.mjs'
 import { build, tool } from './processes.mjs'
 import { readFlags, refuse, wholeNumber } from './usage.mjs'
@@ -62,8 +63,8 @@ const values = readFlags(import.meta.url, {
 /** The mutants of --quick: one of each kind, each caught within a few runs. */
 const QUICK = 'A2 B2b B13 C8 D2 E1 F14 G3 I7 L11 S5 S6 S11 S14'.split(' ')
 
-if (!values['no-build'] && !values.table) await build([tool('tsc'), '-b'])
-if (values.table) console.log(document(readRecord()))
+if (!values['no-build']) await build([tool('tsc'), '-b'])
+if (values.table) console.log(document(new Ledger(buildHash()).results()))
 else if (values.list) list()
 else if (values.replay === undefined) await huntAll()
 else await replay(values.replay)
@@ -130,7 +131,7 @@ function chosen() {
       : catalogue.filter((mutant) => names.includes(mutant.key) || (!values.quick && names.includes(entryOf(mutant))))
   const unknown = names.filter((name) => !mutants.some((mutant) => mutant.key === name || entryOf(mutant) === name))
   if (unknown.length > 0) refuse(`there is no mutant ${unknown.join(', ')}`)
-  return mutants.filter((mutant) => (!values.checks || checkProvedBy(mutant.key) !== undefined) && !(values.stale && isRecorded(mutant)))
+  return mutants.filter((mutant) => (!values.checks || checkProvedBy(mutant.key) !== undefined) && !(values.stale && hasHint(mutant.key)))
 }
 
 /** @param {readonly Result[]} fresh @param {Ledger} ledger @param {readonly string[]} failures */
@@ -142,5 +143,5 @@ function conclude(fresh, ledger, failures) {
   for (const failure of failures) console.log(`not counted, because the clean build fails too: ${failure}`)
   if (survivors.length > 0) process.exitCode = 1
   if (values.quick || values['no-table']) return
-  updateRecord(ledger.build, ledger.results())
+  recordSeeds(fresh)
 }

@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { catalogue, ENTRIES, entryOf, FIRST, patchedFiles } from './catalogue.mjs'
-import { readRecord } from './ledger.mjs'
 import { PROOFS } from './proofs.mjs'
+import { seedOf } from './seeds.mjs'
+import { document } from './table.mjs'
 
 const sources = new URL('../../packages/sim/src/', import.meta.url)
 const DEPLOY_RUN = '../../balsa/src/replicate/simulation/deploy-run.ts'
@@ -34,10 +35,9 @@ describe('every check of the simulator', () => {
     expect(Object.keys(PROOFS).sort()).toEqual(implementedChecks())
   })
 
-  it('every check has caught its mutant (record it with `npm run mutants -- --checks --stale`)', () => {
-    const record = readRecord()
+  it('every check has a seed that caught its mutant (record it with `npm run mutants -- --checks --stale`)', () => {
     const exists = (wanted: string): boolean => catalogue.some(({ key }) => key === wanted)
-    expect(Object.entries(PROOFS).filter(([check, key]) => !exists(key) || record.get(key)?.by !== check)).toEqual([])
+    expect(Object.entries(PROOFS).filter(([, key]) => !exists(key) || seedOf(key) === null)).toEqual([])
   })
 })
 
@@ -58,6 +58,18 @@ describe('the mutants', () => {
     expect(new Set(catalogue.map(entryOf).filter((entry) => /^[A-H]/.test(entry))).size).toBe(ENTRIES)
     expect(new Set(catalogue.filter(({ patches }) => patches.length > 0).map(entryOf)).size).toBeGreaterThanOrEqual(100)
     expect(new Set(catalogue.map(({ key }) => key)).size).toBe(catalogue.length)
+  })
+
+  it('name only tests that exist, because a missing file would fail with and without the mutant', () => {
+    const named = catalogue.flatMap(({ tests = [] }) => tests)
+    expect(named.filter((path) => !existsSync(new URL(`../../${path}`, import.meta.url)))).toEqual([])
+  })
+
+  it('the table counts only the mutants that ran', () => {
+    const result = { key: 'A1', caught: 'swarm', by: 'a-check', message: '', runs: 1, profile: 'default', seed: 1 } as const
+    const table = document(new Map([['A1', result]]))
+    expect(table).toMatch(/^Of \d+ mutants, 1 ran on this build. The simulator caught 1 and tests caught 0./)
+    expect(table).toMatch(/^\| A2 .* not run on this build/m)
   })
 
   it('every mutant without a patch gives a reason', () => {

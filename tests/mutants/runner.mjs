@@ -1,9 +1,9 @@
 // @ts-check
 /** Runs a mutant until a check or test catches it, or its budget is spent. */
 import { FIRST } from './catalogue.mjs'
-import { readRecord } from './ledger.mjs'
 import { failingTest, SeedRunner } from './processes.mjs'
 import { checkProvedBy } from './proofs.mjs'
+import { seedOf, triesTestsFirst } from './seeds.mjs'
 
 /**
  * @typedef {object} Result
@@ -37,16 +37,14 @@ function taskAt(profiles, at) {
   return { profile: profiles[at % profiles.length] ?? 'default', seed: 1 + Math.floor(at / profiles.length) }
 }
 
-const record = readRecord()
-
 /**
  * Returns the profiles and seeds to try. The seed that last caught the mutant comes first, because it usually catches it again.
  * @param {import('./catalogue.mjs').Mutant} mutant @param {number} budget
  */
 function tasksOf({ key, swarm: profiles = [] }, budget) {
   const tasks = Array.from({ length: budget }, (_, at) => taskAt(profiles, at))
-  const last = record.get(key)
-  if (last?.caught !== 'swarm' || budget === 0) return tasks
+  const last = seedOf(key)
+  if (last === null || budget === 0) return tasks
   return [last, ...tasks.filter(({ profile, seed }) => profile !== last.profile || seed !== last.seed)].slice(0, budget)
 }
 
@@ -112,7 +110,7 @@ export async function hunt(mutant, control, limits, onRun = () => undefined) {
     const by = tests === undefined ? null : await failingTest(key, tests)
     return by !== null && (await control.testsPass(tests ?? [])) ? { ...nothing, caught: 'test', by } : null
   }
-  const testsFirst = record.get(key)?.caught === 'test'
+  const testsFirst = triesTestsFirst(key)
   const early = testsFirst ? await byTests() : null
   if (early !== null) return early
   const { found, runs, timedOut } = await swarm(mutant, control, limits, onRun)

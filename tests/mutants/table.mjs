@@ -1,8 +1,8 @@
 // @ts-check
-/** Renders the recorded result of every mutant as Markdown. */
+/** Renders this build's mutant results as Markdown. */
 import { catalogue } from './catalogue.mjs'
 
-/** @typedef {import('./ledger.mjs').Recorded} Recorded */
+/** @typedef {import('./runner.mjs').Result} Result */
 /** @typedef {import('./catalogue.mjs').Mutant} Mutant */
 
 const cell = (/** @type {string} */ text) => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
@@ -27,7 +27,7 @@ const SECTIONS = {
   [OTHER]: 'Repair, lifecycle, expiry, jobs and replicate()',
 }
 
-/** Formats what caught a mutant. For a test it shows only the file name. @param {Recorded | undefined} result */
+/** Formats what caught a mutant. For a test it shows only the file name. @param {Result | undefined} result */
 function finder(result) {
   if (result?.caught === 'swarm') return `\`${result.by}\` | ${result.profile} ${result.seed}`
   return `${/^[^:]+/.exec(result?.by ?? '')?.[0]} | `
@@ -35,13 +35,13 @@ function finder(result) {
 
 /**
  * @param {string} letter @param {string} title
- * @param {readonly import('./catalogue.mjs').Mutant[]} found @param {ReadonlyMap<string, Recorded>} results
+ * @param {readonly import('./catalogue.mjs').Mutant[]} found @param {ReadonlyMap<string, Result>} results
  */
 function section(letter, title, found, results) {
   const rows = found
     .filter(({ key }) => (Object.hasOwn(SECTIONS, key.charAt(0)) ? key.charAt(0) : OTHER) === letter)
     .map((each) => `| ${each.key} | ${cell(each.title)} | ${finder(results.get(each.key))} |`)
-  return [`## ${title}`, '', '| Id | Bug | Caught by | Profile and seed |', '|---|---|---|---|', ...rows, '']
+  return rows.length === 0 ? [] : [`## ${title}`, '', '| Id | Bug | Caught by | Profile and seed |', '|---|---|---|---|', ...rows, '']
 }
 
 /** @param {string} title @param {readonly Mutant[]} mutants @param {(mutant: Mutant) => string} why */
@@ -50,18 +50,20 @@ function exceptions(title, mutants, why) {
   return rows.length === 0 ? [] : [`## ${title}`, '', '| Id | Bug | Reason |', '|---|---|---|', ...rows, '']
 }
 
-/** @param {ReadonlyMap<string, Recorded>} results */
+/** @param {ReadonlyMap<string, Result>} results */
 export function document(results) {
   const patched = catalogue.filter(({ patches }) => patches.length > 0)
   const found = patched.filter(({ key }) => (results.get(key)?.caught ?? 'survivor') !== 'survivor')
   const simulated = found.filter(({ key }) => results.get(key)?.caught === 'swarm').length
-  const missed = patched.filter((mutant) => !found.includes(mutant))
+  const missed = patched.filter(({ key }) => results.get(key)?.caught === 'survivor')
+  const untried = patched.filter(({ key }) => !results.has(key))
   const impossible = catalogue.filter((mutant) => !patched.includes(mutant))
   return [
-    `Of ${patched.length} mutants, the simulator caught ${simulated} and tests caught ${found.length - simulated}.`,
+    `Of ${patched.length} mutants, ${patched.length - untried.length} ran on this build. The simulator caught ${simulated} and tests caught ${found.length - simulated}.`,
     '',
     ...Object.entries(SECTIONS).flatMap(([letter, title]) => section(letter, title, found, results)),
     ...exceptions('Not caught', missed, ({ key, notes }) => notes ?? `survived ${results.get(key)?.runs ?? 0} runs`),
+    ...exceptions('No result', untried, () => 'not run on this build'),
     ...exceptions('Bugs that this design rules out', impossible, ({ reason = '' }) => reason),
   ].join('\n')
 }
