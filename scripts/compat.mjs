@@ -8,30 +8,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Checks, Running } from '../tests/compat/checks.mjs'
+import { SUITES } from '../tests/compat/suites.mjs'
 import { LocalCluster } from '../tests/support/local-cluster.mjs'
-
-const SUITES = {
-  etcdctl: () => import('../tests/compat/etcdctl.mjs'),
-  gateway: () => import('../tests/compat/gateway.mjs'),
-  runtimes: () => import('../tests/compat/runtimes.mjs'),
-  apps: () => import('../tests/compat/apps.mjs'),
-  windows: () => import('../tests/compat/windows.mjs'),
-  workflow: () => import('../tests/compat/workflow.mjs'),
-  etcd3: () => import('../tests/compat/etcd3.mjs'),
-  python: () => import('../tests/compat/python.mjs'),
-  'balsa-v1': () => import('../tests/compat/balsa-v1.mjs'),
-  client: () => import('../tests/compat/client.mjs'),
-  patroni: () => import('../tests/compat/patroni.mjs'),
-  jobs: () => import('../tests/compat/jobs.mjs'),
-  migrate: () => import('../tests/compat/migrate.mjs'),
-  model: () => import('../tests/compat/model.mjs'),
-  tls: () => import('../tests/compat/tls.mjs'),
-  certificates: () => import('../tests/compat/certificates.mjs'),
-  snapshots: () => import('../tests/compat/snapshots.mjs'),
-  kubernetes: () => import('../tests/compat/kubernetes.mjs'),
-  deploy: () => import('../tests/compat/deploy.mjs'),
-  console: () => import('../tests/compat/console.mjs'),
-}
 
 /** etcd's default Raft timings, which are long enough for a busy machine. */
 const TIMES = ['--heartbeat-interval', '100', '--election-timeout', '1000']

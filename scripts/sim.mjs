@@ -9,6 +9,7 @@
  *   --profile P     one profile for all seeds; by default each seed draws its own
  *   --replay S      runs one seed and, if it fails, prints the end of its trace
  *   --trace FILE    with --replay: writes the whole trace to FILE
+ *   --resume FILE   records the seeds that pass in FILE, and skips those that it already has
  *   --marks         lists the count of every coverage point
  *   --demand-marks  fails if a coverage point was never reached (needs 1,000 seeds)
  *   --measure M     speed: virtual seconds per CPU second, for --for S seconds per load (default 10)
@@ -17,7 +18,7 @@
  *   --no-build      uses the last build
  */
 import { fork, spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { build, tool } from './processes.mjs'
@@ -58,6 +59,7 @@ const values = readFlags(import.meta.url, {
   jobs: { type: 'string', default: String(availableParallelism()) },
   replay: { type: 'string' },
   trace: { type: 'string' },
+  resume: { type: 'string' },
   marks: { type: 'boolean', default: false },
   'demand-marks': { type: 'boolean', default: false },
   measure: { type: 'string' },
@@ -139,19 +141,27 @@ async function batch(from, count) {
     totals.failed++
     console.log(failure(report))
   }
+  const seeds = new Set(Array.from({ length: count }, (_, at) => from + at))
+  for (const report of passedEarlier()) if (seeds.delete(report.seed)) take(report)
+  const earlier = totals.done
   const progress = setInterval(() => {
-    const minutesLeft = (((performance.now() - startedMs) / 60_000) * (count - totals.done)) / totals.done
-    const estimate = totals.done === 0 ? '' : `, about ${Math.ceil(minutesLeft)} min left`
+    const minutesLeft = (((performance.now() - startedMs) / 60_000) * (count - totals.done)) / (totals.done - earlier)
+    const estimate = totals.done === earlier ? '' : `, about ${Math.ceil(minutesLeft)} min left`
     console.error(`${totals.done} of ${count} seeds, ${totals.failed} failed${estimate}`)
   }, PROGRESS_MS)
-  await spread(from, count, take).finally(() => clearInterval(progress))
+  await spread([...seeds], (report) => {
+    take(report)
+    if (values.resume !== undefined && report.violation === null) appendFileSync(values.resume, `\n${JSON.stringify(report)};`)
+  }).finally(() => clearInterval(progress))
   const seconds = (performance.now() - startedMs) / 1000
   const hours = totals.virtualMs / 3_600_000
   const missed = summary(coverage)
-  console.log(
-    `${totals.done} seeds in ${seconds.toFixed(1)} s: ${(totals.done / seconds).toFixed(1)} seeds/s, ${((hours / seconds) * 60).toFixed(2)} virtual hours per real minute ` +
-      `(${(totals.virtualMs / 1000 / seconds).toFixed(0)} times real time), ${(totals.events / seconds / 1000).toFixed(0)} k events/s`,
-  )
+  if (earlier > 0) console.log(`${totals.done} seeds, ${earlier} of them from an earlier run`)
+  else
+    console.log(
+      `${totals.done} seeds in ${seconds.toFixed(1)} s: ${(totals.done / seconds).toFixed(1)} seeds/s, ${((hours / seconds) * 60).toFixed(2)} virtual hours per real minute ` +
+        `(${(totals.virtualMs / 1000 / seconds).toFixed(0)} times real time), ${(totals.events / seconds / 1000).toFixed(0)} k events/s`,
+    )
   console.log(
     `${totals.ok} calls of clients answered, ${totals.fail} refused, ${totals.unknown} of unknown outcome; elections won: ${coverage.count('elections won')}`,
   )
@@ -164,13 +174,18 @@ async function batch(from, count) {
   process.exitCode = 1
 }
 
+/** The reports in the file of `--resume`. A line that an interrupted run left incomplete lacks its end. @returns {SeedReport[]} */
+function passedEarlier() {
+  const text = values.resume !== undefined && existsSync(values.resume) ? readFileSync(values.resume, 'utf8') : ''
+  return text.split('\n').flatMap((line) => (line.endsWith('};') ? [JSON.parse(line.slice(0, -1))] : []))
+}
+
 /**
  * Distributes seeds over the worker processes. Each gets its next seed when it finishes one.
- * @param {number} from @param {number} count @param {(report: SeedReport) => void} take
+ * @param {number[]} seeds @param {(report: SeedReport) => void} take
  */
-async function spread(from, count, take) {
-  let next = from
-  const workers = Math.max(1, Math.min(wholeNumber('jobs', values.jobs, 1), count))
+async function spread(seeds, take) {
+  const workers = Math.min(wholeNumber('jobs', values.jobs, 1), seeds.length)
   // Pin workers to cores only if they use all cores, because pinning does not help otherwise.
   const placed = (/** @type {number} */ number) =>
     workers < availableParallelism() ? { execArgv: NODE_FLAGS } : onCore(number, NODE_FLAGS)
@@ -181,14 +196,14 @@ async function spread(from, count, take) {
       (_, number) =>
         new Promise((resolve, reject) => {
           const worker = fork(fileURLToPath(new URL('sim/worker.mjs', import.meta.url)), [whole], { ...placed(number), env })
-          let seed = from
+          let seed = seeds[0]
           // Count timer ticks instead of elapsed time, so that suspending the batch does not look like a hang.
           let seconds = 0
           setInterval(() => ++seconds > SEED_LIMIT_SECONDS && worker.kill('SIGKILL'), 1000).unref()
           const more = () => {
             seconds = 0
-            seed = next++
-            if (seed >= from + count) worker.disconnect()
+            seed = seeds.shift()
+            if (seed === undefined) worker.disconnect()
             else worker.send({ seed, profile })
           }
           worker.on('message', (/** @type {SeedReport} */ report) => {

@@ -3,8 +3,10 @@
  * The test suites, in start order. Deadlines only catch hangs: each is at least twice the suite's time on two cores of the slowest known
  * machine, which has a third of the usual speed.
  */
-import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
+import { SUITES as COMPAT_SUITES } from '../tests/compat/suites.mjs'
 import { SLOW_TESTS } from './slow-tests.mjs'
+import { resumable } from './soak.mjs'
 import { minutes, NODE, nodeTest, program, vitest } from './suite-runners.mjs'
 
 /**
@@ -62,14 +64,13 @@ export const fullSuites = [
   { name: 'process', run: nodeTest('tests/process', { env: NO_EXTRA_CAS }) },
 ]
 
-/** A random first seed for each soak. A failure prints its seed, and the command that replays it. */
-const FRESH_SEED = String(randomInt(1_000_000, 1_000_000_000))
-
 /** `npm run soak`: the suites that take hours or use fresh seeds. @type {readonly Suite[]} */
 export const soakSuites = [
   BUILD,
-  { name: 'fresh-seeds', run: program(script('sim', '--no-build', '--from', FRESH_SEED, '--seeds', '3000', '--demand-marks'), SOAK) },
-  { name: 'fresh-lab', run: program(script('lab', '--quiet', '--no-build', '--seed', FRESH_SEED, '--repeat', '10'), SOAK) },
-  { name: 'all-mutants', run: program(script('mutants', '--no-build', '--no-table'), SOAK) },
-  { name: 'compat', run: program(script('compat'), SOAK) },
+  resumable('fresh-seeds', ({ seed, folder }) =>
+    program(script('sim', '--no-build', '--from', seed, '--seeds', '3000', '--demand-marks', '--resume', join(folder, 'seeds')), SOAK),
+  ),
+  resumable('fresh-lab', ({ seed }) => program(script('lab', '--quiet', '--no-build', '--seed', seed, '--repeat', '10'), SOAK)),
+  resumable('all-mutants', () => program(script('mutants', '--no-build', '--no-table'), SOAK)),
+  ...Object.keys(COMPAT_SUITES).map((name) => resumable(`compat-${name}`, () => program(script('compat', name), SOAK))),
 ]

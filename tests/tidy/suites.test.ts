@@ -1,5 +1,9 @@
 /** Tests how `npm test` counts results. A suite that crashed or ran no test counts as failed. */
-import { describe, expect, it } from 'vitest'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { resumable } from '../../scripts/soak.mjs'
 import { countTap, countVitest, nodeTest, program } from '../../scripts/suite-runners.mjs'
 
 const file = (status: string, ...tests: readonly string[]) => ({
@@ -77,6 +81,15 @@ describe('suites', () => {
     const child = `require('child_process').spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)'], { stdio: 'inherit' })`
     const result = await program(script(`${child}; process.exit(0)`), { deadlineMs: 20_000 })()
     expect(result).toEqual({ passed: 1, failed: 0, output: '' })
+  })
+  it('a soak repeats a suite until it has passed, and then skips it', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'balsa-soak-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const progress = () => ({ folder, seed: '1' })
+    const failures = async (name: string, code: number) =>
+      (await resumable(name, () => program(script(`process.exit(${code})`)), progress).run()).failed
+    expect([await failures('a', 1), await failures('a', 1), await failures('a', 0), await failures('a', 1)]).toEqual([1, 1, 0, 0])
+    expect(await failures('b', 1)).toBe(1)
   })
   it('a folder without tests fails', async () => {
     expect(await nodeTest('tests/no-such-folder')()).toMatchObject({ passed: 0, failed: 1 })
