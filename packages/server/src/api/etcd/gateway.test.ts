@@ -188,3 +188,22 @@ it.each([
   })
   expect([taken.length, last]).toEqual([1, expect.stringContaining('larger than max (49152 as JSON)')])
 })
+
+it.each([
+  [3 * 2 ** 20, 0],
+  [4 * 2 ** 20, 2 * 2 ** 20],
+])('accepts a body of %i bytes in many chunks, and refuses one byte more (request limit %i)', async (limit, maxRequestBytes) => {
+  const handler = vi.fn(async () => ({}))
+  const gateway = new Gateway([unary(KVService.methods.Put, handler)], new ManualClock(), [], undefined, undefined, maxRequestBytes)
+  const post = (bytes: number) =>
+    new Promise<string>((end) => {
+      const body = Buffer.from('{}'.padEnd(bytes))
+      const chunks = Array.from({ length: Math.ceil(bytes / 65_536) }, (_, at) => body.subarray(at * 65_536, (at + 1) * 65_536))
+      const request = Object.assign(Readable.from(chunks), { method: 'POST', headers: {}, socket: {} })
+      const response: EventEmitter = Object.assign(new EventEmitter(), { writeHead: () => response, end })
+      gateway.handle('/v3/kv/put', request as never, response as never)
+    })
+  expect(String(await post(limit))).toBe('{}')
+  expect(await post(limit + 1)).toContain(`larger than max (${limit} as JSON)`)
+  expect(handler).toHaveBeenCalledOnce()
+})
