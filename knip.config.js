@@ -37,7 +37,6 @@ export default {
         'tests/mutants/*.mjs',
         'tests/compat/runtime-smoke.mjs',
         'tests/release/record-fixtures.mjs',
-        'bench/load/app.mjs',
         'bench/load/app-calls.mjs',
         'bench/load/job-app.mjs',
         'bench/load/replicated-app.mjs',

@@ -6,11 +6,11 @@
  * that send at once, on loopback without TLS. The sides are measured in rotation, and are idle in between.
  * Needs etcd on PATH or in ETCD_BIN, and valkey-server on PATH or in VALKEY_BIN. It installs their clients from npm.
  *
- *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process)
+ *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process); mixed is gets with 10 % puts, on 100,000 expiring keys
  *   --sides LIST   any of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
  *   --beside DIR   add the openStore of another built checkout as a side
  *   --rounds N     measurements of 1.5 s for each workload and side (3)
- *   --warm-up N    seconds of warm-up per workload for Balsa (7); etcd and Valkey, which have no JIT compiler, get a third of that
+ *   --warm-up N    seconds of warm-up for each workload and side (7)
  */
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,14 +20,14 @@ import { LocalCluster } from '../tests/support/local-cluster.mjs'
 import { freePorts, HOST } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
-import { median } from './load/median.mjs'
+import { median, summary, withRange } from './load/median.mjs'
 import { ETCD, startEtcd } from './load/servers.mjs'
 import { startValkey, VALKEY } from './load/valkey.mjs'
 
 /** @import { App, Load } from './load/app-calls.mjs' */
 /** @typedef {{ name: string, isBalsa: boolean, apps: import('node:child_process').ChildProcess[] }} Side */
 
-const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mirror:1'
+const ALL = 'put:1,put:32,get:1,get:32,ttl:32,lock:1,lock:32,mixed:32,mirror:1'
 const SIDES = 'openStore,connect,etcd,durable,default'
 const CLIENTS = ['etcd3@1.1.2', 'ioredis@6.2.0']
 const TURN_SECONDS = 1.5
@@ -42,7 +42,8 @@ const flags = readFlags(import.meta.url, {
 })
 const [rounds, warmUpSeconds] = [wholeNumber('rounds', flags.rounds, 1), wholeNumber('warm-up', flags['warm-up'], 1)]
 const [workloads, names] = [flags.only.split(','), flags.sides.split(',')]
-if (!workloads.every((workload) => /^(put|get|ttl|lock|mirror):[1-9]\d*$/.test(workload))) refuse(`--only takes workloads such as ${ALL}`)
+if (!workloads.every((workload) => /^(put|get|ttl|lock|mixed|mirror):[1-9]\d*$/.test(workload)))
+  refuse(`--only takes workloads such as ${ALL}`)
 if (!names.every((name) => SIDES.split(',').includes(name))) refuse(`--sides takes some of ${SIDES}`)
 if (names.includes('etcd')) printVersion(ETCD, 'ETCD_BIN')
 if (names.includes('durable') || names.includes('default')) printVersion(VALKEY, 'VALKEY_BIN')
@@ -100,7 +101,7 @@ async function start(name) {
     closers.unshift(() => (app.kill('SIGKILL'), exited))
   }
   const side = { name, isBalsa: described[0]?.client === 'balsa', apps }
-  await turn(side)
+  console.log(`${name}: ${(await turn(side)).memoryMiB.toFixed(0)} MiB resident in each application after the start`)
   return side
 }
 
@@ -112,7 +113,7 @@ async function turn({ apps }, load) {
   if (load !== undefined) for (const app of apps) app.send(load)
   const reports = await Promise.all(apps.map(async (app) => (await once(app, 'message', { signal: failed.signal }))[0]))
   const sum = (/** @type {string} */ field) => reports.reduce((total, report) => total + report[field], 0)
-  return { rate: sum('rate'), cpuUs: sum('cpuUs') / sum('calls') }
+  return { rate: sum('rate'), cpuUs: sum('cpuUs') / sum('calls'), memoryMiB: sum('rss') / apps.length / 2 ** 20 }
 }
 
 /** Prints a row, and returns the first setup's rate divided by each other's. @param {readonly Side[]} sides @param {string} workload */
@@ -121,16 +122,17 @@ async function measure(sides, workload) {
   // etcd and Valkey have no equivalent of Balsa's in-process mirror, so they run their fastest alternative: concurrent gets.
   const loadOf = (/** @type {Side} */ { isBalsa }, /** @type {number} */ seconds) =>
     work === 'mirror' && !isBalsa ? { work: 'get', callers: 32, seconds } : { work, callers: Number(callers), seconds }
-  for (const side of sides) await turn(side, loadOf(side, side.isBalsa && work !== 'mirror' ? warmUpSeconds : warmUpSeconds / 3))
-  const turns = sides.map(() => /** @type {{ rate: number, cpuUs: number }[]} */ ([]))
+  for (const side of sides) await turn(side, loadOf(side, warmUpSeconds))
+  const turns = sides.map(() => /** @type {Awaited<ReturnType<typeof turn>>[]} */ ([]))
   for (let round = 0; round < rounds; round++)
     for (const [at, side] of sides.entries()) turns[at]?.push(await turn(side, loadOf(side, TURN_SECONDS)))
   const [first = [], ...others] = turns
-  const ratios = others.map((other) => median(other.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate)))
+  const ratios = others.map((other) => other.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate))
   const rates = turns.map((each) => median(each.map(({ rate }) => rate)).toFixed(0))
   const cpu = turns.map((each) => median(each.map(({ cpuUs }) => cpuUs)).toPrecision(4)).join(' / ')
-  console.log(`| ${[workload, ...rates, ...ratios.map((ratio) => ratio.toFixed(2)), cpu].join(' | ')} |`)
-  return ratios
+  const memory = turns.map((each) => median(each.map(({ memoryMiB }) => memoryMiB)).toFixed(0)).join(' / ')
+  console.log(`| ${[workload, ...rates, ...ratios.map(withRange), cpu, memory].join(' | ')} |`)
+  return ratios.map(median)
 }
 
 try {
@@ -138,18 +140,16 @@ try {
   const sides = []
   for (const name of flags.beside === undefined ? names : [...names, 'beside']) sides.push(await start(name))
   const pairs = sides.slice(1).map(({ name }) => `${names[0]} / ${name}`)
-  const columns = ['calls/s', ...sides.map(({ name }) => name), ...pairs, 'CPU of the applications, µs per call']
+  const columns = ['calls/s', ...sides.map(({ name }) => name), ...pairs, 'CPU of the applications, µs per call', 'resident MiB of each']
   console.log(`| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`)
   /** @type {number[][]} */
   const rows = []
   for (const workload of workloads) {
     const ratios = await measure(sides, workload)
-    if (!workload.startsWith('mirror')) rows.push(ratios)
+    if (!/^(mirror|mixed)/.test(workload)) rows.push(ratios)
   }
   for (const [at, pair] of rows.length === 0 ? [] : pairs.entries()) {
-    const ratios = rows.map((row) => row[at] ?? Number.NaN)
-    const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length)
-    console.log(`${pair}, without the mirror: geometric mean ${mean.toFixed(2)}, worst workload ${Math.min(...ratios).toFixed(2)}`)
+    console.log(`${pair}, without mixed and mirror: ${summary(rows.map((row) => row[at] ?? Number.NaN))}`)
   }
 } finally {
   for (const close of closers) await close()

@@ -3,8 +3,8 @@
  * npm run bench -- etcd [options]
  *
  * Compares Balsa with etcd in a realistic deployment: default settings, mutual TLS, a filled store, and etcd's Go client balanced over
- * all members. One cluster is paused while the other is measured. A workload's first 3 s are reported separately. Balsa then warms up
- * until 20 s have passed, because V8 compiles for that long; etcd is compiled ahead of time.
+ * all members. One cluster is paused while the other is measured. A workload's first 3 s are reported separately. Both clusters then
+ * warm up until 20 s have passed: V8 compiles for that long, and etcd also gets faster.
  * Needs Linux, curl, Debian's golang-go and golang-etcd-server-dev, and etcd on PATH or in ETCD_BIN.
  *
  *   --members N    members in each cluster (3)
@@ -21,7 +21,7 @@ import { join, resolve } from 'node:path'
 import { BALSAD, sleep } from '../tests/support/local-cluster.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { deployCluster, prepareLoad } from './load/deployed-cluster.mjs'
-import { median } from './load/median.mjs'
+import { median, summary, withRange } from './load/median.mjs'
 import { ratioChart } from './load/ratio-chart.mjs'
 import { ETCD } from './load/servers.mjs'
 
@@ -82,8 +82,7 @@ const turn = (cluster, name) => alone(cluster, () => cluster.load(name, TURN_SEC
 /** @param {string} name */
 async function measure(name) {
   const coldRatio = (await turn(balsa, name)).rate / (await turn(other, name)).rate
-  for (const cluster of flags.beside ? [balsa, other] : [balsa])
-    await alone(cluster, () => cluster.load(name, WARM_UP_SECONDS - TURN_SECONDS))
+  for (const cluster of [balsa, other]) await alone(cluster, () => cluster.load(name, WARM_UP_SECONDS - TURN_SECONDS))
   /** @type {[Turn, Turn][]} */
   const turns = []
   for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name), await turn(other, name)])
@@ -95,17 +94,10 @@ async function measure(name) {
       .map((values) => summarize(values).toFixed(digits))
       .join(' / ')
   const errors = pair('errors', 0, (values) => values.reduce((sum, value) => sum + value))
-  const ratio = `${row.ratio.toFixed(2)} (${row.min.toFixed(2)}-${row.max.toFixed(2)})`
   console.log(
-    `| ${[name, ratio, coldRatio.toFixed(2), pair('rate'), pair('p99', 1), pair('cpuUs'), pair('memoryMiB'), errors].join(' | ')} |`,
+    `| ${[name, withRange(ratios), coldRatio.toFixed(2), pair('rate'), pair('p99', 1), pair('cpuUs'), pair('memoryMiB'), errors].join(' | ')} |`,
   )
   return row
-}
-
-/** @param {readonly number[]} ratios */
-function summary(ratios) {
-  const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length)
-  return `geometric mean ${mean.toFixed(2)}, worst workload ${Math.min(...ratios).toFixed(2)}`
 }
 
 try {

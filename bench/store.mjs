@@ -8,11 +8,11 @@
  *   --seconds N       duration of each write phase (20, or BENCH_STORE_SECONDS)
  *   --rate N          offer N puts per second evenly, instead of saturating the member
  *   --directory DIR   keep the loaded data there, and reuse it in the next run
- *   --only LIST       some of watchers, reads, popular, random, follower, restart, machine
+ *   --only LIST       some of reads, popular, random, follower, restart
  *
  * Delays are those of the member's event loop, which also generates the commands. On Linux they are also given without the time spent
  * waiting for a core. The follower is a separate process at low priority (SCHED_IDLE with `chrt`, otherwise nice 10), so its delays are
- * mostly such waiting. `watchers` runs watch-server.mjs on an empty member.
+ * mostly such waiting.
  */
 import { fork, spawnSync } from 'node:child_process'
 import {
@@ -38,7 +38,7 @@ import { tuneHeap } from '../packages/balsa/dist/daemon/heap.js'
 import { until } from '../tests/support/local-cluster.mjs'
 import { memberOptions } from '../tests/support/member-options.mjs'
 import { HOST, pickPorts } from '../tests/support/ports.mjs'
-import { root, run } from '../scripts/processes.mjs'
+import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse } from '../scripts/usage.mjs'
 
 // Pass the source file for the help text, because in a bundle the first comment belongs to another module.
@@ -49,7 +49,7 @@ const flags = readFlags(new URL('../bench/store.mjs', import.meta.url).href, {
   directory: { type: 'string' },
   only: { type: 'string' },
 })
-const PARTS = ['watchers', 'reads', 'popular', 'random', 'follower', 'restart', 'machine']
+const PARTS = ['reads', 'popular', 'random', 'follower', 'restart']
 const parts = new Set(flags.only?.split(',') ?? PARTS)
 if ([...parts].some((part) => !PARTS.includes(part))) refuse(`--only takes some of these, with commas between them: ${PARTS.join(', ')}`)
 // Use balsad's heap settings.
@@ -427,12 +427,6 @@ async function runFollower({ directory, ports, join: leader, id }) {
   process.send?.({ sizeBytes, cpuMs: (used.user + used.system) / 1000, delays })
 }
 
-/** Runs another benchmark in a separate process, so that its memory does not count as the member's. @param {string} name */
-async function runBenchmark(name) {
-  const { exitCode } = await run([process.execPath, join(root, 'bench', `${name}.mjs`)], { show: true })
-  if (exitCode !== 0) process.exitCode = 1
-}
-
 /** Returns the data directory and ports, and whether the keys are already loaded. @param {string | undefined} kept */
 async function place(kept) {
   if (kept === undefined)
@@ -453,7 +447,6 @@ async function place(kept) {
 
 async function main() {
   // Run this first, because a virtual disk may stall after the other parts have written gigabytes.
-  if (parts.has('watchers')) await runBenchmark('watch-server')
   const { directory, ports, isLoaded, loaded } = await place(flags.directory)
   const options = memberOptions(directory, ports, 'leader', [`--initial-cluster=leader=${HOST}:${ports.peer}`])
   process.env.BENCH_STORE_CLUSTER = String(options.clusterId)
@@ -463,7 +456,6 @@ async function main() {
     await member.whenReady()
     if (!isLoaded) await load(member)
     loaded()
-    if (parts.has('machine')) await runBenchmark('machine')
     await warm(member, directory)
     if (parts.has('reads')) await read(member, 10)
     if (parts.has('popular')) await write(member, 'skewed keys (Zipf 0.99, as in YCSB)', skewedKeys())
@@ -475,7 +467,6 @@ async function main() {
     if (parts.has('follower')) await follow(member, directory, ports, rate)
     await member.close()
     if (parts.has('restart')) await (await restart(options)).close()
-    if (parts.has('machine')) await runBenchmark('machine')
   } finally {
     if (flags.directory === undefined) rmSync(directory, { recursive: true, force: true })
   }

@@ -11,8 +11,6 @@ import { build, root, run } from './processes.mjs'
 
 /** The benchmarks that run a member in-process. They are bundled into one file, as `balsad` is, because V8 optimizes that differently. */
 const JOINED = new Set(['store'])
-/** The benchmark that a full run skips, because `store` already runs it and it takes minutes. */
-const PART_OF_STORE = 'watch-server'
 
 /** @param {string} name */
 async function programOf(name) {
@@ -45,7 +43,7 @@ if (options.length > 0 && wanted.length !== 1) {
 await build([process.execPath, 'scripts/build.mjs'])
 console.log(`Node ${process.version}, ${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}), ${process.platform}`)
 let failed = 0
-for (const name of wanted.length > 0 ? wanted : names.filter((each) => each !== PART_OF_STORE)) {
+for (const name of wanted.length > 0 ? wanted : names) {
   console.log('')
   const { exitCode } = await run([process.execPath, await programOf(name), ...options], { show: true, deadlineMs: 3_600_000 })
   if (exitCode !== 0) failed++

@@ -14,6 +14,8 @@ const VALUE = 'x'.repeat(256)
 const HOUR_MS = 3_600_000
 const LOCK_MS = 10_000
 const KEYS = 1000
+/** The expiring keys of the mixed load, which all three applications share. */
+const SESSIONS = 100_000
 /** Mirror reads per event-loop iteration. The reader yields between these batches, so that the mirror can receive updates. */
 const MIRROR_READS = 10_000
 
@@ -53,6 +55,8 @@ async function valkeyCalls() {
   const valkey = new (load('ioredis'))(options.endpoint, { enableAutoPipelining: true })
   // Ignore connection errors: ioredis reconnects until the server listens, and a later failure rejects a call.
   valkey.on('error', () => undefined)
+  // WAITAOF blocks its connection, so reads have their own.
+  const reader = valkey.duplicate().on('error', () => undefined)
   while (((await valkey.info('replication')).match(/state=online/g)?.length ?? 0) < (options.isDurable ? 2 : 0)) await sleep(100)
   /**
    * The pending WAITAOF (fsync on the primary and a replica), shared by one event-loop iteration's writes.
@@ -68,7 +72,7 @@ async function valkeyCalls() {
   valkey.defineCommand('release', { numberOfKeys: 1, lua: "return redis.call('get',KEYS[1])==ARGV[1] and redis.call('del',KEYS[1]) or 0" })
   return {
     put: (key) => write(valkey.set(key, VALUE)),
-    get: (key) => valkey.getBuffer(key),
+    get: (key) => reader.getBuffer(key),
     ttl: (key) => write(valkey.set(key, VALUE, 'PX', HOUR_MS)),
     async lock(key) {
       await write(valkey.set(key, number, 'PX', LOCK_MS, 'NX'))
@@ -81,8 +85,21 @@ const calls = await { balsa: balsaCalls, etcd: etcdCalls, valkey: valkeyCalls }[
 let next = 0
 const nextKey = (/** @type {string} */ prefix) => `${prefix}/${number}/${next++ % KEYS}`
 
+let nextSession = number
+
+/** Writes this application's third of the expiring keys, unless it has done so. */
+async function fillSessions() {
+  const writer = async () => {
+    while (nextSession < SESSIONS) await calls['ttl']?.(`session/${(nextSession += 3) - 3}`)
+  }
+  await Promise.all(Array.from({ length: 50 }, writer))
+}
+
+calls['mixed'] = () => calls[Math.random() < 0.1 ? 'ttl' : 'get']?.(`session/${Math.floor(Math.random() * SESSIONS)}`)
+
 /** @param {Load} load */
 async function timed({ work, callers, seconds }) {
+  if (work === 'mixed') await fillSessions()
   const mirror = work === 'mirror' ? await store.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
   const call = mirror === null ? calls[work] : () => readMirror(mirror)
   const prefix = work === 'get' ? 'put' : work
@@ -94,7 +111,7 @@ async function timed({ work, callers, seconds }) {
   const { user, system } = process.cpuUsage(cpu)
   const report = { calls: next - first, rate: (1000 * (next - first)) / (performance.now() - startMs), cpuUs: user + system }
   await mirror?.close()
-  return report
+  return { ...report, rss: process.memoryUsage.rss() }
 }
 
 /** @param {{ get(key: string): unknown }} mirror */
@@ -106,4 +123,4 @@ function readMirror(mirror) {
 for (let key = 0; key < KEYS; key += 50) await Promise.all(Array.from({ length: 50 }, () => calls['put']?.(nextKey('put'))))
 process.on('message', (given) => void timed(/** @type {Load} */ (given)).then((report) => process.send?.(report)))
 process.on('disconnect', () => process.exit())
-process.send?.({ calls: 0, rate: 0, cpuUs: 0 })
+process.send?.({ calls: 0, rate: 0, cpuUs: 0, rss: process.memoryUsage.rss() })
