@@ -17,6 +17,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/jobs/cost.test.ts',
   'packages/balsa/src/jobs/quota.test.ts',
   'packages/balsa/src/jobs/scenarios.test.ts',
+  'packages/balsa/src/jobs/schedules.test.ts',
   'packages/balsa/src/migration.test.ts',
   'packages/balsa/src/node-replica.test.ts',
   'packages/balsa/src/replicate/replicate.test.ts',

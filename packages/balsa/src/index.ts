@@ -69,9 +69,11 @@ export {
 } from '@balsa/kv'
 export type {
   AddedJob,
+  AddOptions,
   CronOptions,
   Job,
   JobInfo,
+  JobKey,
   JobOptions,
   Jobs,
   Queue,

@@ -53,9 +53,10 @@ function compareOf(condition: Condition): object {
 function requestOf(operation: Operation): object {
   switch (operation.type) {
     case 'range': {
-      const { key, limit = 0, keysOnly = false, countOnly = false, sortBy } = operation
+      const { key, limit = 0, keysOnly = false, countOnly = false, sortBy, minModRevision = 0, maxModRevision = 0 } = operation
+      const written = { min_mod_revision: minModRevision, max_mod_revision: maxModRevision }
       const order = sortBy === 'createRevision' ? { sort_target: 'CREATE', sort_order: 'ASCEND' } : {}
-      return { request_range: { ...rangeOf(key), limit, keys_only: keysOnly, count_only: countOnly, ...order } }
+      return { request_range: { ...rangeOf(key), limit, keys_only: keysOnly, count_only: countOnly, ...order, ...written } }
     }
     case 'put':
       return {

@@ -23,9 +23,11 @@ export type { JsonInput, JsonOf } from './model/json.js'
 export type { JsonEvent } from './api/store-types.js'
 export type {
   AddedJob,
+  AddOptions,
   CronOptions,
   Job,
   JobInfo,
+  JobKey,
   JobOptions,
   Jobs,
   Queue,

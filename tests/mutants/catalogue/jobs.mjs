@@ -10,13 +10,13 @@ export const jobs = [
   {
     key: 'J1',
     title: "a commit that adds to its own group drops the group's token",
-    patches: [['kv/libraries/jobs/run', '...this.#ending(job, mode)]', "...this.#ending(job, 'close')]"]],
+    patches: [['kv/libraries/jobs/run', '...this.#release(job, mode)]', "...this.#release(job, 'close')]"]],
     swarm,
   },
   {
     key: 'J2',
     title: 'a fenced commit writes anyway',
-    patches: [['kv/libraries/jobs/run', '{ compare, success: [', '{ compare, failure: writes, success: [']],
+    patches: [['kv/libraries/jobs/run', '{ compare, failure, success: [', '{ compare, failure: writes, success: [']],
     swarm,
   },
   {
@@ -34,7 +34,7 @@ export const jobs = [
   {
     key: 'J5',
     title: 'an instance enqueues a tick although another has done so',
-    patches: [['kv/libraries/jobs/schedule', "compare: [layout.unchanged('schedule', input.stateRevision)]", 'compare: []']],
+    patches: [['kv/libraries/jobs/schedule', "[layout.unchanged('schedule', input.stateRevision)]", '[]']],
     swarm,
   },
   {
@@ -58,13 +58,13 @@ export const jobs = [
   {
     key: 'J9',
     title: 'a handler is not told that its worker has lost its lease',
-    patches: [['kv/libraries/jobs/presence', 'this.#options.onLost?.(reason)', '']],
+    patches: [['kv/libraries/jobs/presence', 'this.#options.onLost?.(reason, hasStalled)', '']],
     tests: SCENARIOS,
   },
   {
     key: 'J10',
-    title: 'a job that may have crashed a process runs beside others',
-    patches: [['kv/libraries/jobs/picker', '(token.crashes ?? 0) > 0', 'false']],
+    title: 'a job that one more crash would end runs beside others',
+    patches: [['kv/libraries/jobs/picker', 'crashes === maxCrashes - 1', 'false']],
     tests: SCENARIOS,
   },
   {

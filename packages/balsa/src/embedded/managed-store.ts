@@ -38,7 +38,12 @@ export class ManagedStore extends SessionStore implements MembershipCalls {
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }
-    super(new LocalBackend(member, ports), { jobs: NODE_JOB_PORTS, ...ports, deadlineMs, maxTxnOperations })
+    super(new LocalBackend(member, ports), {
+      jobs: { ...NODE_JOB_PORTS, member: options.id ?? '' },
+      ...ports,
+      deadlineMs,
+      maxTxnOperations,
+    })
     this.#member = member
     this.#deadlineMs = deadlineMs
     this.#membership = membershipCalls({ deadlineMs, isClustered: options.members !== undefined }, (request) => this.#manage(request))

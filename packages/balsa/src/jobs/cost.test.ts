@@ -65,7 +65,8 @@ it("a job's cost does not grow with the number of waiting jobs", { timeout: 600_
 it("a job's cost does not grow with the size of its group", { timeout: 600_000 }, async () => {
   const [few, many] = [await costOf(50, 50, { group: 'g' }), await costOf(MANY_IN_GROUP, MANY_IN_GROUP, { group: 'g' })]
   expect(many.keys).toBeLessThan(1.05 * few.keys)
-  expect(many.calls).toBeLessThan(3.1)
+  expect(many.calls).toBeLessThan(1.05)
+  expect(many.keys).toBeLessThan(5)
 })
 
 it('a job costs one write if an idle worker in the same process takes it', async () => {
@@ -81,7 +82,7 @@ it('a job costs one write if an idle worker in the same process takes it', async
   await store.close()
 })
 
-it('idle workers and schedules make no calls except to renew their leases', async () => {
+it('idle workers and schedules make no calls except to renew one lease', async () => {
   const site = new Deployment(undefined, 1)
   const { store } = site.start()
   store.queue('q').work(() => undefined)
@@ -95,6 +96,39 @@ it('idle workers and schedules make no calls except to renew their leases', asyn
     Object.assign(store, { [name]: (...given: unknown[]) => calls.set(name, (calls.get(name) ?? 0) + 1) && original(...given) })
   }
   await site.pass(300_000)
-  // Four leases, each renewed every ten seconds.
-  expect(Object.fromEntries(calls)).toEqual({ keepLeaseAlive: 4 * 30 })
+  // One lease, renewed every ten seconds.
+  expect(Object.fromEntries(calls)).toEqual({ keepLeaseAlive: 30 })
+})
+
+it.each([{}, { deadlineMs: 60_000 }, { once: 'same' }, { group: 'g' }])(
+  'a bulk add with %j does not hold back another queue',
+  async (options) => {
+    const store = await testStore()
+    let added = 0
+    const addedAtEnd = new Promise((resolve) => store.queue('other').work(() => undefined, { onComplete: () => resolve(added) }))
+    await store.advance()
+    const bulk = Array.from({ length: 1000 }, (_, n) =>
+      store
+        .queue('bulk')
+        .add(n, options)
+        .then(() => ++added),
+    )
+    await store.queue('other').add(1)
+    expect(await addedAtEnd).toBeLessThan(400)
+    await Promise.all(bulk)
+    await store.close()
+  },
+)
+
+it('schedules that are due together share their writes', async () => {
+  const site = new Deployment('2027-01-01T00:00:50Z', 1)
+  const instances = [site.start(), site.start(), site.start()]
+  let ticks = 0
+  for (const { store } of instances) for (let n = 0; n < 100; n++) store.cron(`s${n}`, '* * * * *', () => ++ticks)
+  const { store } = site.start()
+  await site.pass(9000)
+  const before = (await site.done(store.range('any'))).revision
+  await site.pass(3000)
+  expect(ticks).toBe(100)
+  expect((await site.done(store.range('any'))).revision - before).toBeLessThan(50)
 })

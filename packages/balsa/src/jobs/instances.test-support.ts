@@ -46,8 +46,9 @@ export class Deployment {
     return this.#startMs + this.world.nowMs
   }
 
-  start(clockErrorMs = 0): AppInstance {
-    const jobs = { ...NODE_JOB_PORTS, warn: (message: string) => void this.warnings.push(message) }
+  /** With `ports.member`, the instance acts as if it had that member embedded. */
+  start(clockErrorMs = 0, ports: { readonly member?: string } = {}): AppInstance {
+    const jobs = { ...NODE_JOB_PORTS, ...ports, warn: (message: string) => void this.warnings.push(message) }
     return new AppInstance(this.world, this.#streams, { number: ++this.#instances, wallStartMs: this.#startMs + clockErrorMs, jobs })
   }
 

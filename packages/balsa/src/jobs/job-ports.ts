@@ -11,7 +11,7 @@ const calendar: Calendar = {
     if (timeZone === '') throw new Error('the time zone is empty')
     croner ??= loadCroner() as typeof Croner
     // croner sets no timer, because it is given no callback.
-    const cron = new croner.Cron(pattern, { timezone: timeZone })
+    const cron = new croner.Cron(pattern, { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
     return (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity
   },
   date: (timeMs) => new Date(timeMs),

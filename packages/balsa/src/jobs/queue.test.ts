@@ -2,10 +2,7 @@ import type { Job, JobInfo, Store } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestStore, testStore } from '../test-store/test-store.js'
-
-const START_MS = Date.parse('2027-01-01T00:00:00Z')
-const DAY_MS = 86_400_000
-const QUIET = { onError: () => undefined }
+import { all, DAY_MS, nextRun, QUIET, START_MS } from './queue.test-support.js'
 
 let store: TestStore
 beforeEach(async () => void (store = await testStore({ now: START_MS })))
@@ -14,18 +11,6 @@ afterEach(() => store.close())
 /** Lists the queue's keys, except those that register live workers. */
 const keys = async (within: Pick<Store, 'range'> = store): Promise<string[]> =>
   (await within.range({ prefix: '_jobs/' })).entries.map((entry) => entry.keyText()).filter((key) => !key.includes('/worker/'))
-
-const untilAborted = ({ signal }: Pick<Job<unknown>, 'signal'>): Promise<never> =>
-  new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
-
-/** Starts a worker, and resolves to the next job that it runs. That job runs until its signal aborts. */
-const nextRun = <T>(queue: { work(handler: (job: Job<T>) => unknown, options: object): unknown }): Promise<Job<T>> =>
-  new Promise((resolve) => {
-    queue.work((job) => {
-      resolve(job)
-      return untilAborted(job)
-    }, QUIET)
-  })
 
 describe('advance', () => {
   it('advance runs jobs when they are due, and waits for their handlers', async () => {
@@ -89,7 +74,7 @@ describe('a schedule', () => {
     const schedule = store.cron('tick', '@daily', () => undefined)
     await store.advance(DAY_MS)
     await schedule.close()
-    expect(await keys()).toEqual(['_jobs/1/cron:tick/schedule'])
+    expect(await keys()).toEqual(['_jobs/1/cron:tick/schedule', '_jobs/1/cron:tick/started'])
     await store.advance(31 * DAY_MS)
     expect((await store.range({ prefix: '' })).count).toBe(0)
   })
@@ -392,9 +377,16 @@ it('refuses bad arguments and writes nothing', async () => {
   const bad = <T>(value: unknown): T => value as T
   const calls: (() => unknown)[] = [
     ...['', 'a/b', 'a\n', '\ud800', 7].map((name) => () => store.queue(bad(name))),
-    ...[{ attempts: 0 }, { attemps: 1 }, { limit: 1.5 }, { timeoutMs: -1 }, { backoffMs: '1' }, { keepDeadMs: -1 }, null].map(
-      (options) => () => store.queue('q', bad(options)),
-    ),
+    ...[
+      { attempts: 0 },
+      { attemps: 1 },
+      { limit: 1.5 },
+      { timeoutMs: -1 },
+      { backoffMs: '1' },
+      { keepDeadMs: -1 },
+      { retryIf: true },
+      null,
+    ].map((options) => () => store.queue('q', bad(options))),
     ...[undefined, Number.NaN, new Map(), BigInt(1), run].map((data) => () => queue.add(data)),
     ...[
       { delay: 1 },
@@ -407,11 +399,18 @@ it('refuses bad arguments and writes nothing', async () => {
       { group: 1 },
       { once: '\ud800' },
       { onceMs: 1 },
+      { priority: 0.5 },
+      { priority: 2 ** 22 },
+      { replace: true },
+      { replace: true, once: 'a', coalesce: 'b' },
       { once: 'a', onceMs: 0 },
     ].flatMap((options) => [() => queue.add(1, bad(options)), () => queue.adding(1, bad(options))]),
-    ...[{ concurrency: 0 }, { ttlMs: 10 }, { onError: 1 }].map((options) => () => queue.work(run, bad(options))),
+    ...[{ concurrency: 0 }, { ttlMs: 10 }, { onError: 1 }, { onComplete: 1 }, { onDead: null }].map(
+      (options) => () => queue.work(run, bad(options)),
+    ),
     () => queue.work(bad(undefined)),
-    () => queue.cancel(bad({ id: 'a' })),
+    ...[{ id: 'a' }, {}, null, { once: undefined }, { once: 'a', coalesce: 'b' }].map((key) => () => queue.cancel(bad(key))),
+    () => all(queue.list(bad('done'))),
     ...['', '* * *', '61 * * * *', '0 0 30 2 *', '2027-05-01T00:00:00', 5].map((pattern) => () => store.cron('c', bad(pattern), run)),
     ...[{ timeZone: 'Mars/Olympus' }, { timeZone: '' }, { timezone: 'UTC' }, { missed: 'some' }].map(
       (options) => () => store.cron('c', '* * * * *', bad(options), run),

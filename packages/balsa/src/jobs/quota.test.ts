@@ -3,17 +3,23 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Job } from '@balsa/kv'
 import { expect, it, onTestFinished } from 'vitest'
+import type { ManagedStore } from '../embedded/managed-store.js'
 import { openStore } from '../open-store.js'
 
 const LONG_WAIT = { timeout: 60_000 }
 
-it.each(['before', 'after'])('workers drain a queue while the store is over its quota, if they start %s it fills up', async (start) => {
+async function openSmall(): Promise<ManagedStore> {
   const dataDir = await mkdtemp(join(tmpdir(), 'balsa-jobs-'))
   const store = await openStore({ dataDir, quotaBackendBytes: 1024 * 1024, logger: { debug() {}, info() {}, warn() {}, error() {} } })
   onTestFinished(async () => {
     await store.close()
     await rm(dataDir, { recursive: true })
   })
+  return store
+}
+
+it.each(['before', 'after'])('workers drain a queue while the store is over its quota, if they start %s it fills up', async (start) => {
+  const store = await openSmall()
   const queue = store.queue<number>('q', { backoffMs: 50 })
   const done: number[] = []
   let open = (): void => undefined
@@ -42,4 +48,16 @@ it.each(['before', 'after'])('workers drain a queue while the store is over its 
   expect(await fill()).toMatchObject({ code: 'NO_SPACE' })
   await expect.poll(() => done.toSorted((a, b) => a - b), LONG_WAIT).toEqual(numbers)
   expect(done.filter((n) => n % 2 === 1)).toEqual(numbers.filter((n) => n % 2 === 1))
+})
+
+it('a job that has used its attempts does not run again while the store is too full for its dead letter', async () => {
+  const store = await openSmall()
+  const queue = store.queue('q', { attempts: 1 })
+  await queue.add(1)
+  let [ballast, runs, refusals] = [0, 0, 0]
+  const fill = (): Promise<unknown> => store.put(`ballast/${ballast++}`, new Uint8Array(512 * 1024)).catch((error: unknown) => error)
+  await expect.poll(fill, LONG_WAIT).toMatchObject({ code: 'NO_SPACE' })
+  queue.work(() => Promise.reject(new Error(`run ${++runs}`)), { onError: (_, id) => void (id === null && runs > 0 && ++refusals) })
+  await expect.poll(() => refusals, LONG_WAIT).toBeGreaterThan(2)
+  expect(runs).toBe(1)
 })

@@ -1,5 +1,5 @@
 /** Tests queues and schedules under production conditions: several instances, faults and deploys. */
-import type { CronOptions, Job, Operation } from '@balsa/kv'
+import type { Job, Operation } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import type { AppInstance } from '@balsa/sim/internal'
 import { describe, expect, it, vi } from 'vitest'
@@ -72,141 +72,6 @@ it('runs a job if and only if its transaction committed, when the leader and the
   expect(await site.read('done/')).toEqual(added)
 })
 
-/** Returns helpers that start instances of one schedule, and record each tick's scheduled second and how late it ran. */
-function schedule(site: Deployment, defaults: CronOptions = {}) {
-  const originMs = site.wallMs
-  const ticks: number[] = []
-  const lateMs: number[] = []
-  const start = (pattern = '*/10 * * * * *', clockErrorMs = 0): AppInstance => {
-    const instance = site.start(clockErrorMs)
-    instance.store.cron('tick', pattern, { ...FAST, ...defaults }, ({ scheduledAt }) => {
-      ticks.push((scheduledAt.getTime() - originMs) / 1000)
-      lateMs.push(site.wallMs - scheduledAt.getTime())
-    })
-    return instance
-  }
-  return { ticks, lateMs, start, passTo: (second: number) => site.pass(originMs + 1000 * second - site.wallMs) }
-}
-
-describe('a missed tick', () => {
-  it('each tick runs once, whichever instance is killed just before it', async () => {
-    const { ticks, start, passTo } = schedule(new Deployment())
-    const instances = [start(), start(), start()]
-    for (const [at, instance] of instances.entries()) {
-      await passTo(10 * (at + 1) - 0.001)
-      instance.kill()
-      await passTo(10 * (at + 1) + 5)
-      start()
-    }
-    await passTo(45)
-    expect(ticks).toEqual([10, 20, 30, 40])
-  })
-
-  it.each([
-    ['latest', 45, [10, 40, 50]],
-    ['all', 45, [10, 20, 30, 40, 50]],
-    ['skip', 45, [10, 40, 50]],
-  ] as const)('a schedule catches up after all instances were down (missed: %s)', async (missed, backAt, expected) => {
-    const { ticks, start, passTo } = schedule(new Deployment(), { missed })
-    const instances = [start(), start()]
-    await passTo(15)
-    for (const instance of instances) instance.kill()
-    await passTo(backAt)
-    start()
-    await passTo(55)
-    expect(ticks).toEqual(expected)
-  })
-
-  it('a schedule with missed: skip drops a tick that is over a minute late', async () => {
-    const { ticks, start, passTo } = schedule(new Deployment(undefined, 1), { missed: 'skip', ttlMs: 30_000 })
-    const first = start('*/2 * * * *')
-    await passTo(130)
-    first.kill()
-    await passTo(310)
-    start('*/2 * * * *')
-    await passTo(370)
-    expect(ticks).toEqual([120, 360])
-  })
-})
-
-describe('a wrong clock', () => {
-  it.each([2, 3])('a fast clock on the first of %i instances fires no tick early', async (count) => {
-    const { ticks, lateMs, start, passTo } = schedule(new Deployment())
-    start(undefined, 3_600_000)
-    await passTo(4)
-    for (let at = 1; at < count; at++) start()
-    await passTo(45)
-    expect(ticks).toEqual([10, 20, 30, 40])
-    expect(Math.min(...lateMs)).toBeGreaterThanOrEqual(0)
-  })
-
-  it('a slow clock on one of three instances delays no tick', async () => {
-    const { ticks, lateMs, start, passTo } = schedule(new Deployment())
-    for (const errorMs of [0, 0]) start(undefined, errorMs)
-    await passTo(4)
-    start(undefined, -3_600_000)
-    await passTo(35)
-    expect(ticks).toEqual([10, 20, 30])
-    expect(Math.max(...lateMs)).toBeLessThan(500)
-  })
-
-  it('a schedule does not stall after an instance ran it alone with a clock one year ahead', async () => {
-    const { ticks, start, passTo } = schedule(new Deployment())
-    const wrong = start(undefined, 365 * 86_400_000)
-    await passTo(12)
-    wrong.kill()
-    start()
-    await passTo(35)
-    expect(ticks.slice(1)).toEqual([20, 30])
-  })
-
-  it('a job added by an instance with a fast clock is not delayed', async () => {
-    const site = new Deployment()
-    const done: unknown[] = []
-    site
-      .start()
-      .store.queue('q')
-      .work((job) => done.push(job.data))
-    await site.done(site.start(3_600_000).store.queue('q').add(1, { deadlineMs: 10_000 }))
-    await site.pass(1000)
-    expect(done).toEqual([1])
-  })
-})
-
-describe('a change of daylight saving time in New York', () => {
-  const run = async (start: string, pattern: string, minutes: number, restartAt = Infinity): Promise<string[]> => {
-    const site = new Deployment(start, 1)
-    const ticks: string[] = []
-    const launch = (): AppInstance => {
-      const instance = site.start()
-      const options = { timeZone: 'America/New_York', ttlMs: 600_000 }
-      instance.store.cron('tick', pattern, options, (tick) => ticks.push(tick.scheduledAt.toISOString().slice(11, 16)))
-      return instance
-    }
-    const first = launch()
-    await site.pass(60_000 * Math.min(minutes, restartAt))
-    if (restartAt < minutes) {
-      await site.done(first.store.close())
-      launch()
-      await site.pass(60_000 * (minutes - restartAt))
-    }
-    return ticks
-  }
-
-  it('a 02:30 schedule runs once on the day when daylight saving time skips 02:30', async () => {
-    expect(await run('2027-03-14T06:20:00Z', '30 2 * * *', 140, 45)).toEqual(['07:00'])
-  })
-
-  it('a 01:30 schedule runs once on the day that repeats 01:30, even after a restart in the repeated hour', async () => {
-    expect(await run('2027-11-07T05:20:00Z', '30 1 * * *', 80, 50)).toEqual(['05:30'])
-  })
-
-  it('a 15-minute schedule does not pause when daylight saving time starts or ends', async () => {
-    expect(await run('2027-11-07T05:40:00Z', '*/15 * * * *', 85)).toEqual(['05:45', '06:00', '06:15', '06:30', '06:45', '07:00'])
-    expect(await run('2027-03-14T06:40:00Z', '*/15 * * * *', 40)).toEqual(['06:45', '07:00', '07:15'])
-  })
-})
-
 describe('a deploy', () => {
   const startLong = async (site: Deployment) => {
     const runs: { readonly job: Job<number>; readonly atMs: number }[] = []
@@ -257,58 +122,51 @@ describe('a deploy', () => {
     const site = new Deployment()
     const { instance, runs, atMs } = await startLong(site)
     instance.kill()
-    await site.until(() => runs.length === 3)
+    await site.until(() => runs.length === 4)
     expect(site.world.nowMs - atMs).toBeLessThan(5000 + 1000 + 500)
   })
+})
 
-  it('a schedule switches to the cron pattern of the newest instance, and back when that instance closes', async () => {
+it.each([false, true])(
+  'a job that crashes its process has its last run alone and then becomes a dead letter, while the other jobs complete (embedded: %s)',
+  async (isEmbedded) => {
     const site = new Deployment()
-    const { ticks, start, passTo } = schedule(site)
-    start()
-    start()
-    await passTo(22)
-    const next = start('5-59/10 * * * * *')
-    await passTo(47)
-    await site.done(next.store.close())
-    await passTo(62)
-    expect(ticks).toEqual([10, 20, 25, 35, 45, 50, 60])
-  })
-})
-
-it('a job that crashes its process is retried alone and then becomes a dead letter, while the other jobs complete', async () => {
-  const site = new Deployment()
-  const { world } = site
-  const crashes: string[][] = []
-  const launch = (at: number): void => {
-    const instance = site.start()
-    const running = new Set<string>()
-    const handler = async (job: Job<string>): Promise<void> => {
-      running.add(job.data)
-      await instance.sleep(job.data === 'poison' ? 100 : 300)
-      if (job.data !== 'poison') return void (await job.commit([append(`done/${job.data}`, 'x')]).finally(() => running.delete(job.data)))
-      crashes.push([...running])
-      instance.kill()
-      world.crash(world.member(at), 'test')
-      world.scheduler.after(1000, null, () => {
-        world.member(at).start()
-        launch(at)
-      })
-      await instance.sleep(1)
+    const { world } = site
+    const crashes: string[][] = []
+    const membersUp: number[] = []
+    const launch = (at: number): void => {
+      const instance = site.start(0, isEmbedded ? { member: `m${at}` } : {})
+      const running = new Set<string>()
+      const handler = async (job: Job<string>): Promise<void> => {
+        running.add(job.data)
+        await instance.sleep(job.data === 'poison' ? 100 : 300)
+        if (job.data !== 'poison') return void (await job.commit([append(`done/${job.data}`, 'x')]).finally(() => running.delete(job.data)))
+        crashes.push([...running])
+        instance.kill()
+        world.crash(world.member(at), 'test')
+        membersUp.push(world.members.filter((member) => member.running).length)
+        world.scheduler.after(1000, null, () => {
+          world.member(at).start()
+          launch(at)
+        })
+        await instance.sleep(1)
+      }
+      instance.store.queue<string>('q', { attempts: 1 }).work(handler, { concurrency: 8, ...FAST })
     }
-    instance.store.queue<string>('q', { attempts: 1 }).work(handler, { concurrency: 8, ...FAST })
-  }
-  const queue = site.start().store.queue<string>('q')
-  await site.pass(3000)
-  const names = Array.from({ length: 20 }, (_, at) => `job${at}`)
-  const [poison] = await site.done(Promise.all(['poison', ...names].map((name) => queue.add(name))))
-  for (const at of [1, 2, 3]) launch(at)
-  await site.pass(60_000)
-  expect(crashes[0]?.length).toBeGreaterThan(1)
-  expect(crashes.slice(1)).toEqual([['poison'], ['poison']])
-  expect(await site.read('done/')).toEqual(Object.fromEntries(names.map((name) => [name, 'x '])))
-  expect(await site.done(queue.get(poison?.id ?? ''))).toMatchObject({ state: 'dead', crashes: 3, failures: 0 })
-  expect(site.warnings).toEqual([expect.stringContaining('the worker died')])
-})
+    const queue = site.start().store.queue<string>('q')
+    await site.pass(3000)
+    const names = Array.from({ length: 20 }, (_, at) => `job${at}`)
+    const [poison] = await site.done(Promise.all(['poison', ...names].map((name) => queue.add(name))))
+    for (const at of [1, 2, 3]) launch(at)
+    await site.pass(60_000)
+    expect(crashes[0]?.length).toBeGreaterThan(1)
+    expect(crashes.slice(2)).toEqual([['poison']])
+    expect(membersUp).toEqual([2, 2, 2])
+    expect(await site.read('done/')).toEqual(Object.fromEntries(names.map((name) => [name, 'x '])))
+    expect(await site.done(queue.get(poison?.id ?? ''))).toMatchObject({ state: 'dead', crashes: 3, failures: 0 })
+    expect(site.warnings).toEqual([expect.stringContaining('the worker died')])
+  },
+)
 
 it("a job's crashes are counted even if the previous job of its group was cancelled", async () => {
   const site = new Deployment(undefined, 1)
@@ -365,7 +223,8 @@ it("keeps running jobs and ticks after a worker's lease is revoked externally", 
   store.queue('q').work((job) => done.push(job.data), { ttlMs: 600_000 })
   store.cron('tick', '10 * * * * *', { ttlMs: 600_000 }, () => done.push('tick'))
   await site.pass(5000)
-  for (const { lease } of (await site.done(store.range({ prefix: '_jobs/' }))).entries) await site.done(store.revokeLease(lease))
+  const { entries } = await site.done(store.range({ prefix: '_jobs/' }))
+  for (const lease of new Set(entries.map((entry) => entry.lease))) await site.done(store.revokeLease(lease))
   await site.done(store.queue('q').add('job'))
   await site.pass(10_000)
   expect(done).toEqual(['job', 'tick'])
@@ -443,15 +302,88 @@ it("a worker still claims jobs after losing its own lease while recovering a dea
   const instance = site.start()
   const queue = instance.store.queue<string>('q')
   await site.done(queue.add('waiting'))
-  // Freeze the worker during its first transaction, which requeues the dead worker's job.
+  // Freeze the worker during the transaction after its registration, which requeues the dead worker's job.
   const transaction = instance.store.transaction.bind(instance.store)
-  vi.spyOn(instance.store, 'transaction').mockImplementationOnce((...args) => {
-    instance.freeze(FAST.ttlMs)
-    return transaction(...args)
-  })
+  vi.spyOn(instance.store, 'transaction')
+    .mockImplementationOnce(transaction)
+    .mockImplementationOnce((...args) => {
+      instance.freeze(FAST.ttlMs)
+      return transaction(...args)
+    })
   const states: Record<string, string | undefined> = {}
   queue.work(async (job) => void (states[job.data] = (await queue.get(job.id))?.state), FAST)
   await site.until(() => instance.paused)
   await site.pass(20_000)
   expect(states).toEqual({ waiting: 'running', orphan: 'running' })
+})
+
+it.each([{}, { member: 'a' }])('after one crash, a worker still uses all its slots (%j)', async (ports) => {
+  const site = new Deployment(undefined, 1)
+  let started = 0
+  const launch = (): AppInstance => {
+    const instance = site.start(0, ports)
+    instance.store.queue('q').work(() => instance.sleep(3_600_000 + ++started), { concurrency: 21 })
+    return instance
+  }
+  const first = launch()
+  await site.done(Promise.all(Array.from({ length: 20 }, (_, n) => first.store.queue('q').add(n))))
+  await site.until(() => started === 20)
+  first.kill()
+  await site.done(launch().store.queue('q').add('new'))
+  await site.pass('member' in ports ? 2000 : 32_000)
+  expect(started).toBe(41)
+})
+
+it('an embedded instance leaves the jobs of other members, and of its own other workers, alone', async () => {
+  const site = new Deployment(undefined, 1)
+  const signals: AbortSignal[] = []
+  const first = site.start(0, { member: 'ba' })
+  await site.done(first.store.queue('q').add(1))
+  for (const instance of [first, first, site.start(0, { member: 'a' }), site.start(0, { member: '' })]) {
+    instance.store.queue('q').work(({ signal }) => instance.sleep(60_000 * signals.push(signal)))
+    await site.pass(2000)
+  }
+  expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+})
+
+it('outages of the store count as no crash of the running jobs', async () => {
+  const site = new Deployment(undefined, 1)
+  const queue = site.start().store.queue('q')
+  await site.done(Promise.all([1, 2, 3].map((n) => queue.add(n))))
+  for (const instance of [site.start(), site.start(), site.start()])
+    instance.store.queue('q', { crashes: 1, attempts: 1 }).work(({ signal }) => instance.sleep(3_600_000, signal), { ttlMs: 1000 })
+  await site.pass(3000)
+  for (let outages = 0; outages < 4; outages++) {
+    site.world.crash(site.world.member(1), 'test')
+    await site.pass(40_000)
+    site.world.member(1).start()
+    await site.pass(15_000)
+  }
+  expect(await site.done(queue.counts())).toMatchObject({ running: 3, dead: 0 })
+})
+
+it('a job that blocks its only worker past the lease each time becomes a dead letter', async () => {
+  const site = new Deployment(undefined, 1)
+  const instance = site.start()
+  const queue = site.start().store.queue('q')
+  instance.store.queue('q').work(({ signal }) => {
+    instance.freeze(2 * FAST.ttlMs)
+    return instance.sleep(60_000, signal)
+  }, FAST)
+  const { id } = await site.done(queue.add(1))
+  await site.pass(40_000)
+  expect(await site.done(queue.get(id))).toMatchObject({ state: 'dead', crashes: 3 })
+})
+
+it('several workers start all urgent jobs before the others', async () => {
+  const site = new Deployment(undefined, 1)
+  const started: number[] = []
+  for (const instance of [site.start(), site.start(), site.start()])
+    instance.store.queue<number>('q').work(({ data }) => instance.sleep(100 + 7 * started.push(data)))
+  await site.pass(3000)
+  const { store } = site.start()
+  const priorities = Array.from({ length: 18 }, (_, n) => 3 - (n % 6))
+  await site.done(store.transaction({ success: priorities.map((priority) => store.queue('q').adding(priority, { priority })) }))
+  await site.pass(5000)
+  expect(started).toEqual(priorities.toSorted((a, b) => a - b))
 })

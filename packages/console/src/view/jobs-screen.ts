@@ -10,10 +10,12 @@ import { confirm } from './dialogs.js'
 import { button, commandLine, h, setAttribute, setChildren, setText, table, tableRow } from './dom.js'
 
 const QUEUE_COLUMNS = ['Queue', 'Waiting', 'Oldest', 'Running', 'Dead', 'Workers'] as const
-const SCHEDULE_COLUMNS = ['Schedule', 'Pattern', 'Last run', 'Next run', 'Waiting', 'Running', 'Dead', 'Workers'] as const
+const SCHEDULE_COLUMNS = ['Schedule', 'Pattern', 'Last run', 'Next run', 'Overdue', 'Waiting', 'Running', 'Dead', 'Workers'] as const
 const JOB_COLUMNS = ['Job', 'State', 'Failures', 'Details', ''] as const
 /** The most queues shown, because each queue takes one or two requests per refresh. */
 const MAX_QUEUES = 100
+/** A healthy tick starts within this time. */
+const OVERDUE_MS = 2000
 const MAX_JOBS = 20
 const MAX_PAYLOAD_LENGTH = 2000
 
@@ -76,6 +78,7 @@ class JobsScreen implements Screen {
     h('code', {}, `${queue.schedule?.pattern} ${queue.schedule?.timeZone}`),
     timeText(queue.schedule?.lastMs ?? null),
     timeText(queue.schedule?.nextMs ?? null),
+    queue.oldestMs < OVERDUE_MS ? '–' : h('span', { class: 'health', 'data-level': 'warn' }, formatDuration(queue.oldestMs / 1000)),
     formatCount(queue.waiting),
     ...this.#counts(queue),
   ])

@@ -133,9 +133,7 @@ export class JobWorkload {
     const options = { deadlineMs: Infinity }
     const ticksUntilMs = WALL_START_MS + this.#world.nowMs
     const isBusy = async (): Promise<boolean> =>
-      (await store.range({ from: QUEUE, to: `${QUEUE}worker/` }, options)).count +
-        (await store.range({ prefix: `${QUEUE}working/` }, options)).count >
-      0
+      (await store.range({ prefix: QUEUE }, options)).entries.some((entry) => !entry.keyText().includes('/worker/'))
     const lastTick = async (): Promise<number> => numbersIn((await store.get('log/ticks', options))?.text()).at(-1) ?? 0
     for (let left = 100; left > 0 && (await lastTick()) < ticksUntilMs; left--) await sleep(this.#world, 500)
     await Promise.all(this.#instances.map(async (instance) => this.#schedules.get(instance)?.close()))
@@ -162,8 +160,9 @@ export class JobWorkload {
     const queue = instance.store.queue<Payload>('work', { ...retries, limit: this.#limit })
     queue.work((job) => this.#handle(instance, queue, job), { concurrency: 4, ttlMs: TTL_MS })
     const schedule = async (): Promise<void> => {
-      const others = { prefix: '_jobs/1/cron:tick/schedule/' }
-      while (isFast && (await instance.store.range(others, { deadlineMs: Infinity })).count < 2) await instance.sleep(200)
+      // The fast instance waits for the other two, and for the state that records their time.
+      const others = { prefix: '_jobs/1/cron:tick/schedule' }
+      while (isFast && (await instance.store.range(others, { deadlineMs: Infinity })).count < 3) await instance.sleep(200)
       const options = { ...retries, missed: 'all', ttlMs: this.#hasFastClock ? 600_000 : TTL_MS } as const
       if (this.#isRunning || !isFast)
         this.#schedules.set(

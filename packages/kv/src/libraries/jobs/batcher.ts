@@ -7,9 +7,11 @@ import { resultsIn, when } from './layout.js'
 export interface BatchItem {
   /** Builds the item's operation when the item is sent. It may be called more than once. */
   build(): Operation
-  /** Items with the same group go in separate transactions, because their conditions would not see each other's writes. */
-  readonly group?: string | undefined
-  /** An alternative to `build`, used after the group's first item in a transaction. Items of a group share one only if all have this. */
+  /** The items of a lane are sent in order. Lanes take turns, so that a long one does not delay the others. */
+  readonly lane: string
+  /** Items with the same line go in separate transactions, because their conditions would not see each other's writes. */
+  readonly line?: string | undefined
+  /** An alternative to `build`, used after the line's first item in a transaction. Items of a line share one only if all have this. */
   readonly follow?: (() => Operation) | undefined
   /** Whether the operation is a transaction whose conditions nearly always hold, so that the batcher may flatten it. */
   readonly isLikely?: boolean
@@ -26,6 +28,8 @@ interface Pending {
   readonly item: BatchItem
   resolve(result: BatchResult): void
   reject(error: unknown): void
+  /** The next item of the lane. */
+  next: Pending | null
 }
 
 /** The maximum items per batch: half of the default limit on operations, which leaves the other half for nested transactions. */
@@ -33,15 +37,22 @@ const MAX_ITEMS = 64
 /** A flattened batch starts a new nested transaction once the current one has this many operations. */
 const CHUNK_OPERATIONS = 48
 const MAX_BYTES = 256 * 1024
+/** A batch ends at this many conditions and operations, so that its last item fits into the store's limit of 1,024. */
+const MAX_OPERATIONS = 960
 
-/** Sends operations in order, one transaction at a time. Each transaction batches the operations queued during the previous one. */
+const sizeOf = (operations: readonly Operation[] = []): number =>
+  operations.reduce(
+    (sum, one) => sum + 1 + (one.type === 'transaction' ? (one.compare?.length ?? 0) + sizeOf(one.success) + sizeOf(one.failure) : 0),
+    0,
+  )
+
+/** Sends one transaction at a time. Each transaction batches the operations queued during the previous one. */
 export class Batcher {
   readonly #store: Pick<KeyValueStore, 'transaction'>
   readonly #clock: Clock
   readonly #deadlineMs: number
-  #queue: Pending[] = []
-  /** The index of the first unsent item in `#queue`. */
-  #head = 0
+  /** The lanes that have unsent items, in the order of their turns. */
+  readonly #lanes = new Map<string, { first: Pending; last: Pending }>()
   #maxItems = MAX_ITEMS
   #sending: Promise<void> | null = null
 
@@ -59,38 +70,44 @@ export class Batcher {
 
   send(item: BatchItem): Promise<BatchResult> {
     return new Promise((resolve, reject) => {
-      this.#queue.push({ item, resolve, reject })
-      this.#sending ??= this.#sendAll()
+      const pending = { item, resolve, reject, next: null }
+      const lane = this.#lanes.get(item.lane)
+      if (lane === undefined) this.#lanes.set(item.lane, { first: pending, last: pending })
+      else lane.last = lane.last.next = pending
+      // The loop starts in a callback of the clock, so that it does not inherit the async context of its first caller.
+      this.#sending ??= new Promise((sent) => this.#clock.defer(() => sent(this.#sendAll())))
     })
   }
 
   async #sendAll(): Promise<void> {
-    do {
+    while (this.#lanes.size > 0) {
+      await this.#sendBatch(...this.#take())
       await new Promise<void>((resolve) => this.#clock.defer(resolve))
-      if (this.#queue.length > 0) await this.#sendBatch(...this.#take())
-      else this.#sending = null
-    } while (this.#sending !== null)
+    }
+    this.#sending = null
   }
 
   #take(): [Pending[], Operation[]] {
     const batch: Pending[] = []
     const operations: Operation[] = []
-    const groups = new Map<string, BatchItem>()
-    for (let bytes = 0; batch.length < this.#maxItems; this.#head++) {
-      const pending = this.#queue[this.#head]
-      if (pending === undefined) break
+    const lines = new Map<string, BatchItem>()
+    let [bytes, size] = [0, 0]
+    // A lane that has had its turn moves to the end, where the loop meets it again. A skipped lane is first in the next batch.
+    for (const [name, lane] of this.#lanes) {
+      const pending = lane.first
       const { item } = pending
-      bytes += item.bytes ?? 0
-      const first = item.group === undefined ? undefined : groups.get(item.group)
+      const first = item.line === undefined ? undefined : lines.get(item.line)
       const follow = first?.follow === undefined ? undefined : item.follow
-      if ((bytes > MAX_BYTES && batch.length > 0) || (first !== undefined && follow === undefined)) break
-      if (item.group !== undefined) groups.set(item.group, item)
-      batch.push(pending)
-      operations.push(follow?.() ?? item.build())
-    }
-    if (this.#head * 2 >= this.#queue.length) {
-      this.#queue = this.#queue.slice(this.#head)
-      this.#head = 0
+      if (first !== undefined && follow === undefined) continue
+      bytes += item.bytes ?? 0
+      if (bytes > MAX_BYTES && batch.length > 0) break
+      if (item.line !== undefined) lines.set(item.line, item)
+      this.#lanes.delete(name)
+      if (pending.next !== null) this.#lanes.set(name, { first: pending.next, last: lane.last })
+      const operation = follow?.() ?? item.build()
+      operations.push(operation)
+      size += sizeOf([operation])
+      if (batch.push(pending) >= this.#maxItems || size >= MAX_OPERATIONS) break
     }
     return [batch, operations]
   }
@@ -116,7 +133,7 @@ export class Batcher {
 
   /**
    * Sends the batch with the conditions of all `isLikely` items merged, and without their failure branches. The store handles that much
-   * faster than one nested transaction per item. Returns null, with nothing written, if a condition does not hold.
+   * faster than one nested transaction per item. Returns null, with nothing written, if a condition does not hold or there are too many.
    */
   async #tryFlat(
     batch: readonly Pending[],
@@ -134,8 +151,12 @@ export class Batcher {
     })
     if (lengths.every((length) => length === null)) return null
     const success = chunks.length === 1 ? chunks.flat() : chunks.map((chunk) => when([], chunk))
-    const { succeeded, results, revision } = await this.#store.transaction({ compare: [...compare], success })
-    if (!succeeded) return null
+    const outcome = await this.#store.transaction({ compare: [...compare], success }).catch((error: unknown) => {
+      if (!hasCode(error, 'TOO_MANY_OPERATIONS')) throw error
+      return null
+    })
+    if (outcome?.succeeded !== true) return null
+    const { results, revision } = outcome
     const flat = chunks.length === 1 ? results : results.flatMap(resultsIn)
     let next = 0
     const resultOf = (length: number | null): OperationResult =>
@@ -148,8 +169,8 @@ export class Batcher {
   /** Rejects all unsent items with DEADLINE. Otherwise each batch of a long queue would wait for its own deadline in turn. */
   #refuseQueued(cause: unknown): void {
     const error = new BalsaError('DEADLINE', 'the call was not sent, because the one before it timed out', { cause })
-    for (const pending of this.#queue.slice(this.#head)) pending.reject(error)
-    this.#queue = []
-    this.#head = 0
+    for (const { first } of this.#lanes.values())
+      for (let pending: Pending | null = first; pending !== null; pending = pending.next) pending.reject(error)
+    this.#lanes.clear()
   }
 }

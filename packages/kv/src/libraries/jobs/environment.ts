@@ -1,12 +1,14 @@
-import { BalsaError, type Clock, messageOf, type Random, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, type Random, type Timer } from '@balsa/raft'
 import { Waiting } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/convenience/budget.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import { Batcher } from './batcher.js'
-import type { JobPorts, WorkOptions } from './types.js'
+import { SharedLeases } from './leases.js'
+import type { JobPorts } from './types.js'
 
 /** The maximum timer delay while waiting for a wall-clock time, because the clock may jump. Rechecking makes no store call. */
 const CLOCK_CHECK_MS = 60_000
+export const MAX_BACKOFF_MS = 5000
 const ID_SEQUENCES = 36 ** 3
 
 /** What all queues and schedules of one store share. */
@@ -15,9 +17,13 @@ export class JobEnvironment {
   readonly clock: Clock
   readonly random: Random
   readonly ports: JobPorts
+  readonly defaultDeadlineMs: number
   readonly writes: Batcher
   readonly reads: Batcher
-  /** Whether this process is running a suspect: a job that may have crashed a worker before. Only one suspect runs at a time. */
+  readonly leases: SharedLeases
+  /** Aborted when the closing store has handed its jobs back. */
+  readonly closed: AbortController = new AbortController()
+  /** Whether this process is running a suspect (see picker.ts). Only one suspect runs at a time. */
   hasSuspect = false
   /** Callbacks to run when the suspect job has ended. */
   readonly onSuspectEnd: Set<() => void> = new Set()
@@ -30,6 +36,8 @@ export class JobEnvironment {
     this.clock = parts.clock
     this.random = parts.random
     this.ports = ports
+    this.defaultDeadlineMs = parts.defaultDeadlineMs
+    this.leases = new SharedLeases((ttlMs) => parts.store.lease(ttlMs, { signal: this.closed.signal }), parts.clock)
     this.writes = new Batcher(parts.store, parts.clock, parts.defaultDeadlineMs)
     this.reads = new Batcher(parts.store, parts.clock, parts.defaultDeadlineMs)
   }
@@ -51,6 +59,20 @@ export class JobEnvironment {
     return digits(this.#idTimeMs, 9) + digits(this.#idSequence, 3) + this.#idSuffix
   }
 
+  newWorkerId(): string {
+    return this.newId() + this.#seat
+  }
+
+  /** Whether the worker belonged to an earlier opening of this store's embedded member, and is therefore dead. */
+  isPredecessor(worker: string): boolean {
+    const seat = this.#seat
+    return seat !== '' && worker.endsWith(seat) && !worker.endsWith(this.#idSuffix + seat)
+  }
+
+  get #seat(): string {
+    return this.ports.member === undefined ? '' : `@${encodeURIComponent(this.ports.member)}`
+  }
+
   /** Sets a timer, or returns null for an infinite delay. The timer may fire early, so the callback must check the time. */
   wakeIn(delayMs: number, callback: () => void): Timer | null {
     if (delayMs === Infinity) return null
@@ -60,7 +82,7 @@ export class JobEnvironment {
   /** Waits before the next try, for about 100 ms at first and five seconds at most. */
   async backOff(failures: number, signal: AbortSignal): Promise<void> {
     const waiting = new Waiting(this.clock, 'backing off', { signal })
-    await waiting.pause(Math.min(5000, 100 * 2 ** failures) * (0.5 + this.random.next() / 2))
+    await waiting.pause(Math.min(MAX_BACKOFF_MS, 100 * 2 ** failures) * (0.5 + this.random.next() / 2))
     waiting.close()
   }
 }
@@ -74,50 +96,3 @@ export const isTransient = (error: unknown): boolean =>
   error instanceof BalsaError &&
   (error.family === 'unknown' ||
     hasCode(error, 'DEADLINE', 'ABORTED', 'OVERLOADED', 'UNAVAILABLE', 'NO_LEADER', 'COMPACTED', 'LEASE_NOT_FOUND', 'SESSION_EXPIRED'))
-
-/** Passes a worker's errors to `onError`, or warns about those that need attention. */
-export class Reporter {
-  readonly #ports: JobPorts
-  readonly #queue: string
-  readonly #onError: WorkOptions['onError']
-  #lastWarning = ''
-
-  constructor(ports: JobPorts, queue: string, onError: WorkOptions['onError']) {
-    this.#ports = ports
-    this.#queue = queue
-    this.#onError = onError
-  }
-
-  storeError(error: unknown): void {
-    if (this.#onError !== undefined) this.#call(error, null)
-    else if (!isTransient(error)) this.#warn(messageOf(error))
-  }
-
-  jobError(error: unknown, id: string, isDead: boolean): void {
-    if (this.#onError !== undefined) this.#call(error, id)
-    else if (isDead) this.#warn(`job ${id} has failed for the last time: ${describe(error).split('\n')[0]}`)
-  }
-
-  #call(error: unknown, id: string | null): void {
-    const call = async (): Promise<void> => this.#onError?.(error, id)
-    call().catch((thrown: unknown) => this.#warn(`onError threw: ${describe(thrown)}`))
-  }
-
-  #warn(message: string): void {
-    if (message !== this.#lastWarning) this.#ports.warn?.(`queue ${this.#queue}: ${message}`)
-    this.#lastWarning = message
-  }
-}
-
-const MAX_ERROR_LENGTH = 2000
-
-/** Formats any value that a handler threw as text of limited length. Never throws. */
-export function describe(error: unknown): string {
-  try {
-    const { stack, message } = Object(error) as Partial<Error>
-    const summary = typeof error === 'object' ? (message ?? JSON.stringify(error)) : messageOf(error)
-    return (typeof stack === 'string' && stack.includes(message ?? '') ? stack : summary).slice(0, MAX_ERROR_LENGTH)
-  } catch {
-    return 'an error that cannot be printed'
-  }
-}

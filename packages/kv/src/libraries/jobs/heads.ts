@@ -54,12 +54,16 @@ export class Heads {
     const firstToken: Operation = { type: 'range', key: layout.under(`line/${group}`), limit: 1, keysOnly: true }
     const firstPage: Operation = { type: 'range', key: layout.under(`job/${group}`), limit: FIRST_PAGE, keysOnly: true }
     for (let after = token.after; ; ) {
-      const order = this.#remaining(group, after)
+      const order = this.remaining(group, after)
       const next = order?.positions.at(-1)
-      const { result, revision } = await this.#read(when([], [firstToken, next === undefined ? firstPage : layout.read(`job/${next[1]}`)]))
-      const [tokens, jobs] = resultsIn(result)
+      // A new token's line often holds only the job that created it, so read that job along with the first page.
+      const reads = next !== undefined ? [layout.read(`job/${next[1]}`)] : [firstPage, ...(token.after ? [] : [layout.read(`job/${name}`)])]
+      const { result, revision } = await this.#read(when([], [firstToken, ...reads]))
+      const [tokens, jobs, creator] = resultsIn(result)
       const valid = entriesIn(tokens).map(({ key }) => lastPart(layout.pathOf(key)))[0] ?? name
       if (valid !== name) return { type: 'surplus', valid }
+      const [only] = entriesIn(jobs).length === 1 ? entriesIn(creator) : []
+      if (only !== undefined) return { type: 'job', entry: only, isLast: true }
       const [entry] = entriesIn(jobs)
       if (order !== null && next !== undefined) {
         if (entry?.createRevision === next[0]) return { type: 'job', entry, isLast: order.isWhole && order.positions.length === 1 }
@@ -71,6 +75,13 @@ export class Heads {
         after = undefined
       }
     }
+  }
+
+  /** Returns the job that follows the first of a line in its cached order, or null. It may have been cancelled since. */
+  second(firstId: string): { readonly position: Position; readonly isLast: boolean } | null {
+    const order = this.#orders.get(groupOf(firstId))
+    const position = order?.positions.at(-1)?.[1] === firstId ? order.positions.at(-2) : undefined
+    return order === undefined || position === undefined ? null : { position, isLast: order.isWhole && order.positions.length === 2 }
   }
 
   /** Returns the id of the group's first job at the time its token was claimed, or undefined if that can no longer be read. */
@@ -93,10 +104,11 @@ export class Heads {
   }
 
   #read(operation: Operation): ReturnType<JobEnvironment['reads']['send']> {
-    return this.#environment.reads.send({ build: () => operation })
+    return this.#environment.reads.send({ lane: this.#layout.id, build: () => operation })
   }
 
-  #remaining(group: string, after: Position | undefined): Order | null {
+  /** Removes the finished jobs up to `after` from a line's cached order, and returns the rest. */
+  remaining(group: string, after: Position | undefined): Order | null {
     const order = this.#orders.get(group)
     if (order === undefined) return null
     order.usedMs = this.#environment.clock.now()

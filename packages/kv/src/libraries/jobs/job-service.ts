@@ -1,18 +1,22 @@
+/**
+ * Queues and schedules, as a client library over transactions, leases and watches. Start with layout.ts.
+ * Its tests need a whole store and a calendar, so they are in packages/balsa/src/jobs. The simulator's are in sim/clients/job-workload.ts.
+ */
 import { BalsaError } from '@balsa/raft'
 import { invalid } from '../../api/calls/selection.js'
 import { settledWithin } from '../../api/calls/waiting.js'
 import type { ConvenienceEnvironment } from '../../api/convenience/budget.js'
 import { absolute, type KeyPrefix } from '../../api/convenience/key-prefix.js'
 import type { CallOptions } from '../../api/store-types.js'
-import type { BatchResult } from './batcher.js'
+import { Additions } from './additions.js'
 import { JobEnvironment } from './environment.js'
-import { CRON_PREFIX, entriesIn, groupOf, Layout, resultsIn, succeeded } from './layout.js'
+import { CRON_PREFIX, Layout, type TickData } from './layout.js'
 import { QueueManager } from './manage.js'
-import { addJob, type NewJob, storeJob } from './moves.js'
-import { checkHandler, checkJobCall, checkName, graceOf, newJob, policyOf, settingsOf } from './options.js'
-import { checkRule, Schedule, type TickData } from './schedule.js'
-import type { AddedJob, CronOptions, Job, JobInfo, JobOptions, JobPorts, Jobs, Queue, QueueOptions, Tick, Worker } from './types.js'
-import { QueueWorker, type Reservation } from './worker.js'
+import { addJob } from './moves.js'
+import { callbackOf, checkJobCall, checkName, graceOf, newJob, policyOf, settingsOf } from './options.js'
+import { checkRule, Schedule } from './schedule.js'
+import type { CronOptions, Job, JobInfo, JobPorts, Jobs, Queue, QueueOptions, Tick, Worker, WorkOptions } from './types.js'
+import { QueueWorker } from './worker.js'
 
 /** How long a closing store lets running jobs finish. For jobs whose `add` is not sent yet, it waits three times as long. */
 const STORE_GRACE_MS = 1000
@@ -22,12 +26,15 @@ export class JobService {
   readonly #environment: JobEnvironment
   /** The running workers of each queue, by `Layout.id`. */
   readonly #workers = new Map<string, Set<QueueWorker>>()
-  readonly #schedules = new Set<Schedule>()
+  /** The open schedules, by `Layout.id`. */
+  readonly #schedules = new Map<string, { readonly pattern: string; readonly schedule: Schedule; readonly worker: Worker }>()
+  readonly #additions: Additions
   #isClosing = false
   #isClosed = false
 
   constructor(environment: ConvenienceEnvironment, ports: JobPorts = {}) {
     this.#environment = new JobEnvironment(environment, ports)
+    this.#additions = new Additions(this.#environment, ({ id }) => this.#workers.get(id) ?? [])
   }
 
   readonly in = (namespace: KeyPrefix | null): Jobs => {
@@ -45,17 +52,25 @@ export class JobService {
 
   /** Requeues running jobs and flushes pending writes. Returns null if there is nothing to do, so that the store can close at once. */
   close(): Promise<void> | null {
-    const { clock, writes } = this.#environment
+    const { clock } = this.#environment
     this.#isClosing = true
     this.#isClosed = this.#workers.size === 0
-    if (this.#workers.size === 0 && writes.sending === null) return null
+    if (this.#workers.size === 0 && this.#additions.sending === null) {
+      this.#environment.closed.abort()
+      return null
+    }
     const workers = [...this.#workers.values()].flatMap((ofQueue) => [...ofQueue])
     const close = async (): Promise<void> => {
       // No need to await this: the closing store waits for the leases to be released.
-      for (const schedule of this.#schedules) void schedule.close()
+      for (const { schedule } of this.#schedules.values()) void schedule.close()
       await Promise.all(workers.map((worker) => worker.handBack(STORE_GRACE_MS)))
       this.#isClosed = true
-      await settledWithin(clock, 3 * STORE_GRACE_MS, writes.sending ?? Promise.resolve())
+      await settledWithin(
+        clock,
+        3 * STORE_GRACE_MS,
+        Promise.resolve(this.#additions.sending).then(() => undefined),
+      )
+      this.#environment.closed.abort()
       for (const worker of workers) void worker.stop(null)
     }
     return close()
@@ -71,60 +86,33 @@ export class JobService {
         layout,
         () => environment.wallMs(),
       )
+    const list: Queue<T>['list'] = (state, call) => ({
+      [Symbol.asyncIterator]: () => manager(call).list(state, true) as AsyncIterator<JobInfo<T>>,
+    })
     return {
       name: layout.name,
-      add: (data, jobOptions = {}) => this.#add(layout, data, jobOptions),
+      add: async (data, jobOptions = {}) => {
+        const job = newJob(environment, 'add', data, jobOptions)
+        if (this.#isClosed) throw closed()
+        return await this.#additions.add(layout, job, jobOptions)
+      },
       adding: (data, jobOptions = {}) => absolute(addJob(layout, newJob(environment, 'adding', data, jobOptions), false)),
       work: (handler, workOptions = {}) => {
-        checkHandler('work', handler)
+        callbackOf('work', 'the handler', handler)
         checkJobCall('work', workOptions)
-        const settings = settingsOf('work', workOptions)
-        return this.#work(() => new QueueWorker(environment, layout, policy, settings, handler as (job: Job<unknown>) => unknown))
+        const settings = settingsOf('work', workOptions as WorkOptions)
+        return this.#work(() => new QueueWorker(environment, layout, policy, settings, (job) => handler(job as Job<T>)))
       },
       async counts(call) {
         const { name: _, schedule: __, ...counts } = await manager(call).summary()
         return counts
       },
       get: (id, call) => manager(call).get(id) as Promise<JobInfo<T> | null>,
-      dead: (call) => ({ [Symbol.asyncIterator]: () => manager(call).list('dead') as AsyncIterator<JobInfo<T>> }),
+      list,
+      dead: (call) => list('dead', call),
       retry: (id, call) => manager(call).retry(id),
       cancel: (id, call) => manager(call).cancel(id),
     }
-  }
-
-  async #add(layout: Layout, data: unknown, options: JobOptions & CallOptions): Promise<AddedJob> {
-    const job = newJob(this.#environment, 'add', data, options)
-    if (this.#isClosed) throw closed()
-    const { signal, deadlineMs } = options
-    let result: BatchResult['result']
-    if (signal === undefined && deadlineMs === undefined) result = (await this.#addInBatch(layout, job)).result
-    else {
-      const call = { ...(signal === undefined ? {} : { signal }), ...(deadlineMs === undefined ? {} : { deadlineMs }) }
-      result = (await this.#environment.store.transaction({ success: [addJob(layout, job, true)] }, call)).results[0]
-    }
-    const [earlier] = isPlain(job) || succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
-    return { id: earlier?.text() ?? job.id, added: earlier === undefined }
-  }
-
-  #addInBatch(layout: Layout, job: NewJob): Promise<BatchResult> {
-    const group = groupOf(job.id)
-    const canStart = group === '' && isPlain(job) && job.record.dueMs === undefined
-    let reservation: Reservation | null = null
-    const sent: Promise<BatchResult> = this.#environment.writes.send({
-      isLikely: isPlain(job),
-      bytes: 2 * job.value.length,
-      group: group === '' ? undefined : layout.id + group,
-      follow: isPlain(job) ? () => storeJob(layout, job) : undefined,
-      build: () => {
-        for (const worker of (canStart && reservation === null && this.#workers.get(layout.id)) || []) {
-          reservation = worker.reserve(job)
-          reservation?.settle(sent)
-          if (reservation !== null) break
-        }
-        return reservation?.operation ?? addJob(layout, job, true)
-      },
-    })
-    return sent
   }
 
   #work(create: () => QueueWorker): QueueWorker {
@@ -140,33 +128,38 @@ export class JobService {
   #cron(layout: Layout, pattern: string, options: CronOptions, handler: (tick: Tick) => unknown): Worker {
     const environment = this.#environment
     checkJobCall('cron', options)
-    checkHandler('cron', handler)
+    callbackOf('cron', 'the handler', handler)
     const { calendar } = environment.ports
     if (calendar === undefined)
       throw new BalsaError('UNSUPPORTED', 'cron: this store has no calendar', { hint: 'Use a store from openStore, connect or testStore.' })
     const rule = { pattern, timeZone: options.timeZone ?? 'UTC', missed: options.missed ?? 'latest' }
     checkRule(calendar, rule)
     const [policy, settings] = [policyOf('cron', options), settingsOf('cron', options)]
-    const run = (job: Job<unknown>): unknown => {
-      const scheduledAt = calendar.date((job.data as TickData).scheduledAtMs)
-      return handler({ id: job.id, attempt: job.attempt, signal: job.signal, scheduledAt, commit: (writes) => job.commit(writes) })
-    }
+    const run = (job: Job<unknown>, isRepeat: boolean): unknown => schedule.run(job as Job<TickData>, isRepeat, handler)
     const worker = this.#work(() => new QueueWorker(environment, layout, policy, settings, run))
     const schedule = new Schedule(environment, layout, calendar, rule, settings)
-    this.#schedules.add(schedule)
+    const replaced = this.#schedules.get(layout.id)
+    if (replaced !== undefined) {
+      environment.ports.warn?.(
+        `${layout.name} is declared twice: "${pattern}" and its handler replace "${replaced.pattern}". To run both, give them different names.`,
+      )
+      void Promise.all([replaced.schedule.close(), replaced.worker.close({ graceMs: Infinity })])
+    }
+    this.#schedules.set(layout.id, { pattern, schedule, worker })
+    const closeSchedule = (): Promise<void> => {
+      if (this.#schedules.get(layout.id)?.schedule === schedule) this.#schedules.delete(layout.id)
+      return schedule.close()
+    }
     const stopped = worker.stopped.then(async (error) => {
-      this.#schedules.delete(schedule)
-      await schedule.close()
+      await closeSchedule()
       return error
     })
     const close = async (closeOptions: { readonly graceMs?: number } = {}): Promise<void> => {
       const graceMs = graceOf(closeOptions)
-      await Promise.all([schedule.close(), worker.close({ graceMs })])
+      await Promise.all([closeSchedule(), worker.close({ graceMs })])
     }
     return { stopped, close, [Symbol.asyncDispose]: () => close() }
   }
 }
-
-const isPlain = ({ once, record }: NewJob): boolean => once === undefined && record.coalesce === undefined
 
 const closed = (): BalsaError => new BalsaError('STOPPED', 'the store is closed')

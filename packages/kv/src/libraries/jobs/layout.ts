@@ -1,20 +1,23 @@
 /**
  * Version 1 of the key layout of a queue. All keys are under `_jobs/1/QUEUE/`, and values are JSON or plain text.
  *
- * A *line* is a group, or one job alone. A line with jobs has a *token*, which is either waiting or claimed. Only the worker that holds
- * the token runs the line's first job. A token is named after the job that created it.
+ * A *line* is a group, the ungrouped jobs with one `coalesce` key, or one job alone. A line with jobs has a *token*, which is either
+ * waiting or claimed. Only the worker that holds the token runs the line's first job. A token is named after the job that created it.
  *
- *     job/ID               A {@link JobRecord}, written once. The id of a job in a group starts with `HASH.`, the hash of the group.
- *     todo/now/TIME/TOKEN  A waiting {@link Token} that is due whatever the worker's clock says.
+ *     job/ID               A {@link JobRecord}, written once. Unless the job is alone, its id starts with `HASH.`, the hash of its line.
+ *     todo/now/TIME/TOKEN  A waiting {@link Token} that is due whatever the worker's clock says. With a priority, `RANK/` precedes TIME.
  *     todo/at/TIME/TOKEN   A waiting token that is due at TIME.
  *     working/TOKEN        A claimed token. It has no lease: other workers move it back when its worker's key is gone.
  *     line/TOKEN           The token's last place, `now/TIME` or `at/TIME`. A lone job has this key only once its token has moved.
  *     worker/WORKER        A live worker, on its lease. `cancel` writes the id of a running job here.
+ *     session/PATH         The number of the current session of the worker or instance at PATH, on the same lease.
+ *     key/KIND/N/KEY/ID    Empty. Finds the jobs with a `once` or `coalesce` key of N characters. Workers of 0.4.0 leave it behind.
  *     once/KEY             The id of the job that used this key. It expires.
  *     pending/KEY          The id of the job that has this `coalesce` key and has not started.
  *     dead/ID              A {@link DeadRecord}. It expires.
  *     schedule             The {@link ScheduleState} of a queue named `cron:NAME`.
  *     schedule/INSTANCE    A live instance's pattern and clock reading, on its lease.
+ *     started              The {@link TickData} of the last tick that started. It expires.
  *
  * Nested conditions see the state before their transaction, so two additions to an idle group in one transaction create two tokens.
  * The one with the lowest name is valid, and workers drop the others.
@@ -27,12 +30,16 @@ export const ROOT = '_jobs/1/'
 export const CRON_PREFIX = 'cron:'
 const TIME_DIGITS = 15
 export const MAX_TIME_MS: number = 10 ** TIME_DIGITS - 1
+export const MAX_PRIORITY: number = 2 ** 21
 
 export interface JobRecord {
   readonly addedMs: number
   readonly dueMs?: number | undefined
   readonly group?: string | undefined
   readonly coalesce?: string | undefined
+  /** Null if the job has no such key. Absent if 0.4.0 added the job. */
+  readonly once?: string | null | undefined
+  readonly priority?: number | undefined
   readonly data?: unknown
 }
 
@@ -44,6 +51,10 @@ export interface Token {
   readonly crashes?: number | undefined
   readonly error?: string | undefined
   readonly retryMs?: number | undefined
+  /** Set if the job has failed for the last time, but the store was too full for its dead letter. */
+  readonly isDead?: true
+  /** The priority of the job that created the token or last ran under it. */
+  readonly priority?: number | undefined
   /** The create revision and id of the group's last finished job. */
   readonly after?: readonly [number, string] | undefined
   /** Set once the token has been requeued, which creates its `line/` key. */
@@ -68,6 +79,15 @@ export interface ScheduleState {
   readonly lastJob: string | null
   /** How many instances were alive when this state was written. */
   readonly instances: number
+  /** The time on which the instances agreed when this state was written. Absent if 0.4.0 wrote it. */
+  readonly clockMs?: number
+}
+
+/** The payload of a tick's job. */
+export interface TickData {
+  readonly scheduledAtMs: number
+  /** The time of the following tick. Absent if 0.4.0 enqueued the tick. */
+  readonly nextMs?: number | null
 }
 
 /** A token with its key and mod revision. */
@@ -127,6 +147,12 @@ export class Layout {
     return { type: 'range', key: this.key(path) }
   }
 
+  /** Identifies the line of a job or token among all queues. Undefined for a job that is alone. */
+  lineOf(id: string): string | undefined {
+    const group = groupOf(id)
+    return group === '' ? undefined : this.id + group
+  }
+
   /** Returns a condition that the key still has this mod revision. Revision 0 requires that the key does not exist. */
   unchanged(path: string, modRevision: number): Condition {
     return { key: this.key(path), modRevision }
@@ -139,7 +165,8 @@ export class Layout {
 }
 
 /** Parses a value as a JSON object. Returns null if it is not one, for example because another program overwrote it. */
-export function recordOf<T>(entry: KeyValue): T | null {
+export function recordOf<T>(entry: KeyValue | undefined): T | null {
+  if (entry === undefined) return null
   try {
     const value: unknown = JSON.parse(decoder.decode(entry.value))
     return typeof value === 'object' ? (value as T | null) : null
@@ -165,14 +192,32 @@ export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/
 /** Returns the exclusive end of the range of paths that start with `prefix`. `prefix` must end in an ASCII character. */
 export const endOf = (prefix: string): string => prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)
 
-export const placeOf = (kind: 'now' | 'at', timeMs: number): string =>
-  `${kind}/${String(Math.min(MAX_TIME_MS, Math.max(0, Math.ceil(timeMs)))).padStart(TIME_DIGITS, '0')}`
+const digitsOf = (value: number): string => String(Math.min(MAX_TIME_MS, Math.max(0, Math.ceil(value)))).padStart(TIME_DIGITS, '0')
 
-export const firstPlaceOf = ({ addedMs, dueMs }: JobRecord): string =>
-  dueMs === undefined ? placeOf('now', addedMs) : placeOf('at', dueMs)
+/** A rank sorts before all times if the priority is negative, and otherwise after them. 0.4.0 reads it as a time in the far future. */
+const rankOf = (priority: number): string => (priority === 0 ? '' : `${priority < 0 ? '+' : ''}9${digitsOf(MAX_PRIORITY + priority)}/`)
+
+/** Returns the place of a token that is due at `dueMs`, or else at once. */
+export const placeOf = (nowMs: number, dueMs: number | undefined, priority = 0): string =>
+  dueMs === undefined ? `now/${rankOf(priority)}${digitsOf(nowMs)}` : `at/${digitsOf(dueMs)}`
+
+export const firstPlaceOf = ({ addedMs, dueMs, priority }: JobRecord): string => placeOf(addedMs, dueMs, priority)
 
 /** Extracts the time from the path of a waiting token. */
-export const timeOf = (path: string): number => Number(path.split('/')[2]) || 0
+export const timeOf = (path: string): number => Number(path.split('/').at(-2)) || 0
+
+export type KeyKind = 'once' | 'coalesce'
+
+/** Returns the path that names the job against which additions with this key are de-duplicated. */
+export const holderPath = (kind: KeyKind, key: string): string => `${kind === 'once' ? 'once' : 'pending'}/${key}`
+
+export const indexPrefix = (kind: KeyKind, key: string): string => `key/${kind}/${key.length}/${key}/`
+
+export function indexPaths(id: string, { once, coalesce }: JobRecord): string[] {
+  const paths = typeof once === 'string' ? [indexPrefix('once', once) + id] : []
+  if (typeof coalesce === 'string') paths.push(indexPrefix('coalesce', coalesce) + id)
+  return paths
+}
 
 /** Returns the `HASH.` prefix of a job id or token name, or '' if the job has no group. */
 export const groupOf = (id: string): string => id.slice(0, id.indexOf('.') + 1)
@@ -186,9 +231,12 @@ export function hashOf(text: string, seed = 0): number {
   return hash >>> 0
 }
 
-/** Returns the `HASH.` prefix for a group. Groups whose 64-bit hashes collide run as one group, which keeps the order of both. */
-export const groupPrefix = (group: string): string =>
-  `${[0, 0x9e3779b9].map((seed) => hashOf(group, seed).toString(36).padStart(7, '0')).join('')}.`
+/** Returns the `HASH.` prefix for a job's line, or ''. Lines whose 64-bit hashes collide run as one, which keeps the order of both. */
+export function linePrefix({ group, coalesce }: JobRecord): string {
+  // No group has this name, because a lone surrogate is refused.
+  const line = group ?? (coalesce === undefined ? null : `\ud800${coalesce}`)
+  return line === null ? '' : `${[0, 0x9e3779b9].map((seed) => hashOf(line, seed).toString(36).padStart(7, '0')).join('')}.`
+}
 
 /**
  * One step of listing all queues. Returns the name of the queue that `key` belongs to (null if none), and the key at which to continue the

@@ -1,34 +1,48 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
 import { invalid } from '../../api/calls/selection.js'
 import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
-import type { BytesLike, KeyValue, Operation, OperationResult, Transaction, TransactionOutcome } from '../../api/store-types.js'
+import type { BytesLike, KeyValue, Operation, OperationResult, Selection, Transaction, TransactionOutcome } from '../../api/store-types.js'
+import { deadInfo, infoOf } from './job-info.js'
 import {
   type DeadRecord,
   endOf,
   entriesIn,
   firstPlaceOf,
   groupOf,
+  holderPath,
+  indexPrefix,
   type JobRecord,
+  type KeyKind,
   lastPart,
   Layout,
-  placeOf,
   queueAt,
   recordOf,
   ROOT,
   type ScheduleState,
-  timeOf,
+  type TickData,
+  type Token,
   type TokenEntry,
 } from './layout.js'
-import { dropIfEmpty, dropToken, enqueue, ifHeld, park, stopCoalescing } from './moves.js'
-import type { JobInfo, QueueCounts } from './types.js'
+import { addJob, dropIfEmpty, dropToken, enqueue, freeKey, ifHeld, indexJob, type NewJob, park, unindexJob } from './moves.js'
+import { FIRST_KEYS, overdueSince } from './oldest.js'
+import type { JobInfo, JobKey, QueueCounts } from './types.js'
 
 export type Transact = (transaction: Transaction) => Promise<TransactionOutcome>
 
 export interface QueueSummary extends QueueCounts {
   readonly name: string
-  /** Null unless the queue belongs to a schedule. */
+  /** Null unless the queue belongs to a schedule. `lastMs` is the last tick that started. */
   readonly schedule: Pick<ScheduleState, 'pattern' | 'timeZone' | 'lastMs' | 'nextMs'> | null
 }
+
+/** A job or dead letter that is about to be removed. */
+interface Found {
+  readonly id: string
+  readonly record: JobRecord
+}
+
+/** How many jobs a listing reads at once. Each takes its own request, because a single payload can fill a response. */
+const READS_AT_ONCE = 16
 
 const countIn = (result: OperationResult | undefined): number => (result?.type === 'range' ? result.count : 0)
 
@@ -45,46 +59,66 @@ export class QueueManager {
 
   async summary(): Promise<QueueSummary> {
     const layout = this.#layout
-    const [jobs, running, dead, workers, ready, timed, schedule] = await this.#read(
+    const first = (key: Selection): Operation => ({ type: 'range', key, limit: 1 })
+    const [jobs, running, dead, workers, ...firsts] = await this.#read(
       ...['job/', 'working/', 'dead/', 'worker/'].map((path): Operation => ({ type: 'range', key: layout.under(path), countOnly: true })),
-      ...['todo/now/', 'todo/at/'].map((path): Operation => ({ type: 'range', key: layout.under(path), limit: 1, keysOnly: true })),
-      layout.read('schedule'),
+      ...FIRST_KEYS.map((prefix) => first(prefix.endsWith('/') ? layout.under(prefix) : layout.key(prefix))),
     )
-    const nowMs = this.#wallMs()
-    const times = [...entriesIn(ready), ...entriesIn(timed)].map(({ key }) => timeOf(layout.pathOf(key)))
-    const [state = null] = entriesIn(schedule).map((entry) => recordOf<ScheduleState>(entry))
+    const firstOf = (prefix: (typeof FIRST_KEYS)[number]): KeyValue | undefined => entriesIn(firsts[FIRST_KEYS.indexOf(prefix)])[0]
+    const search = overdueSince(layout, countIn(jobs), firstOf)
+    let step = search.next()
+    while (step.done !== true) step = search.next(await this.#readOne(first(layout.between(...step.value))))
+    const state = recordOf<ScheduleState>(firstOf('schedule'))
+    const lastMs = recordOf<TickData>(firstOf('started'))?.scheduledAtMs ?? state?.lastMs ?? null
     return {
       name: layout.name,
       waiting: Math.max(0, countIn(jobs) - countIn(running)),
       running: countIn(running),
       dead: countIn(dead),
       workers: countIn(workers),
-      oldestMs: nowMs - Math.min(nowMs, ...times),
-      schedule: state && { pattern: state.pattern, timeZone: state.timeZone, lastMs: state.lastMs, nextMs: state.nextMs },
+      oldestMs: Math.max(0, this.#wallMs() - step.value),
+      schedule: state && { pattern: state.pattern, timeZone: state.timeZone, lastMs, nextMs: state.nextMs },
     }
   }
 
-  async get(id: string): Promise<JobInfo<unknown> | null> {
+  async get(selector: string | JobKey): Promise<JobInfo<unknown> | null> {
     const layout = this.#layout
-    const [job, dead, line] = await this.#read(layout.read(`job/${checkId(id)}`), layout.read(`dead/${id}`), this.#readLine(id))
-    const [entry] = entriesIn(job)
-    if (entry === undefined) return entriesIn(dead).map((letter) => this.#deadInfo(letter))[0] ?? null
-    const held = await this.#token(id, recordOf<JobRecord>(entry), line)
-    const isFirst = held !== null && (await this.#firstJob(held)) === id
-    return this.#info(entry, isFirst ? held : null)
+    for (const id of await this.#idsOf(selector)) {
+      const [job, dead] = (await this.#read(layout.read(`job/${id}`), layout.read(`dead/${id}`))).map((result) => entriesIn(result)[0])
+      if (dead !== undefined) return deadInfo(id, recordOf<DeadRecord>(dead))
+      if (job === undefined) continue
+      const record = recordOf<JobRecord>(job)
+      const [held] = await this.#tokens(id, record)
+      return infoOf(id, record, held !== undefined && (await this.#firstJob(held)) === id ? held.token : {})
+    }
+    return null
   }
 
-  /** Yields the jobs that are in `state`. For `waiting`, it yields only the next job of each group. */
-  async *list(state: JobInfo<unknown>['state']): AsyncGenerator<JobInfo<unknown>> {
-    const layout = this.#layout
-    for (const prefix of { waiting: ['todo/now/', 'todo/at/'], running: ['working/'], dead: ['dead/'] }[state]) {
-      for await (const found of this.#entries(prefix, state === 'dead')) {
-        const held = state === 'dead' ? null : layout.tokenOf(found)
-        const id = held === null ? lastPart(layout.pathOf(found.key)) : await this.#firstJob(held)
-        if (id === null) continue
-        // Read the jobs one at a time, because a single payload can fill a response.
-        const [entry] = entriesIn((await this.#read(layout.read(`${held === null ? 'dead' : 'job'}/${id}`)))[0])
-        if (entry !== undefined) yield held === null ? this.#deadInfo(entry) : this.#info(entry, held)
+  /** Yields the jobs that are in `state`. Without `isWhole`, it yields only the first job of each line. */
+  async *list(state: JobInfo<unknown>['state'], isWhole = false): AsyncGenerator<JobInfo<unknown>> {
+    if (!['waiting', 'running', 'dead'].includes(state)) throw invalid(`list: the state must be waiting, running or dead, not ${state}`)
+    const read = async ([id, token]: readonly [string, Token]): Promise<JobInfo<unknown>[]> => {
+      const entry = await this.#readOne(this.#layout.read(`${state === 'dead' ? 'dead' : 'job'}/${id}`))
+      return entry === undefined ? [] : [state === 'dead' ? deadInfo(id, recordOf(entry)) : infoOf(id, recordOf(entry), token)]
+    }
+    const page: (readonly [string, Token])[] = []
+    for await (const job of this.#idsIn(state, isWhole && state === 'waiting'))
+      if (page.push(job) >= READS_AT_ONCE) yield* (await Promise.all(page.splice(0).map(read))).flat()
+    yield* (await Promise.all(page.map(read))).flat()
+  }
+
+  async *#idsIn(state: JobInfo<unknown>['state'], isWhole: boolean): AsyncGenerator<readonly [id: string, token: Token]> {
+    if (state === 'dead') for await (const id of this.deadIds()) yield [id, {}]
+    const lines = new Set<string>()
+    for (const prefix of { waiting: [...(isWhole ? ['working/'] : []), 'todo/now/', 'todo/at/'], running: ['working/'], dead: [] }[state]) {
+      for await (const entry of this.#entries(prefix, false)) {
+        const held = this.#layout.tokenOf(entry)
+        const line = groupOf(held.name)
+        if (lines.has(line)) continue
+        if (line !== '') lines.add(line)
+        const [first = null, ...rest] = isWhole && line !== '' ? await this.#idsUnder(`job/${line}`) : [await this.#firstJob(held)]
+        if (first !== null && (state === 'running' || prefix !== 'working/')) yield [first, held.token]
+        for (const id of rest) if (id !== null) yield [id, {}]
       }
     }
   }
@@ -96,57 +130,135 @@ export class QueueManager {
   async retry(id: string): Promise<boolean> {
     const layout = this.#layout
     const path = `dead/${checkId(id)}`
-    const [entry] = entriesIn((await this.#read(layout.read(path)))[0])
+    const entry = await this.#readOne(layout.read(path))
     if (entry === undefined) return false
-    const { group, data } = recordOf<DeadRecord>(entry) ?? {}
-    const record: JobRecord = { addedMs: this.#wallMs(), group }
-    const added = enqueue(layout, { id, record, value: JSON.stringify({ ...record, data }) })
-    return (await this.#transact({ compare: [layout.unchanged(path, entry.modRevision)], success: [layout.delete(path), ...added] }))
-      .succeeded
+    const { group, coalesce, once, priority, data } = recordOf<DeadRecord>(entry) ?? {}
+    const record: JobRecord = { addedMs: this.#wallMs(), group, coalesce, once, priority }
+    const job = { id, record, value: JSON.stringify({ ...record, data }) }
+    const success = [layout.delete(path), ...enqueue(layout, job), ...indexJob(layout, job)]
+    return (await this.#transact({ compare: [layout.unchanged(path, entry.modRevision)], success })).succeeded
   }
 
-  async cancel(id: string): Promise<boolean> {
+  async cancel(selector: string | JobKey): Promise<boolean> {
+    let isCancelled = false
+    for (const id of await this.#idsOf(selector)) {
+      const found = await this.#find(id)
+      if (found === null) continue
+      if (await this.#remove(found)) isCancelled = true
+      await this.#tidy(found)
+    }
+    return isCancelled
+  }
+
+  /** Adds a job with one de-duplication key, and in the same transaction cancels the job that has that key. */
+  async replace(job: NewJob, kind: KeyKind, key: string): Promise<void> {
     const layout = this.#layout
-    const [entry] = entriesIn((await this.#read(layout.read(`job/${checkId(id)}`)))[0])
-    const record = entry === undefined ? null : recordOf<JobRecord>(entry)
-    const deletions = [layout.delete(`job/${id}`), layout.delete(`dead/${id}`)]
-    const { results } = await this.#transact({
-      success: [...deletions, this.#readLine(id), ...(record ? stopCoalescing(layout, id, record) : [])],
+    const path = holderPath(kind, key)
+    for (;;) {
+      const holder = await this.#readOne(layout.read(path))
+      const id = holder?.text() ?? (kind === 'once' ? (await this.#idsUnder(indexPrefix(kind, key))).at(-1) : undefined)
+      const found = id === undefined ? null : await this.#find(id)
+      const revision = holder?.modRevision ?? 0
+      const success = [addJob(layout, job, false, revision)]
+      if (found !== null) {
+        // The new job may inherit the line's token. Wake it now, so that it does not keep the old time if this process dies.
+        const inherited = groupOf(job.id) !== '' && groupOf(job.id) === groupOf(found.id) ? await this.#tokens(found.id, found.record) : []
+        const wakes = inherited.map((held) => ifHeld(layout, held, this.#wake(held, found.id, job.record.priority)))
+        success.push(...this.#removal(found, path), ...wakes)
+      }
+      if (!(await this.#transact({ compare: [layout.unchanged(path, revision)], success })).succeeded) continue
+      return found === null ? undefined : this.#tidy(found)
+    }
+  }
+
+  /** Returns the ids that a selector may name, newest first. Some may belong to finished jobs. */
+  async #idsOf(selector: string | JobKey): Promise<string[]> {
+    if (typeof selector !== 'object' || selector === null) return [checkId(selector)]
+    const [[kind, key] = [], ...more] = Object.entries<unknown>(selector)
+    if ((kind !== 'once' && kind !== 'coalesce') || typeof key !== 'string' || more.length > 0)
+      throw invalid('select a job by its id, by { once: key } or by { coalesce: key }')
+    const [holder, indexed] = await Promise.all([
+      this.#readOne(this.#layout.read(holderPath(kind, key))),
+      this.#idsUnder(indexPrefix(kind, key)),
+    ])
+    return [...new Set([...(holder === undefined ? [] : [holder.text()]), ...indexed.reverse()])]
+  }
+
+  /** Returns the ids at the end of the paths under a prefix, oldest first. */
+  async #idsUnder(prefix: string): Promise<string[]> {
+    const found: [number, string][] = []
+    for await (const { key, createRevision } of this.#entries(prefix, true))
+      found.push([createRevision, lastPart(this.#layout.pathOf(key))])
+    return found.sort((a, b) => a[0] - b[0]).map(([, id]) => id)
+  }
+
+  async #find(id: string): Promise<Found | null> {
+    const layout = this.#layout
+    const [entry] = (await this.#read(layout.read(`job/${id}`), layout.read(`dead/${id}`))).flatMap(entriesIn)
+    if (entry === undefined) return null
+    const record = recordOf<JobRecord>(entry) ?? { addedMs: 0 }
+    if (record.once !== undefined) return { id, record }
+    // 0.4.0 did not record a job's `once` key. It was written in the same revision as the job.
+    const { createRevision } = entry
+    const [holders] = await this.#read({
+      type: 'range',
+      key: layout.under('once/'),
+      minModRevision: createRevision,
+      maxModRevision: createRevision,
     })
-    const [wasLive, wasDead] = results.map((result) => result.type === 'delete' && result.count > 0)
-    // Ignore cleanup errors: the job is already deleted, so its worker cannot commit it, and workers drop tokens that have no job.
-    if (wasLive === true) await this.#tidy(id, record, results[2]).catch(() => undefined)
-    return wasLive === true || wasDead === true
+    const holder = entriesIn(holders).find((each) => each.text() === id)
+    return { id, record: { ...record, once: holder && layout.pathOf(holder.key).slice('once/'.length) } }
   }
 
-  /** Cleans up after a cancelled job: notifies the worker that is running it, or else drops or requeues its waiting token. */
-  async #tidy(id: string, record: JobRecord | null, line: OperationResult | undefined): Promise<void> {
+  /** Returns false if the job has completed meanwhile. Its `once` key must then stay. */
+  async #remove(found: Found): Promise<boolean> {
+    const isGone = ['job', 'dead'].map((kind) => this.#layout.unchanged(`${kind}/${found.id}`, 0))
+    return !(await this.#transact({ compare: isGone, failure: this.#removal(found, null) })).succeeded
+  }
+
+  /** Returns operations that delete a job and free its de-duplication keys, except the one at the path `kept`. */
+  #removal({ id, record }: Found, kept: string | null): Operation[] {
     const layout = this.#layout
-    const held = await this.#token(id, record, line)
-    if (held === null) return
-    const { worker, job = id, after } = held.token
-    if (worker !== undefined)
-      return void (await this.#transact({ success: [{ type: 'put', key: layout.key(`worker/${worker}`), value: id, lease: 'keep' }] }))
-    const isBlocking = held.path.startsWith('todo/at/') && job === id
-    const next = isBlocking ? park(layout, held, placeOf('now', this.#wallMs()), { after }) : []
-    await this.#transact({
-      success: [ifHeld(layout, held, groupOf(id) === '' ? dropToken(layout, held) : [dropIfEmpty(layout, held, null, next)])],
-    })
+    const keys = (['once', 'coalesce'] as const).flatMap((kind) =>
+      typeof record[kind] === 'string' ? [holderPath(kind, record[kind])] : [],
+    )
+    const freed = keys.filter((path) => path !== kept).map((path) => freeKey(layout, path, id))
+    return [layout.delete(`job/${id}`), layout.delete(`dead/${id}`), ...unindexJob(layout, id, record), ...freed]
   }
 
-  #readLine(id: string): Operation {
-    const group = groupOf(id)
-    return group === '' ? this.#layout.read(`line/${id}`) : { type: 'range', key: this.#layout.under(`line/${group}`), limit: 1 }
-  }
-
-  /** Finds the job's token. Returns null if the token has moved since `line` was read. */
-  async #token(id: string, record: JobRecord | null, line: OperationResult | undefined): Promise<TokenEntry | null> {
+  /** Cleans up after a removed job: notifies the worker that may be running it, and drops or wakes the tokens that wait for it. */
+  async #tidy({ id, record }: Found): Promise<void> {
     const layout = this.#layout
-    const [pointer] = entriesIn(line)
-    const name = pointer === undefined ? id : lastPart(layout.pathOf(pointer.key))
-    const place = pointer?.text() ?? firstPlaceOf(record ?? { addedMs: 0 })
-    const [entry] = (await this.#read(layout.read(`working/${name}`), layout.read(`todo/${place}/${name}`))).flatMap(entriesIn)
-    return entry === undefined ? null : layout.tokenOf(entry)
+    const tidy = (held: TokenEntry): Operation => {
+      const { worker, priority } = held.token
+      if (worker !== undefined) return { type: 'put', key: layout.key(`worker/${worker}`), value: id, lease: 'keep' }
+      return ifHeld(
+        layout,
+        held,
+        groupOf(id) === '' ? dropToken(layout, held) : [dropIfEmpty(layout, held, null, this.#wake(held, id, priority))],
+      )
+    }
+    // Ignore errors: the job is already deleted, so its worker cannot commit it, and workers drop tokens that have no job.
+    const tokens = await this.#tokens(id, record).catch(() => [])
+    await Promise.allSettled(tokens.map((held) => this.#transact({ success: [tidy(held)] })))
+  }
+
+  /** Returns operations that make a line's token due at once with `priority`, if it may be waiting for the removed job `id`. */
+  #wake(held: TokenEntry, id: string, priority: number | undefined): Operation[] {
+    const { job = id, after, worker } = held.token
+    const isOutdated = job === id && worker === undefined && (held.path.startsWith('todo/at/') || priority !== held.token.priority)
+    return isOutdated ? park(this.#layout, held, { after, priority }, this.#wallMs()) : []
+  }
+
+  /** Finds the valid token of the job's line, and then a surplus one that the job has created. A token that moves meanwhile is left out. */
+  async #tokens(id: string, record: JobRecord | null): Promise<TokenEntry[]> {
+    const layout = this.#layout
+    const valid: Operation[] = groupOf(id) === '' ? [] : [{ type: 'range', key: layout.under(`line/${groupOf(id)}`), limit: 1 }]
+    const pointers = (await this.#read(...valid, layout.read(`line/${id}`))).flatMap(entriesIn)
+    const places = new Map(pointers.map((pointer) => [lastPart(layout.pathOf(pointer.key)), pointer.text()]))
+    if (places.size === 0) places.set(id, firstPlaceOf(record ?? { addedMs: 0 }))
+    const reads = [...places].flatMap(([name, place]) => [layout.read(`working/${name}`), layout.read(`todo/${place}/${name}`)])
+    return (await this.#read(...reads)).flatMap(entriesIn).map((entry) => layout.tokenOf(entry))
   }
 
   async #firstJob({ name }: TokenEntry): Promise<string | null> {
@@ -177,17 +289,8 @@ export class QueueManager {
     return (await this.#transact({ success })).results
   }
 
-  #info(entry: KeyValue, held: TokenEntry | null): JobInfo<unknown> {
-    const id = lastPart(this.#layout.pathOf(entry.key))
-    const { addedMs = 0, dueMs = addedMs, group = null, data } = recordOf<JobRecord>(entry) ?? {}
-    const { failures = 0, crashes = 0, error = null, retryMs = dueMs } = (held?.token.job ?? id) === id ? (held?.token ?? {}) : {}
-    const state = held?.path.startsWith('working/') === true ? 'running' : 'waiting'
-    return { id, state, data, group, addedAtMs: addedMs, atMs: held?.token.startedMs ?? retryMs, failures, crashes, error }
-  }
-
-  #deadInfo(entry: KeyValue): JobInfo<unknown> {
-    const { failures = 0, crashes = 0, error = null, diedMs = 0 } = recordOf<DeadRecord>(entry) ?? {}
-    return { ...this.#info(entry, null), state: 'dead', atMs: diedMs, failures, crashes, error }
+  async #readOne(operation: Operation): Promise<KeyValue | undefined> {
+    return entriesIn((await this.#read(operation))[0])[0]
   }
 }
 

@@ -1,6 +1,17 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
 import type { Operation } from '../../api/store-types.js'
-import { endOf, firstPlaceOf, groupOf, type JobRecord, type Layout, type Token, type TokenEntry, when } from './layout.js'
+import {
+  endOf,
+  firstPlaceOf,
+  groupOf,
+  indexPaths,
+  type JobRecord,
+  type Layout,
+  placeOf,
+  type Token,
+  type TokenEntry,
+  when,
+} from './layout.js'
 
 export interface NewJob {
   readonly id: string
@@ -17,15 +28,24 @@ export const storeJob = (layout: Layout, { id, value }: NewJob): Operation => la
 export function enqueue(layout: Layout, job: NewJob): Operation[] {
   const { id } = job
   const place = firstPlaceOf(job.record)
-  const token = layout.put(`todo/${place}/${id}`, '{}')
+  const { priority } = job.record
+  const token = layout.put(`todo/${place}/${id}`, priority === undefined ? '{}' : JSON.stringify({ priority } satisfies Token))
   const group = groupOf(id)
   if (group === '') return [storeJob(layout, job), token]
   const isIdle = { key: layout.under(`line/${group}`), createRevision: 0 }
   return [storeJob(layout, job), when([isIdle], [token, layout.put(`line/${id}`, place)])]
 }
 
-/** Enqueues the job unless its `once` or `coalesce` key is taken. With `readsEarlier`, the failure branch reads those keys. */
-export function addJob(layout: Layout, job: NewJob, readsEarlier: boolean): Operation {
+export const indexJob = (layout: Layout, { id, record }: NewJob): Operation[] => indexPaths(id, record).map((path) => layout.put(path, ''))
+
+export const unindexJob = (layout: Layout, id: string, record: JobRecord): Operation[] =>
+  indexPaths(id, record).map((path) => layout.delete(path))
+
+/**
+ * Enqueues the job unless its `once` or `coalesce` key is taken. With `readsEarlier`, the failure branch reads those keys. With
+ * `holderRevision`, the job takes over the key that was written at that revision.
+ */
+export function addJob(layout: Layout, job: NewJob, readsEarlier: boolean, holderRevision = 0): Operation {
   const { id, once, record } = job
   const paths: string[] = []
   const writes = enqueue(layout, job)
@@ -37,13 +57,17 @@ export function addJob(layout: Layout, job: NewJob, readsEarlier: boolean): Oper
     paths.push(`pending/${record.coalesce}`)
     writes.push(layout.put(`pending/${record.coalesce}`, id))
   }
-  const areFree = paths.map((path) => layout.unchanged(path, 0))
+  if (paths.length > 0) writes.push(...indexJob(layout, job))
+  const areFree = paths.map((path) => layout.unchanged(path, holderRevision))
   return when(areFree, writes, readsEarlier ? paths.map((path) => layout.read(path)) : [])
 }
 
-/** Frees the job's `coalesce` key, unless a later job has taken that key. */
+/** Frees a de-duplication key of the job, unless a later job has taken that key. */
+export const freeKey = (layout: Layout, path: string, id: string): Operation =>
+  when([{ key: layout.key(path), value: id }], [layout.delete(path)])
+
 export const stopCoalescing = (layout: Layout, id: string, { coalesce }: JobRecord): Operation[] =>
-  coalesce === undefined ? [] : [when([{ key: layout.key(`pending/${coalesce}`), value: id }], [layout.delete(`pending/${coalesce}`)])]
+  coalesce === undefined ? [] : [freeKey(layout, `pending/${coalesce}`, id)]
 
 export const ifHeld = (layout: Layout, held: TokenEntry, operations: readonly Operation[]): Operation =>
   when([layout.unchanged(held.path, held.revision)], operations)
@@ -56,11 +80,14 @@ function move(layout: Layout, held: TokenEntry, path: string, token: Token): Ope
 export const claim = (layout: Layout, waiting: TokenEntry, token: Token): Operation[] =>
   move(layout, waiting, `working/${waiting.name}`, token)
 
-/** Returns operations that move the token back to the waiting list, at `place` (`now/TIME` or `at/TIME`). */
-export const park = (layout: Layout, held: TokenEntry, place: string, token: Token): Operation[] => [
-  ...move(layout, held, `todo/${place}/${held.name}`, { ...token, moved: true, worker: undefined, startedMs: undefined }),
-  layout.put(`line/${held.name}`, place),
-]
+/** Returns operations that move the token back to the waiting list. It is due at `dueMs`, or else at once. */
+export function park(layout: Layout, held: TokenEntry, token: Token, nowMs: number, dueMs?: number): Operation[] {
+  const place = placeOf(nowMs, dueMs, token.priority)
+  return [
+    ...move(layout, held, `todo/${place}/${held.name}`, { ...token, moved: true, worker: undefined, startedMs: undefined }),
+    layout.put(`line/${held.name}`, place),
+  ]
+}
 
 export function dropToken(layout: Layout, { path, name, token }: TokenEntry): Operation[] {
   const hasLine = token.moved === true || groupOf(name) !== ''

@@ -5,9 +5,9 @@ import { invalid, toBytes } from '../../api/calls/selection.js'
 import { stringify } from '../../api/convenience/json-store.js'
 import type { CallOptions } from '../../api/store-types.js'
 import type { JobEnvironment } from './environment.js'
-import { groupPrefix, type JobRecord, MAX_TIME_MS } from './layout.js'
+import { type JobRecord, linePrefix, MAX_PRIORITY, MAX_TIME_MS } from './layout.js'
 import type { NewJob } from './moves.js'
-import type { CronOptions, JobOptions, QueueOptions, WorkOptions } from './types.js'
+import type { AddOptions, CronOptions, JobOptions, QueueOptions, WorkOptions } from './types.js'
 
 const DAY_MS = 86_400_000
 /** The payload limit. It leaves room in a request for the error text that a dead letter adds. */
@@ -17,15 +17,31 @@ const MAX_KEY_LENGTH = 1000
 /** The maximum timer delay. Longer delays overflow. */
 const MAX_TIMER_MS = 0x7fff_ffff
 
-const RETRIES = { attempts: 'number', crashes: 'number', timeoutMs: 'number', backoffMs: 'any', keepDeadMs: 'number' } as const
+const RETRIES = {
+  attempts: 'number',
+  crashes: 'number',
+  timeoutMs: 'number',
+  backoffMs: 'any',
+  retryIf: 'any',
+  keepDeadMs: 'number',
+} as const
 const PRESENCE = { ttlMs: 'number', onError: 'any' } as const
-const JOB: OptionKinds<JobOptions> = { delayMs: 'number', at: 'any', group: 'string', once: 'string', onceMs: 'number', coalesce: 'string' }
+const JOB: OptionKinds<JobOptions> = {
+  delayMs: 'number',
+  at: 'any',
+  group: 'string',
+  once: 'string',
+  onceMs: 'number',
+  coalesce: 'string',
+  priority: 'number',
+}
 const CALL: OptionKinds<CallOptions> = { signal: 'signal', deadlineMs: 'number' }
 const OPTIONS = {
   queue: { ...RETRIES, limit: 'number' } satisfies OptionKinds<QueueOptions>,
-  work: { ...PRESENCE, concurrency: 'number' } satisfies OptionKinds<WorkOptions>,
+  work: { ...PRESENCE, concurrency: 'number', onComplete: 'any', onDead: 'any' } satisfies OptionKinds<WorkOptions>,
   cron: { ...RETRIES, ...PRESENCE, timeZone: 'string', missed: 'string' } satisfies OptionKinds<CronOptions>,
-  add: { ...JOB, ...CALL },
+  add: { ...JOB, ...CALL, replace: 'boolean' } satisfies OptionKinds<AddOptions>,
+  commit: { compare: 'any' },
   adding: JOB,
   close: { graceMs: 'number' },
 } as const
@@ -36,9 +52,9 @@ export interface Policy extends Required<Omit<QueueOptions, 'backoffMs'>> {
   backoffMs(failures: number): number
 }
 
-export interface WorkSettings extends Required<Omit<WorkOptions, 'onError'>> {
-  readonly onError: WorkOptions['onError']
-}
+export type Listeners = { readonly [Name in 'onError' | 'onComplete' | 'onDead']: WorkOptions[Name] }
+
+export interface WorkSettings extends Required<Omit<WorkOptions, keyof Listeners>>, Listeners {}
 
 function integer(call: string, name: string, value: number, min: number, max: number, allowsInfinity = false): number {
   if ((Number.isInteger(value) && value >= min && value <= max) || (allowsInfinity && value === Infinity)) return value
@@ -51,8 +67,9 @@ export function checkName(call: string, name: string): string {
   return name
 }
 
-export function checkHandler(call: string, handler: unknown): void {
-  if (typeof handler !== 'function') throw invalid(`${call}: the handler must be a function, not ${typeof handler}`)
+export function callbackOf<Callback extends (...args: never[]) => unknown>(call: string, name: string, callback: Callback): Callback {
+  if (typeof callback !== 'function') throw invalid(`${call}: ${name} must be a function, not ${typeof callback}`)
+  return callback
 }
 
 export function graceOf(options: { readonly graceMs?: number }): number {
@@ -68,6 +85,7 @@ export function policyOf(call: string, options: QueueOptions): Policy {
     crashes = 3,
     timeoutMs = Infinity,
     backoffMs = defaultBackoffMs,
+    retryIf = () => true,
     limit = Infinity,
     keepDeadMs = 14 * DAY_MS,
   } = options
@@ -81,15 +99,17 @@ export function policyOf(call: string, options: QueueOptions): Policy {
     timeoutMs: integer(call, 'timeoutMs', Math.ceil(timeoutMs), 1, MAX_TIMER_MS, true),
     keepDeadMs: integer(call, 'keepDeadMs', Math.ceil(keepDeadMs), 0, MAX_LEASE_TTL_MS, true),
     backoffMs: typeof backoffMs === 'function' ? backoffMs : () => backoffMs,
+    retryIf: callbackOf(call, 'retryIf', retryIf),
   }
 }
 
-export function settingsOf(call: string, { concurrency = 1, ttlMs = 30_000, onError }: WorkOptions): WorkSettings {
-  if (onError !== undefined && typeof onError !== 'function') throw invalid(`${call}: onError must be a function, not ${typeof onError}`)
+export function settingsOf(call: string, { concurrency = 1, ttlMs = 30_000, onError, onComplete, onDead }: WorkOptions): WorkSettings {
   return {
     concurrency: integer(call, 'concurrency', concurrency, 1, 10_000),
     ttlMs: integer(call, 'ttlMs', ttlMs, MIN_LEASE_TTL_MS, MAX_TIMER_MS),
-    onError,
+    onError: onError === undefined ? undefined : callbackOf(call, 'onError', onError),
+    onComplete: onComplete === undefined ? undefined : callbackOf(call, 'onComplete', onComplete),
+    onDead: onDead === undefined ? undefined : callbackOf(call, 'onDead', onDead),
   }
 }
 
@@ -104,7 +124,7 @@ function dueMsOf(call: string, { delayMs, at }: JobOptions, nowMs: number): numb
   return atMs > nowMs ? Math.ceil(atMs) : undefined
 }
 
-export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data: unknown, options: JobOptions): NewJob {
+export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data: unknown, options: AddOptions): NewJob {
   checkJobCall(call, options)
   const { group, once, onceMs, coalesce } = options
   for (const [name, key] of Object.entries({ group, once, coalesce })) {
@@ -114,6 +134,9 @@ export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data
     toBytes(key, `${name} key`)
   }
   if (once === undefined && onceMs !== undefined) throw invalid(`${call}: onceMs needs a once key`)
+  if (options.replace === true && (once === undefined) === (coalesce === undefined))
+    throw invalid(`${call}: replace needs either a once key or a coalesce key`)
+  const priority = integer(call, 'priority', options.priority ?? 0, -MAX_PRIORITY, MAX_PRIORITY) || undefined
   const ttlMs = integer(call, 'onceMs', Math.ceil(onceMs ?? DAY_MS), 1, MAX_LEASE_TTL_MS)
   const payload = stringify(data)
   // Skip encoding short payloads: a UTF-16 code unit takes at most three bytes of UTF-8.
@@ -122,9 +145,9 @@ export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data
       hint: 'Store the data elsewhere, and put its key into the job.',
     })
   const addedMs = environment.wallMs()
-  const record: JobRecord = { addedMs, dueMs: dueMsOf(call, options, addedMs), group, coalesce }
+  const record: JobRecord = { addedMs, dueMs: dueMsOf(call, options, addedMs), group, coalesce, once: once ?? null, priority }
   return {
-    id: (group === undefined ? '' : groupPrefix(group)) + environment.newId(),
+    id: linePrefix(record) + environment.newId(),
     record,
     value: `${JSON.stringify(record).slice(0, -1)},"data":${payload}}`,
     once: once === undefined ? undefined : { key: once, ttlMs },

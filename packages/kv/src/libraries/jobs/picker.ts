@@ -16,6 +16,8 @@ export interface PickInput {
   readonly isIdle: boolean
   /** Whether the process is already running a suspect job (see `isSuspect`). */
   readonly hasSuspect: boolean
+  /** The queue's `crashes` option. */
+  readonly maxCrashes: number
   isOwn(candidate: Candidate): boolean
 }
 
@@ -25,8 +27,8 @@ export interface Pick {
   readonly waitMs: number
 }
 
-/** Whether the job was running when a worker died. Such a job runs alone, so that the next crash has only one possible cause. */
-export const isSuspect = ({ token }: { readonly token: Candidate['token'] }): boolean => (token.crashes ?? 0) > 0
+/** Whether the job has crashed, and one more crash would make it a dead letter. It runs alone, so that no other job can cause that. */
+export const isSuspect = ({ token: { crashes = 0 } }: Candidate, maxCrashes: number): boolean => crashes > 0 && crashes === maxCrashes - 1
 
 export function pick(input: PickInput): Pick {
   const { free, nowMs, wallMs, stealAfterMs } = input
@@ -38,18 +40,24 @@ export function pick(input: PickInput): Pick {
       else due.push(candidate)
     }
   }
-  due.sort((a, b) => a.timeMs - b.timeMs)
+  due.sort((a, b) => a.priority - b.priority || a.timeMs - b.timeMs)
   const chosen: Candidate[] = []
   const stealable: Candidate[] = []
+  const early: Candidate[] = []
+  let priority = due[0]?.priority
   for (const candidate of due) {
     const ageMs = nowMs - (candidate.seenMs ??= nowMs)
-    const isOwn = input.isOwn(candidate)
+    // Compete for other workers' tokens rather than start a less urgent job.
+    if (candidate.priority !== priority) chosen.push(...stealable.splice(0), ...early.splice(0))
+    priority = candidate.priority
     if (chosen.length >= free) continue
-    if (!isOwn && ageMs < stealAfterMs) waitMs = Math.min(waitMs, stealAfterMs - ageMs)
-    else if (!isSuspect(candidate)) (isOwn || ageMs >= OVERDUE_MS ? chosen : stealable).push(candidate)
-    else if (input.hasSuspect) continue
+    const isOwn = input.isOwn(candidate)
+    const isEarly = !isOwn && ageMs < stealAfterMs
+    if (isEarly) waitMs = Math.min(waitMs, stealAfterMs - ageMs)
+    if (!isSuspect(candidate, input.maxCrashes)) (isEarly ? early : isOwn || ageMs >= OVERDUE_MS ? chosen : stealable).push(candidate)
+    else if (isEarly || input.hasSuspect) continue
     else if (input.isIdle && chosen.length === 0) return { chosen: [candidate], waitMs }
-    // The job may have crashed a worker, so it must run alone. Its assigned worker claims nothing more until it is idle; others skip it.
+    // A suspect's assigned worker claims nothing more until it is idle; others skip the suspect.
     else if (isOwn) return { chosen, waitMs }
   }
   return { chosen: [...chosen, ...stealable].slice(0, free), waitMs }

@@ -1,50 +1,63 @@
 import { BalsaError, type Timer } from '@balsa/raft'
-import type { Lease } from '../coordination/types.js'
 import { hasCode } from '../../api/convenience/budget.js'
-import type { BytesLike, Condition } from '../../api/store-types.js'
-import { isFinal, type JobEnvironment, type Reporter } from './environment.js'
+import type { Condition, Operation } from '../../api/store-types.js'
+import { settledWithin } from '../../api/calls/waiting.js'
+import { isFinal, isTransient, type JobEnvironment } from './environment.js'
+import { type Layout, when } from './layout.js'
+import type { SharedLease } from './leases.js'
+import type { Reporter } from './reporter.js'
 
 export interface PresenceOptions {
-  readonly key: BytesLike
+  readonly layout: Layout
+  /** The path of the instance's key. */
+  readonly path: string
   readonly ttlMs: number
   readonly reporter: Reporter
   value(): string
   /** Runs one session: reads the current state, and follows it until `signal` aborts. */
   serve(signal: AbortSignal): Promise<void>
   /** Called when the lease is lost, after which other instances may soon see the key disappear. */
-  onLost?(reason: unknown): void
+  onLost?(reason: unknown, hasStalled: boolean): void
   /** Called when the store has closed or failed permanently. */
   onEnd(error: BalsaError): void
 }
 
 /** How often an instance tries to register while the store is over its quota. */
 const FULL_RETRY_MS = 5000
+/** The longest that `close` waits for the key's deletion. */
+const LEAVING_MS = 3000
 /** The lease TTL in tests: five years, so that advancing a test's clock triggers no renewals. */
 const TEST_TTL_MS = 5 * 365 * 86_400_000
 
 /**
- * Keeps an instance's key alive, and starts a new session after any error. Each session moves the key to a new lease. Writes that are
- * conditional on the lease therefore cannot take effect in a later session, even if their outcome was unknown.
+ * Keeps an instance's key alive, and starts a new session after any error. Each session stores a higher number. Writes that are
+ * conditional on that number therefore cannot take effect in a later session, even if their outcome was unknown.
  */
 export class Presence {
-  /** The lease of the instance's key, or null if the key may not exist. The instance works without a lease only while the store is full. */
-  lease: Lease | null = null
-  /** A transaction condition that holds while the instance's key is attached to `lease`. */
-  isRegistered: Condition | null = null
   readonly #environment: JobEnvironment
   readonly #options: PresenceOptions
   readonly #stop = new AbortController()
+  /** The leases to which the key may be attached. A lost one stays here, because the cluster may not have expired it yet. */
+  readonly #leases = new Set<SharedLease>()
+  /** Null if the key may not exist. The instance works without it only while the store is full. */
+  #registration: { readonly shared: SharedLease; readonly condition: Condition } | null = null
   #session = new AbortController()
-  /** The most recent lease. It is kept for release even after it was lost, because the cluster may not have expired it yet. */
-  #lastLease: Lease | null = null
-  /** A newly granted lease to which the key is not yet known to be attached. */
-  #nextLease: Lease | null = null
-  #failures = 0
+  #closed: Promise<void> | null = null
 
   constructor(environment: JobEnvironment, options: PresenceOptions) {
     this.#environment = environment
     this.#options = options
     environment.clock.defer(() => void this.#run())
+  }
+
+  /** A transaction condition that holds until the lease ends or the next session has registered. */
+  get isRegistered(): Condition | null {
+    return this.#registration?.condition ?? null
+  }
+
+  /** Whether the instance has a lease that cannot have expired. */
+  get isAlive(): boolean {
+    return (this.#registration?.shared.lease.remainingMs ?? 0) > 0
   }
 
   /** Ends the current session because of an error. A new session starts unless the error is permanent. */
@@ -56,70 +69,94 @@ export class Presence {
   }
 
   lose(reason: unknown = new BalsaError('LEASE_LOST', 'the lease of the worker has expired or was revoked')): void {
-    if (this.lease === null) return
-    this.lease = this.isRegistered = null
-    this.#options.onLost?.(reason)
+    if (this.#registration === null) return
+    const { hasStalled } = this.#registration.shared
+    this.#registration = null
+    this.#options.onLost?.(reason, hasStalled)
     this.#session.abort()
   }
 
-  /** Stops the sessions and releases the leases, which deletes the instance's key. */
-  async close(): Promise<void> {
+  /** Stops the sessions and removes the instance's key. */
+  close(): Promise<void> {
     this.#stop.abort()
     this.#session.abort()
-    this.lease = this.isRegistered = null
-    await Promise.all([this.#lastLease?.release(), this.#nextLease?.release()])
+    this.#registration = null
+    return (this.#closed ??= settledWithin(this.#environment.clock, LEAVING_MS, this.#unregister()))
   }
 
   async #run(): Promise<void> {
     const { clock } = this.#environment
-    while (!this.#stop.signal.aborted) {
+    for (let [number, failures] = [1, 0]; !this.#stop.signal.aborted; number++) {
       const session = (this.#session = new AbortController())
       const startMs = clock.now()
       let retry: Timer | undefined
       try {
-        if (!(await this.#register())) retry = clock.setTimer(FULL_RETRY_MS, () => session.abort())
+        if (!(await this.#register(String(number).padStart(10, '0')))) retry = clock.setTimer(FULL_RETRY_MS, () => session.abort())
         if (!session.signal.aborted) await this.#options.serve(session.signal)
       } catch (error) {
         this.restart(error)
       }
       retry?.cancel()
       session.abort()
-      if (clock.now() - startMs >= FULL_RETRY_MS / 2) this.#failures = 0
-      await this.#environment.backOff(this.#failures++, this.#stop.signal)
+      if (clock.now() - startMs >= FULL_RETRY_MS / 2) failures = 0
+      await this.#environment.backOff(failures++, this.#stop.signal)
     }
   }
 
-  /** Puts the instance's key on a new lease. Returns false if the store is over its quota. */
-  async #register(): Promise<boolean> {
-    const { store, isTest } = this.#environment
-    const { key, ttlMs, reporter } = this.#options
-    const { signal } = this.#stop
+  /** Puts the instance's key and session number on the shared lease. Returns false if the store is over its quota. */
+  async #register(number: string): Promise<boolean> {
+    const { leases, writes, isTest } = this.#environment
+    const { layout, path, ttlMs, reporter } = this.#options
+    const condition = { key: layout.key(`session/${path}`), value: number }
+    let shared: SharedLease | null = null
     try {
-      if (this.#nextLease === null || this.#nextLease.remainingMs === 0)
-        this.#nextLease = await store.lease(isTest ? TEST_TTL_MS : ttlMs, { signal })
-      const lease = this.#nextLease
-      if (!signal.aborted) await store.put(key, this.#options.value(), { lease: lease.id, signal })
-      if (signal.aborted) void lease.release()
-      else this.#adopt(lease)
+      shared = await leases.join(isTest ? TEST_TTL_MS : ttlMs, this.#onLeaseEnd)
+      this.#leases.add(shared)
+      const lease = shared.lease.id
+      const puts = (): Operation[] => [
+        { type: 'put', key: layout.key(path), value: this.#options.value(), lease },
+        { type: 'put', ...condition, lease },
+      ]
+      // The condition keeps a registration that arrives late from replacing a newer one.
+      const build = (): Operation => when([{ ...condition, is: '>' }], [], puts())
+      if (!this.#stop.signal.aborted) await writes.send({ lane: layout.id, line: layout.id + path, build })
+      this.#registration = this.#stop.signal.aborted ? null : { shared, condition }
+      void this.#leaveLeases()
+      this.#onLeaseEnd()
       return true
     } catch (error) {
-      if (hasCode(error, 'LEASE_NOT_FOUND')) void this.#nextLease?.release()
+      if (hasCode(error, 'LEASE_NOT_FOUND')) void shared?.lease.release()
       if (!hasCode(error, 'NO_SPACE')) throw error
       reporter.storeError(error)
       return false
     }
   }
 
-  #adopt(lease: Lease): void {
-    const previous = this.#lastLease
-    this.lease = this.#lastLease = lease
-    this.isRegistered = { key: this.#options.key, lease: lease.id }
-    this.#nextLease = null
-    void previous?.release()
-    const lose = (): void => {
-      if (this.lease === lease) this.lose(lease.signal.reason)
+  readonly #onLeaseEnd = (): void => {
+    const signal = this.#registration?.shared.lease.signal
+    if (signal?.aborted === true) this.lose(signal.reason)
+  }
+
+  /** Leaves all leases except that of the registration. Returns null if one of them still has holders. */
+  #leaveLeases(): Promise<unknown> | null {
+    const left = [...this.#leases].filter((shared) => shared !== this.#registration?.shared && this.#leases.delete(shared))
+    const releases = left.flatMap((shared) => shared.leave(this.#onLeaseEnd) ?? [])
+    return releases.length < left.length ? null : Promise.all(releases)
+  }
+
+  async #unregister(): Promise<void> {
+    const { layout, path } = this.#options
+    const released = this.#leaveLeases()
+    if (released !== null) return void (await released)
+    const build = (): Operation => when([], [layout.delete(path), layout.delete(`session/${path}`)])
+    const { writes, closed } = this.#environment
+    for (let failures = 0; !closed.signal.aborted; failures++) {
+      try {
+        return void (await writes.send({ lane: layout.id, line: layout.id + path, build }))
+      } catch (error) {
+        if (!isTransient(error)) return
+        await this.#environment.backOff(failures, closed.signal)
+      }
     }
-    if (lease.signal.aborted) lose()
-    else lease.signal.addEventListener('abort', lose, { once: true })
   }
 }

@@ -3,16 +3,17 @@ import { invalid } from '../../api/calls/selection.js'
 import { toTxn } from '../../api/calls/transactions.js'
 import { settledWithin } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/convenience/budget.js'
-import type { Condition, Operation, TransactionResult } from '../../api/store-types.js'
-import { describe, isFinal, isTransient, type JobEnvironment, type Reporter } from './environment.js'
+import type { Condition, Operation, OperationResult, TransactionResult } from '../../api/store-types.js'
+import { isFinal, isTransient, type JobEnvironment } from './environment.js'
 import type { Heads } from './heads.js'
+import { deadInfo, infoOf } from './job-info.js'
 import {
   type DeadRecord,
   groupOf,
+  indexPaths,
   type JobRecord,
   lastPart,
   type Layout,
-  placeOf,
   recordOf,
   resultsIn,
   succeeded,
@@ -20,8 +21,9 @@ import {
   type TokenEntry,
   when,
 } from './layout.js'
-import { dropIfEmpty, dropToken, ifHeld, park, stopCoalescing } from './moves.js'
-import { defaultBackoffMs, type Policy } from './options.js'
+import { dropIfEmpty, dropToken, ifHeld, park, stopCoalescing, unindexJob } from './moves.js'
+import { checkJobCall, defaultBackoffMs, type Policy } from './options.js'
+import { describe, type Reporter } from './reporter.js'
 import type { Job } from './types.js'
 
 /** What a run needs from its worker. */
@@ -33,11 +35,17 @@ export interface RunContext {
   readonly reporter: Reporter
   /** Aborts when the worker has stopped, and results are no longer recorded. */
   readonly halted: AbortSignal
-  readonly handler: (job: Job<unknown>) => unknown
+  /** `isRepeat` is true if the job has been claimed before. */
+  readonly handler: (job: Job<unknown>, isRepeat: boolean) => unknown
   /** Whether the worker may start a handler for this token now. */
   mayStart(held: TokenEntry): boolean
   /** Called when the store is too full to requeue the token. The worker keeps the token in memory, and retries it at `dueMs`. */
   keep(held: TokenEntry, dueMs: number): void
+  /**
+   * Writes `removal` and claims the line's next job in one transaction. Resolves to the results of `removal`, or to null if the write may not
+   * have happened. Returns null if the token should go to the back of the queue instead.
+   */
+  proceed(held: TokenEntry, job: HeadJob, removal: readonly Operation[]): Promise<readonly OperationResult[] | null> | null
 }
 
 /** The job that a claimed token lets the worker run: the first of its group, or a job without a group. */
@@ -48,8 +56,13 @@ export interface HeadJob {
   readonly isLast: boolean
 }
 
-type Interruption = 'timeout' | 'cancelled' | 'closed' | 'lost'
-type Outcome = { readonly threw: false } | { readonly threw: true; readonly error: unknown }
+/** The last two lose the lease: `stalled` because this process was blocked, which the job may have caused, and `outage` otherwise. */
+type Interruption = 'timeout' | 'cancelled' | 'closed' | 'stalled' | 'outage'
+type Outcome = { readonly job: Job<unknown> } & (
+  | { readonly threw: false; readonly result: unknown }
+  | { readonly threw: true; readonly error: unknown }
+)
+type CommitOptions = Parameters<Job<unknown>['commit']>[1]
 
 /** The time that an aborted handler gets to end before its job is released. */
 export const UNWIND_MS = 500
@@ -66,6 +79,9 @@ export function afterCrash(token: Token, nowMs: number): Token & { readonly retr
     error: 'the worker died or lost its lease while the job was running',
   }
 }
+
+/** Returns the token of a line whose first job has ended. */
+export const afterJob = ({ createRevision, id, record }: HeadJob): Token => ({ after: [createRevision, id], priority: record.priority })
 
 /** Runs the first job of a claimed token once, and records the outcome. Every write requires that the claim still holds. */
 export class Run {
@@ -90,12 +106,17 @@ export class Run {
     this.#onIdle = onIdle
   }
 
+  /** Whether an interruption has decided the run's outcome. A lost lease does not, so another interruption can follow it. */
+  get #isEnded(): boolean {
+    const kind = this.#interruption?.kind
+    return kind !== undefined && kind !== 'stalled' && kind !== 'outage'
+  }
+
   interrupt(kind: Interruption, reason: unknown): void {
-    // A lost lease does not end the run, so another interruption can follow it.
-    if (this.#interruption !== null && this.#interruption.kind !== 'lost') return
+    if (this.#isEnded) return
     this.#interruption = { kind, reason }
     this.#controller?.abort(reason)
-    if (kind !== 'lost') this.#onInterrupt?.()
+    if (this.#isEnded) this.#onInterrupt?.()
   }
 
   cancel(id: string): void {
@@ -103,27 +124,29 @@ export class Run {
     else if (this.#job.id === id) this.interrupt('cancelled', new BalsaError('ABORTED', `job ${id} was cancelled`))
   }
 
-  /** Runs the job. `known` saves the read if this instance has just added the job. Rejects only if the job cannot be read. */
+  /** Runs the job. `known` saves the read if the claim has returned the job. Rejects only if the job cannot be read. */
   async start(known: HeadJob | null): Promise<void> {
     const { environment, layout, policy } = this.#context
     const job = known ?? (await this.#find())
     if (job === null) return
     this.#job = job
-    if (this.#cancelled?.includes(job.id) === true) return this.#finish(job)
+    if (this.#cancelled?.includes(job.id) === true) return void (await this.#finish(job))
     const stored = this.held.token
     // The token's failure counts belong to a cancelled job. Requeue the token without them, or a crash now would count for that job.
-    if (stored.job !== undefined && stored.job !== job.id) return this.#park({ after: stored.after }, null)
+    if (stored.job !== undefined && stored.job !== job.id) return this.#park(job, { after: stored.after })
     const token: Token = { ...stored, job: job.id }
+    if (token.isDead === true) return this.#markDead(job, token, new Error(token.error))
     if ((token.crashes ?? 0) >= policy.crashes)
       return this.#markDead(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
     // A group's token becomes ready as soon as the previous job ends, so requeue it if this job is not due yet.
     const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
-    if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(token, dueMs)
+    if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(job, token, dueMs)
     if (job.record.coalesce !== undefined) {
       const start = when([isStored(layout, job)], stopCoalescing(layout, job.id, job.record))
-      if (!succeeded((await environment.writes.send({ build: () => start })).result)) return this.#finish(job)
+      if (!succeeded((await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })).result))
+        return void (await this.#finish(job))
     }
-    if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(token, null)
+    if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(job, token)
     return this.#record(job, token, await this.#handle(job, token))
   }
 
@@ -141,7 +164,7 @@ export class Run {
       await this.#markDead(job, { error: error.message }, error)
       return null
     }
-    const again = park(layout, held, placeOf('now', environment.wallMs()), held.token)
+    const again = park(layout, held, held.token, environment.wallMs())
     const drop = dropToken(layout, held)
     if (groupOf(held.name) === '') await this.#settle(drop, null)
     else if (head.type === 'empty') await this.#settle([dropIfEmpty(layout, held, null, again)], held.token)
@@ -164,24 +187,24 @@ export class Run {
       get signal() {
         return signal()
       },
-      commit: (operations) => this.#commitOnce(job, operations),
+      commit: (operations, options) => this.#commitOnce(job, operations, options),
     }
     const outcome = await new Promise<Outcome>((resolve) => {
       const call = async (): Promise<void> => {
         try {
-          await handler(given)
+          const result: unknown = await handler(given, this.held.token.job === job.id)
           // Wait for a pending commit, in case the handler forgot to await it.
           if (this.#commit !== null) await this.#commit
-          if (this.#interruption === null || this.#interruption.kind === 'lost') resolve({ threw: false })
+          if (!this.#isEnded) resolve({ job: given, threw: false, result })
         } catch (error) {
-          if (this.#interruption === null || this.#interruption.kind === 'lost') resolve({ threw: true, error })
+          if (!this.#isEnded) resolve({ job: given, threw: true, error })
         }
       }
       let running = Promise.resolve()
       this.#onInterrupt = () => {
         const error = this.#interruption?.reason
         // Deferred, because the handler may cause the interruption before `running` is set.
-        clock.defer(() => void settledWithin(clock, UNWIND_MS, running).then(() => resolve({ threw: true, error })))
+        clock.defer(() => void settledWithin(clock, UNWIND_MS, running).then(() => resolve({ job: given, threw: true, error })))
       }
       running = call()
       ports.trackForTest?.(running)
@@ -200,38 +223,49 @@ export class Run {
   }
 
   async #record(job: HeadJob, token: Token, outcome: Outcome): Promise<void> {
-    const { environment, policy, reporter } = this.#context
+    const { environment, reporter } = this.#context
     const kind = this.#interruption?.kind
-    if (this.#isCommitted) return outcome.threw && kind === undefined ? reporter.jobError(outcome.error, job.id, false) : undefined
-    if (!outcome.threw || kind === 'cancelled') return this.#finish(job)
-    if (kind === 'closed') return this.#park(token, null)
-    if (kind === 'lost') {
-      const crashed = afterCrash(token, environment.wallMs())
-      return this.#park(crashed, crashed.retryMs)
+    if (this.#isCommitted && outcome.threw && kind === undefined) reporter.failed(outcome.error, job.id)
+    if (this.#isCommitted || !outcome.threw || kind === 'cancelled') {
+      if (this.#isCommitted || (await this.#finish(job))) reporter.completed(outcome.job, outcome.threw ? undefined : outcome.result)
+      return
     }
+    if (kind === 'closed' || kind === 'outage') return this.#park(job, token)
+    if (kind === 'stalled') {
+      const crashed = afterCrash(token, environment.wallMs())
+      return this.#park(job, crashed, crashed.retryMs)
+    }
+    const { error } = outcome
     const failures = (token.failures ?? 0) + 1
-    const failed = { ...token, failures, error: environment.ports.describeError?.(outcome.error) ?? describe(outcome.error) }
-    if (failures >= policy.attempts) return this.#markDead(job, failed, outcome.error)
-    reporter.jobError(outcome.error, job.id, false)
-    const retryMs = environment.wallMs() + this.#backoffMs(failures)
-    return this.#park({ ...failed, retryMs }, retryMs)
+    const failed = { ...token, failures, error: environment.ports.describeError?.(error) ?? describe(error) }
+    const delayMs = this.#retryDelayMs(failures, error)
+    if (delayMs === null) return this.#markDead(job, failed, error)
+    const retryMs = environment.wallMs() + delayMs
+    reporter.failed(error, job.id, { ...infoOf(job.id, job.record, failed), state: 'waiting', atMs: retryMs })
+    return this.#park(job, { ...failed, retryMs }, retryMs)
   }
 
-  #backoffMs(failures: number): number {
+  /** Returns null if the job must not be retried. */
+  #retryDelayMs(failures: number, error: unknown): number | null {
+    const { policy, reporter } = this.#context
     try {
-      const delayMs = this.#context.policy.backoffMs(failures)
+      if (failures >= policy.attempts || !policy.retryIf(error)) return null
+      const delayMs = policy.backoffMs(failures)
       if (typeof delayMs === 'number' && delayMs >= 0 && delayMs < Infinity) return Math.ceil(delayMs)
       throw invalid(`backoffMs must return a finite number of at least 0, not ${String(delayMs)}`)
-    } catch (error) {
-      this.#context.reporter.storeError(error)
+    } catch (thrown) {
+      reporter.storeError(thrown)
       return defaultBackoffMs(failures)
     }
   }
 
-  #park(token: Token, dueMs: number | null): Promise<void> {
+  async #park(job: HeadJob, counts: Token, dueMs?: number): Promise<void> {
     const { layout, environment } = this.#context
-    const place = dueMs === null ? placeOf('now', environment.wallMs()) : placeOf('at', dueMs)
-    return this.#settle(park(layout, this.held, place, token), token, dueMs ?? 0).then(() => undefined)
+    const token = { ...counts, priority: job.record.priority }
+    const at = (timeMs?: number): Operation[] => park(layout, this.held, token, environment.wallMs(), timeMs)
+    // If the job has just been cancelled, its delay must not hold back the rest of its line.
+    const holdsBack = dueMs !== undefined && groupOf(job.id) !== ''
+    await this.#settle(holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs), token, dueMs)
   }
 
   async #markDead(job: HeadJob, token: Token, error: unknown): Promise<void> {
@@ -248,48 +282,77 @@ export class Run {
       diedMs: environment.wallMs(),
     }
     const expiry = policy.keepDeadMs === Infinity ? {} : { ttlMs: policy.keepDeadMs }
-    const letter: Operation = { type: 'put', key: layout.key(`dead/${job.id}`), value: JSON.stringify(dead), ...expiry }
-    const unlessCancelled = when([isStored(layout, job)], policy.keepDeadMs === 0 ? [] : [letter])
-    const operations = [unlessCancelled, ...stopCoalescing(layout, job.id, record), ...this.#ending(job, 'close')]
-    reporter.jobError(error, job.id, true)
-    await this.#settle(operations, token, environment.wallMs() + defaultBackoffMs(token.failures ?? 1), letter.value as string)
+    const put = (at: string, value = ''): Operation => ({ type: 'put', key: layout.key(at), value, ...expiry })
+    const letter = JSON.stringify(dead)
+    const kept =
+      policy.keepDeadMs === 0
+        ? unindexJob(layout, job.id, record)
+        : [put(`dead/${job.id}`, letter), ...indexPaths(job.id, record).map((at) => put(at))]
+    const operations = [
+      when([isStored(layout, job)], kept),
+      layout.delete(path),
+      ...stopCoalescing(layout, job.id, record),
+      ...this.#release(job, 'close'),
+    ]
+    if (token.isDead !== true) reporter.failed(error, job.id, deadInfo(job.id, dead))
+    const results = await this.#settle(operations, { ...token, isDead: true }, dead.diedMs + defaultBackoffMs(token.failures ?? 1), letter)
+    if (results !== 'full' && succeeded(results[0])) reporter.died(deadInfo(job.id, dead), error)
+  }
+
+  #removal({ id, record }: HeadJob): Operation[] {
+    const { layout } = this.#context
+    return [layout.delete(`job/${id}`), ...unindexJob(layout, id, record)]
   }
 
   /**
-   * Returns operations that delete the job and release its token. For a group, `requeue` moves the token to the back of the queue, `close`
+   * Returns operations that release the token of an ended job. For a group, `requeue` moves the token to the back of the queue, `close`
    * does the same but drops the token if the group is empty, and `stay` leaves the token in place, which needs no free space.
    */
-  #ending(job: HeadJob, mode: 'requeue' | 'close' | 'stay'): Operation[] {
+  #release(job: HeadJob, mode: 'requeue' | 'close' | 'stay'): Operation[] {
     const { layout, environment, heads } = this.#context
     const { held } = this
-    const deletion = layout.delete(`job/${job.id}`)
     const group = groupOf(job.id)
-    if (group === '') return [deletion, ...dropToken(layout, held)]
+    if (group === '') return dropToken(layout, held)
     if (job.isLast) heads.forget(group)
-    if (mode === 'stay') return [deletion]
-    const again = park(layout, held, placeOf('now', environment.wallMs()), { after: [job.createRevision, job.id] })
-    return mode === 'close' && job.isLast ? [deletion, dropIfEmpty(layout, held, job.id, again)] : [deletion, ...again]
+    if (mode === 'stay') return []
+    const again = park(layout, held, afterJob(job), environment.wallMs())
+    return mode === 'close' && job.isLast ? [dropIfEmpty(layout, held, job.id, again)] : again
   }
 
-  async #finish(job: HeadJob): Promise<void> {
-    if ((await this.#settle(this.#ending(job, 'close'), null)) !== 'full') return
-    await this.#settle(this.#ending(job, 'stay'), null)
-    this.#keepAfter(job)
+  /** Deletes the job. Returns whether this run is known to have done so. */
+  async #finish(job: HeadJob): Promise<boolean> {
+    const removal = this.#removal(job)
+    const proceeding = job.isLast ? null : this.#context.proceed(this.held, job, removal)
+    if (proceeding !== null) this.#onIdle()
+    let results = (proceeding && (await proceeding)) ?? (await this.#settle([...removal, ...this.#release(job, 'close')], null))
+    if (results === 'full') {
+      results = await this.#settle([...removal, ...this.#release(job, 'stay')], null)
+      this.#keepAfter(job)
+    }
+    return results !== 'full' && results[0]?.type === 'delete' && results[0].count > 0
   }
 
   #keepAfter(job: HeadJob): void {
-    this.#context.keep({ ...this.held, token: { after: [job.createRevision, job.id], worker: this.held.token.worker } }, 0)
+    this.#context.keep({ ...this.held, token: { ...afterJob(job), worker: this.held.token.worker } }, 0)
   }
 
-  /** Writes the run's outcome, retrying through outages. If the store is too full for that, the worker holds the token `kept` in memory. */
-  async #settle(operations: readonly Operation[], kept: Token | null, dueMs = 0, payload = ''): Promise<'done' | 'full'> {
+  /**
+   * Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. If the store is too full,
+   * the worker holds the token `kept` in memory.
+   */
+  async #settle(
+    operations: readonly Operation[],
+    kept: Token | null,
+    dueMs = 0,
+    payload = '',
+  ): Promise<readonly OperationResult[] | 'full'> {
     const { environment, layout, reporter, halted } = this.#context
     const { held } = this
-    const group = groupOf(held.name)
     const item = {
       build: () => ifHeld(layout, held, operations),
       isLikely: true,
-      group: group === '' ? undefined : layout.id + group,
+      lane: layout.id,
+      line: layout.lineOf(held.name),
       bytes: payload.length,
     }
     for (let failures = 0; !halted.aborted; failures++) {
@@ -297,8 +360,7 @@ export class Run {
       // Free the slot now, so that the next claim can share this transaction. The batcher keeps them in order.
       this.#onIdle()
       try {
-        await sent
-        break
+        return resultsIn((await sent).result)
       } catch (error) {
         if (isFinal(error)) break
         reporter.storeError(error)
@@ -309,17 +371,19 @@ export class Run {
         await environment.backOff(failures, halted)
       }
     }
-    return 'done'
+    return []
   }
 
-  async #commitOnce(job: HeadJob, operations: readonly Operation[]): ReturnType<Job<unknown>['commit']> {
+  async #commitOnce(job: HeadJob, operations: readonly Operation[], options: CommitOptions = {}): ReturnType<Job<unknown>['commit']> {
     if (this.#commit !== null || this.#isCommitted) throw invalid('commit: the job has been committed already')
     if (!Array.isArray(operations)) throw invalid('commit: the argument must be a list of operations')
-    toTxn({ success: operations })
+    checkJobCall('commit', options)
+    const given = { compare: options.compare ?? [], success: operations }
+    toTxn(given)
     if (this.#isOver) throw fenced(job)
     const { namespace } = this.#context.layout
-    const writes = namespace?.transaction({ success: operations }).success ?? operations
-    const commit = this.#commitWrites(job, writes)
+    const { compare = [], success = [] } = namespace?.transaction(given) ?? given
+    const commit = this.#commitWrites(job, compare, success)
     this.#commit = commit
     try {
       const { revision, results } = await commit
@@ -330,10 +394,11 @@ export class Run {
     }
   }
 
-  async #commitWrites(job: HeadJob, writes: readonly Operation[]): Promise<TransactionResult> {
+  async #commitWrites(job: HeadJob, conditions: readonly Condition[], writes: readonly Operation[]): Promise<TransactionResult> {
     const { environment, layout, halted } = this.#context
     const { held } = this
-    const compare = [layout.unchanged(held.path, held.revision), isStored(layout, job)]
+    const isHeld = [layout.unchanged(held.path, held.revision), isStored(layout, job)]
+    const [compare, failure] = [[...isHeld, ...conditions], conditions.length === 0 ? [] : [when(isHeld, [])]]
     // Never drop the token here: the caller's writes may add a job to this group, and the emptiness check would not see that job.
     let mode: 'requeue' | 'stay' = 'requeue'
     let unknown: BalsaError | null = null
@@ -341,7 +406,7 @@ export class Run {
       let result: TransactionResult
       try {
         result = await environment.store.transaction(
-          { compare, success: [when([], writes), ...this.#ending(job, mode)] },
+          { compare, failure, success: [when([], writes), when([], [...this.#removal(job), ...this.#release(job, mode)])] },
           { deadlineMs: Infinity, signal: halted },
         )
       } catch (error) {
@@ -351,6 +416,10 @@ export class Run {
         if (error instanceof BalsaError && error.family === 'unknown') unknown = error
         continue
       }
+      if (!result.succeeded && succeeded(result.results[0]))
+        throw new BalsaError('COMPARE_FAILED', `commit: a condition does not hold for job ${job.id}`, {
+          hint: 'Nothing was written. Read again and commit, or throw to retry the job.',
+        })
       // After a lost response, report the unknown outcome instead of FENCED: the earlier attempt may have succeeded.
       if (!result.succeeded) throw unknown ?? fenced(job)
       this.#isCommitted = true

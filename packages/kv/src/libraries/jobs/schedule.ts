@@ -1,24 +1,22 @@
 import { BalsaError, messageOf, type Timer } from '@balsa/raft'
 import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import { invalid } from '../../api/calls/selection.js'
-import type { KeyValue, Operation, Transaction } from '../../api/store-types.js'
-import { type JobEnvironment, Reporter } from './environment.js'
-import { type Layout, recordOf, type ScheduleState, when } from './layout.js'
+import type { KeyValue, Operation } from '../../api/store-types.js'
+import type { JobEnvironment } from './environment.js'
+import { hashOf, type Layout, linePrefix, recordOf, type ScheduleState, succeeded, type TickData, when } from './layout.js'
 import { enqueue, storeJob } from './moves.js'
 import { newJob, type WorkSettings } from './options.js'
 import { Presence } from './presence.js'
+import { Reporter } from './reporter.js'
 import { type Instance, LATE_MS, MEMORY_MS, nextStep, type Reading, type TickInput, type TickStep } from './ticks.js'
-import type { Calendar } from './types.js'
+import type { Calendar, Job, Tick } from './types.js'
 
 export interface Rule extends Pick<TickInput, 'missed'> {
   readonly pattern: string
   readonly timeZone: string
 }
 
-/** The payload of a tick's job. */
-export interface TickData {
-  readonly scheduledAtMs: number
-}
+type WriteStep = Extract<TickStep, { readonly type: 'publish' | 'advance' }>
 
 interface Session {
   /** The schedule's keys at `revision`, by path. */
@@ -28,6 +26,10 @@ interface Session {
   revision: number
   /** The next step waits until the watch has reached this revision. */
   awaitedRevision: number
+  /** Identifies the current step, and says since when it has been due. */
+  step: { readonly name: string; readonly sinceMs: number }
+  /** The result of the last comparison with the store's clock. It holds until this instance publishes again or the state changes. */
+  check: { readonly revision: number; readonly confirmedMs: number | null }
   timer: Timer | null
 }
 
@@ -35,6 +37,15 @@ interface Session {
 const TICKS = 'ticks'
 /** If the schedule last had several instances, a lone instance waits this long for the others before it trusts its own clock. */
 const ALONE_MS = 5000
+/** Normally one instance enqueues a tick and the others publish their clocks. After this delay, each also does the other's part. */
+const BACKUP_MS = 250
+/** An instance that has not responded for this long is silent. */
+const SILENT_MS = 500
+/** The store confirms a clock that is at most this far ahead of its own. That allows for a slow write, and for etcd's whole seconds. */
+const CONFIRMED_MS = 2000
+
+const ttlOf = (fromMs: number, nextMs: number | null | undefined): number =>
+  Math.min(MAX_LEASE_TTL_MS, (nextMs ?? fromMs) - fromMs + MEMORY_MS)
 
 /** Throws INVALID unless the pattern and time zone are usable. */
 export function checkRule(calendar: Calendar, { pattern, timeZone, missed }: Rule): void {
@@ -62,16 +73,18 @@ export class Schedule {
   readonly #presence: Presence
   readonly #patterns = new Map<string, (afterMs: number) => number>()
 
-  constructor(environment: JobEnvironment, layout: Layout, calendar: Calendar, rule: Rule, { ttlMs, onError }: WorkSettings) {
+  constructor(environment: JobEnvironment, layout: Layout, calendar: Calendar, rule: Rule, settings: WorkSettings) {
+    const { ttlMs } = settings
     this.#environment = environment
     this.#layout = layout
     this.#calendar = calendar
     this.#rule = rule
     this.#ttlMs = ttlMs
     this.#path = `schedule/${environment.newId()}`
-    this.#reporter = new Reporter(environment.ports, layout.name, onError)
+    this.#reporter = new Reporter(environment.ports, layout.name, settings)
     this.#presence = new Presence(environment, {
-      key: layout.key(this.#path),
+      layout,
+      path: this.#path,
       ttlMs,
       reporter: this.#reporter,
       value: () => this.#reading(),
@@ -84,6 +97,37 @@ export class Schedule {
     return this.#presence.close()
   }
 
+  /** Runs the job of a tick. */
+  async run(job: Job<TickData>, isRepeat: boolean, handler: (tick: Tick) => unknown): Promise<unknown> {
+    const environment = this.#environment
+    const layout = this.#layout
+    const { scheduledAtMs, nextMs } = job.data
+    const isLateAt = (timeMs: number): boolean => timeMs - scheduledAtMs > LATE_MS
+    // The store must agree, or an instance with a fast clock would drop every tick.
+    if (this.#rule.missed === 'skip' && !isRepeat && isLateAt(environment.wallMs()) && isLateAt(await this.#storeTimeMs())) return
+    const started: Operation = {
+      type: 'put',
+      key: layout.key('started'),
+      value: JSON.stringify(job.data),
+      ttlMs: ttlOf(scheduledAtMs, nextMs),
+    }
+    // Only monitoring reads this key, so the tick does not depend on the write.
+    environment.writes.send({ lane: layout.id, line: `${layout.id}started`, build: () => started }).catch(() => undefined)
+    const { id, attempt, signal } = job
+    return handler({ id, attempt, signal, scheduledAt: this.#calendar.date(scheduledAtMs), commit: (...given) => job.commit(...given) })
+  }
+
+  /** Returns the last agreed time plus the age of its record, which the store counts for the record's expiry. Infinity without a record. */
+  async #storeTimeMs(): Promise<number> {
+    const { store } = this.#environment
+    const options = { deadlineMs: Infinity }
+    const entry = await store.get(this.#layout.key('schedule'), options)
+    const state = recordOf<ScheduleState>(entry ?? undefined)
+    if (entry === null || state === null) return Infinity
+    const lease = entry.lease === 0n ? null : await store.leaseInfo(entry.lease, options)
+    return (state.clockMs ?? state.fromMs) + (lease === null ? 0 : lease.ttlMs - lease.remainingMs)
+  }
+
   #reading(): string {
     const { pattern, timeZone } = this.#rule
     return JSON.stringify({ pattern, timeZone, clockMs: this.#environment.wallMs() } satisfies Reading)
@@ -94,7 +138,16 @@ export class Schedule {
     const layout = this.#layout
     const page = await store.range(layout.under('schedule'), { signal })
     const keys = new Map(page.entries.map((entry) => [layout.pathOf(entry.key), entry]))
-    const session: Session = { keys, signal, startMs: clock.now(), revision: page.revision, awaitedRevision: 0, timer: null }
+    const session: Session = {
+      keys,
+      signal,
+      startMs: clock.now(),
+      revision: page.revision,
+      awaitedRevision: 0,
+      step: { name: '', sinceMs: 0 },
+      check: { revision: 0, confirmedMs: null },
+      timer: null,
+    }
     try {
       this.#step(session)
       for await (const event of store.watch(layout.under('schedule'), { fromRevision: page.revision + 1, signal })) {
@@ -114,32 +167,56 @@ export class Schedule {
     const environment = this.#environment
     session.timer?.cancel()
     if (session.signal.aborted || session.revision < session.awaitedRevision) return
-    const input = this.#inputOf(session.keys)
+    const nowMs = environment.clock.now()
+    const aloneMs = session.startMs + Math.min(ALONE_MS, this.#ttlMs) - nowMs
+    const input = this.#inputOf(session, aloneMs > 0)
     if (input === null) return this.#presence.lose()
     const step = nextStep(input)
     const wakeIn = (delayMs: number): void => void (session.timer = environment.wakeIn(delayMs, () => this.#step(session)))
-    if (step.type === 'wait') {
-      const overdueMs = input.wallMs - step.untilMs
-      if (overdueMs > 2 * this.#ttlMs + LATE_MS)
+    const revision = Math.max(input.stateRevision, input.self.modRevision)
+    const name = `${step.type} ${revision}`
+    if (session.step.name !== name) session.step = { name, sinceMs: nowMs }
+    if (step.type === 'sleep') return wakeIn(step.untilMs - input.wallMs)
+    const waitMs = session.step.sinceMs + (step.type === 'poll' ? SILENT_MS : this.#delayOf(step, input)) - nowMs
+    if (waitMs > 0) return wakeIn(waitMs)
+    if (step.type === 'poll' && session.check.revision === revision) {
+      if (input.wallMs - (input.state?.nextMs ?? Infinity) > 2 * this.#ttlMs + LATE_MS)
         this.#reporter.storeError(invalid("a tick is overdue on this instance's clock, but not on those of the others"))
-      return wakeIn(overdueMs < 0 ? -overdueMs : LATE_MS)
+      return wakeIn(aloneMs > 0 ? aloneMs : LATE_MS)
     }
-    const isBackAlone = input.instances.length === 1 && (input.state?.instances ?? 0) > 1
-    const waitMs = session.startMs + Math.min(ALONE_MS, this.#ttlMs) - environment.clock.now()
-    if (step.type === 'advance' && isBackAlone && waitMs > 0) return wakeIn(waitMs)
-    const { revision } = session
-    session.awaitedRevision = Infinity
-    const write = async (): Promise<void> => {
-      const result = await environment.store.transaction(this.#writeOf(step, input), { signal: session.signal })
-      // Wait for the watch to deliver this write or, if its condition failed, the competing write.
-      session.awaitedRevision = result.succeeded ? result.revision : revision + 1
+    const act = async (): Promise<void> => {
+      if (step.type === 'poll')
+        session.check = { revision, confirmedMs: input.wallMs <= (await this.#storeTimeMs()) + CONFIRMED_MS ? input.wallMs : null }
+      session.awaitedRevision = step.type === 'poll' ? 0 : await this.#write(session, step, input)
       this.#step(session)
     }
-    write().catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
+    session.awaitedRevision = Infinity
+    act().catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
+  }
+
+  /** See {@link BACKUP_MS}. */
+  #delayOf(step: WriteStep, { instances, self, state, wallMs, confirmedMs }: TickInput): number {
+    if (this.#environment.isTest || confirmedMs !== null || (state?.nextMs ?? Infinity) > wallMs) return 0
+    const rank = instances.filter(({ createRevision }) => createRevision < self.createRevision).length
+    const enqueues = hashOf(this.#layout.id) % instances.length === rank
+    return enqueues === (step.type === 'advance') ? 0 : BACKUP_MS
+  }
+
+  /** Returns the revision that the watch must reach to show this write or, if its condition failed, the competing write. */
+  async #write(session: Session, step: WriteStep, input: TickInput): Promise<number> {
+    const layout = this.#layout
+    const before = session.revision
+    const isObsolete = (): boolean => session.signal.aborted || (session.keys.get('schedule')?.modRevision ?? 0) !== input.stateRevision
+    const { result, revision } = await this.#environment.writes.send({
+      lane: layout.id,
+      line: layout.id + linePrefix({ addedMs: 0, group: TICKS }),
+      build: () => (isObsolete() ? layout.read('schedule') : this.#writeOf(step, input)),
+    })
+    return succeeded(result) ? revision : before + 1
   }
 
   /** Builds the input of `nextStep` from the schedule's keys. Returns null if this instance's key is gone. */
-  #inputOf(keys: Session['keys']): TickInput | null {
+  #inputOf({ keys, check }: Session, expectsOthers: boolean): TickInput | null {
     const instances: Instance[] = []
     let self: Instance | undefined
     for (const [path, entry] of keys) {
@@ -150,10 +227,14 @@ export class Schedule {
     }
     if (self === undefined) return null
     const stored = keys.get('schedule')
-    const state = stored === undefined ? null : recordOf<ScheduleState>(stored)
+    const state = recordOf<ScheduleState>(stored)
+    const stateRevision = stored?.modRevision ?? 0
+    if (expectsOthers && instances.length === 1 && (state?.instances ?? 0) > 1)
+      instances.push({ ...self, clockMs: 0, createRevision: 0, modRevision: 0 })
     return {
       state: state !== null && Number.isFinite(state.fromMs) && this.#patternOf(state) !== null ? state : null,
-      stateRevision: stored?.modRevision ?? 0,
+      stateRevision,
+      confirmedMs: check.revision === Math.max(stateRevision, self.modRevision) ? check.confirmedMs : null,
       instances,
       self,
       wallMs: this.#environment.wallMs(),
@@ -173,17 +254,19 @@ export class Schedule {
     return this.#patterns.get(key) ?? null
   }
 
-  #writeOf(step: Exclude<TickStep, { readonly type: 'wait' }>, input: TickInput): Transaction {
+  #writeOf(step: WriteStep, input: TickInput): Operation {
     const layout = this.#layout
     if (step.type === 'publish') {
       const key = layout.key(this.#path)
-      return { compare: [{ key, is: '>', createRevision: 0 }], success: [{ type: 'put', key, value: this.#reading(), lease: 'keep' }] }
+      return when([{ key, is: '>', createRevision: 0 }], [{ type: 'put', key, value: this.#reading(), lease: 'keep' }])
     }
     const replaces = this.#rule.missed !== 'all'
     const options = replaces ? { group: TICKS, coalesce: TICKS } : { group: TICKS }
-    const jobs = step.ticks.map((scheduledAtMs) => newJob(this.#environment, 'adding', { scheduledAtMs } satisfies TickData, options))
-    const success: Operation[] = jobs.flatMap((job, at) => (at === 0 ? enqueue(layout, job) : [storeJob(layout, job)]))
     const { lastJob, nextMs, fromMs } = step.state
+    const jobs = step.ticks.map((scheduledAtMs, at) =>
+      newJob(this.#environment, 'adding', { scheduledAtMs, nextMs: step.ticks[at + 1] ?? nextMs } satisfies TickData, options),
+    )
+    const success: Operation[] = jobs.flatMap((job, at) => (at === 0 ? enqueue(layout, job) : [storeJob(layout, job)]))
     const newest = jobs.at(-1)
     if (replaces && newest !== undefined) {
       // Delete the previous tick's job if it has not started, because the new tick replaces it.
@@ -191,12 +274,7 @@ export class Schedule {
       success.push(layout.put(`pending/${TICKS}`, newest.id))
     }
     const value = JSON.stringify({ ...step.state, lastJob: newest?.id ?? lastJob })
-    success.push({
-      type: 'put',
-      key: layout.key('schedule'),
-      value,
-      ttlMs: Math.min(MAX_LEASE_TTL_MS, (nextMs ?? fromMs) - fromMs + MEMORY_MS),
-    })
-    return { compare: [layout.unchanged('schedule', input.stateRevision)], success }
+    success.push({ type: 'put', key: layout.key('schedule'), value, ttlMs: ttlOf(fromMs, nextMs) })
+    return when([layout.unchanged('schedule', input.stateRevision)], success)
   }
 }

@@ -1,6 +1,8 @@
 /**
  * Decides what one instance of a schedule does next. There is no leader: each instance publishes its clock when it finds a tick due, and
  * any instance enqueues the tick once a majority of the live clocks has reached it. One fast clock therefore cannot fire a tick early.
+ *
+ * A dead instance keeps its key until its lease ends. So the store's clock votes for instances that stay silent (see `confirmedMs`).
  */
 import type { ScheduleState } from './layout.js'
 import type { CronOptions } from './types.js'
@@ -23,6 +25,8 @@ export interface TickInput {
   readonly instances: readonly Instance[]
   readonly self: Instance
   readonly wallMs: number
+  /** A reading of this instance's clock that the store's clock has confirmed since this instance last published, or null. */
+  readonly confirmedMs: number | null
   readonly missed: NonNullable<CronOptions['missed']>
   /** Returns the first tick after a time. */
   next(rule: Pick<Reading, 'pattern' | 'timeZone'>, afterMs: number): number
@@ -31,8 +35,9 @@ export interface TickInput {
 export type TickStep =
   | { readonly type: 'publish' }
   | { readonly type: 'advance'; readonly state: ScheduleState; readonly ticks: readonly number[] }
-  /** Wait for the tick at `untilMs`. That time is in the past if this instance is waiting for the other instances' clocks. */
-  | { readonly type: 'wait'; readonly untilMs: number }
+  | { readonly type: 'sleep'; readonly untilMs: number }
+  /** This instance has published its clock, and waits for the others. */
+  | { readonly type: 'poll' }
 
 const DAY_MS = 86_400_000
 /** Missed ticks older than this are dropped. If no process runs a schedule, its stored state expires this long after its next tick. */
@@ -48,7 +53,12 @@ const agreedMs = (instances: readonly Instance[], count: number): number =>
   instances.map(({ clockMs }) => clockMs).sort((a, b) => b - a)[count >> 1] ?? -Infinity
 
 export function nextStep(input: TickInput): TickStep {
-  const { state, stateRevision, instances, self, wallMs } = input
+  const { state, stateRevision, self, wallMs, confirmedMs } = input
+  const instances = input.instances.map((instance) => {
+    if (instance === self) return { ...self, clockMs: wallMs }
+    const isSilent = confirmedMs !== null && instance.modRevision < self.modRevision
+    return isSilent ? { ...instance, clockMs: confirmedMs, modRevision: self.modRevision } : instance
+  })
   // In a rolling deploy, the pattern of the instance that started last applies to all.
   const newest = instances.reduce((a, b) => (a.createRevision > b.createRevision ? a : b))
   const freshRevision = Math.max(newest.createRevision, stateRevision)
@@ -58,24 +68,28 @@ export function nextStep(input: TickInput): TickStep {
   const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
   const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
   const nextMs = state?.nextMs ?? Infinity
-  const shouldPublish = (nextMs <= wallMs && self.clockMs < nextMs) || self.clockMs > wallMs + TOLERANCE_MS
-  if (shouldPublish || (isInDoubt && self.modRevision < freshRevision)) return { type: 'publish' }
+  const reachedMs = agreedMs(instances, instances.length)
+  const votes = nextMs <= wallMs && self.clockMs < nextMs && reachedMs < nextMs
+  // Contradict an instance that finds the tick due too early. Otherwise it would take this one for dead.
+  const objects =
+    wallMs < nextMs - TOLERANCE_MS && instances.some(({ modRevision, clockMs }) => modRevision > self.modRevision && clockMs >= nextMs)
+  if (votes || objects || self.clockMs > wallMs + TOLERANCE_MS || (isInDoubt && self.modRevision < freshRevision))
+    return { type: 'publish' }
 
-  const advance = (rule: Pick<Reading, 'pattern' | 'timeZone'>, fromMs: number, ticks: readonly number[]): TickStep => {
+  const advance = (rule: Pick<Reading, 'pattern' | 'timeZone'>, clockMs: number, fromMs: number, ticks: readonly number[]): TickStep => {
     const { pattern, timeZone } = rule
     const after = input.next(rule, fromMs)
     const last = { lastMs: ticks.at(-1) ?? state?.lastMs ?? null, lastJob: state?.lastJob ?? null }
     return {
       type: 'advance',
       ticks,
-      state: { pattern, timeZone, fromMs, nextMs: after === Infinity ? null : after, ...last, instances: instances.length },
+      state: { pattern, timeZone, fromMs, nextMs: after === Infinity ? null : after, ...last, instances: instances.length, clockMs },
     }
   }
-  const reachedMs = agreedMs(instances, instances.length)
   if (state !== null && nextMs <= reachedMs) {
     const ticks = dueTicks(input, state, reachedMs)
     const isLate = input.missed === 'skip' && reachedMs - (ticks[0] ?? 0) > LATE_MS
-    return advance(state, ticks.at(-1) ?? reachedMs, isLate ? [] : ticks)
+    return advance(state, reachedMs, ticks.at(-1) ?? reachedMs, isLate ? [] : ticks)
   }
   const fresh = instances.filter(({ modRevision }) => modRevision >= freshRevision)
   const freshMs = agreedMs(fresh, instances.length)
@@ -83,10 +97,10 @@ export function nextStep(input: TickInput): TickStep {
   const agreeing = fresh.filter(({ clockMs }) => Math.abs(clockMs - freshMs) <= AGREEMENT_MS).length
   if (isInDoubt && (fresh.length === instances.length || 2 * agreeing > instances.length)) {
     const referenceMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
-    if (referenceMs < aheadMs) return advance(newest, freshMs, [])
-    if (isChanged) return advance(newest, Math.max(freshMs, state?.fromMs ?? 0), [])
+    if (referenceMs < aheadMs) return advance(newest, freshMs, freshMs, [])
+    if (isChanged) return advance(newest, freshMs, Math.max(freshMs, state?.fromMs ?? 0), [])
   }
-  return { type: 'wait', untilMs: nextMs }
+  return isChanged || nextMs <= wallMs ? { type: 'poll' } : { type: 'sleep', untilMs: nextMs }
 }
 
 function dueTicks(input: TickInput, state: ScheduleState, untilMs: number): number[] {

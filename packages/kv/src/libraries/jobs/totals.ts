@@ -1,7 +1,8 @@
 import type { RangeAnswer, RangeQuery } from '../../model/kv-queries.js'
 import { pageOf, rangeQuery } from '../../api/calls/ranges.js'
-import type { RangePage, RangeSelection, Selection } from '../../api/store-types.js'
-import { endOf, Layout, queueAt, ROOT, timeOf } from './layout.js'
+import type { KeyValue, RangePage, RangeSelection, Selection } from '../../api/store-types.js'
+import { endOf, Layout, queueAt, ROOT } from './layout.js'
+import { overdueSince } from './oldest.js'
 import type { QueueCounts } from './types.js'
 
 export type JobTotals = Omit<QueueCounts, 'workers'>
@@ -13,20 +14,22 @@ const MAX_QUEUES = 500
 export function jobTotals(query: (query: RangeQuery) => RangeAnswer, wallMs: number): JobTotals {
   const range = (keys: Selection, options: RangeSelection): RangePage =>
     pageOf(query({ ...rangeQuery(keys, options, false), includesExpired: true }), 0)
-  const first = (keys: Selection): Uint8Array | undefined => range(keys, { limit: 1, keysOnly: true }).entries[0]?.key
+  const first = (keys: Selection, keysOnly = true): KeyValue | undefined => range(keys, { limit: 1, keysOnly }).entries[0]
   const totals = { waiting: 0, running: 0, dead: 0, oldestMs: 0 }
   for (let [from, left]: [string | null, number] = [ROOT, MAX_QUEUES]; from !== null && left > 0; left--) {
-    const { name, next } = queueAt(first({ from, to: endOf(ROOT) }))
+    const { name, next } = queueAt(first({ from, to: endOf(ROOT) })?.key)
     from = next
     if (name === null) continue
     const layout = new Layout(name, null)
     const count = (path: string): number => range(layout.under(path), { countOnly: true }).count
-    const running = count('working/')
+    const [jobs, running] = [count('job/'), count('working/')]
     totals.running += running
-    totals.waiting += Math.max(0, count('job/') - running)
+    totals.waiting += Math.max(0, jobs - running)
     totals.dead += count('dead/')
-    for (const key of [first(layout.under('todo/now/')), first(layout.under('todo/at/'))])
-      if (key !== undefined) totals.oldestMs = Math.max(totals.oldestMs, wallMs - timeOf(layout.pathOf(key)))
+    const search = overdueSince(layout, jobs, (prefix) => first(layout.under(prefix), false))
+    let step = search.next()
+    while (step.done !== true) step = search.next(first(layout.between(...step.value)))
+    totals.oldestMs = Math.max(totals.oldestMs, wallMs - step.value)
   }
   return totals
 }

@@ -1,5 +1,5 @@
 import type { BalsaError } from '@balsa/raft'
-import type { CallOptions, Operation, OperationResult } from '../../api/store-types.js'
+import type { CallOptions, Condition, Operation, OperationResult } from '../../api/store-types.js'
 
 /** Background jobs and schedules. They are stored in ordinary keys under `_jobs/`. */
 export interface Jobs {
@@ -12,7 +12,7 @@ export interface Jobs {
   queue<T = unknown>(name: string, options?: QueueOptions): Queue<T>
   /**
    * Runs `handler` once per tick of a cron pattern, on one of the instances that have made this call. Runs do not overlap, and a run
-   * that throws is retried. The pattern has five fields, or six with seconds first.
+   * that throws is retried. The pattern has five fields, or six with seconds first. A second call with the same name replaces the first.
    * @throws INVALID for a bad name, pattern, time zone or option.
    * @example
    * store.cron('report', '30 2 * * *', { timeZone: 'Europe/Berlin' }, (tick) => console.log(tick.scheduledAt))
@@ -26,12 +26,14 @@ export interface Jobs {
 export interface QueueOptions {
   /** A job becomes a dead letter when this many runs have thrown or timed out. Default 5. */
   readonly attempts?: number
-  /** A job becomes a dead letter when this many workers have died or lost their lease while running it. Default 3. */
+  /** A job becomes a dead letter when this many workers have died or frozen while running it. Default 3. */
   readonly crashes?: number
   /** A run that takes longer is aborted and counts as a failure. Default: no limit. */
   readonly timeoutMs?: number
   /** The delay before a retry, or a function of the number of failures. Default: one second, doubling up to an hour. */
   readonly backoffMs?: number | ((failures: number) => number)
+  /** If this returns false for the error of a run, the job becomes a dead letter at once. Default: every error is retried. */
+  readonly retryIf?: (error: unknown) => boolean
   /** The maximum number of jobs that run at once across all instances. Default: no limit. */
   readonly limit?: number
   /** How long dead letters are kept. 0 discards them, and Infinity keeps them forever. Default 14 days. */
@@ -46,13 +48,27 @@ export interface JobOptions {
   readonly at?: Date | number
   /** The jobs of a group run one at a time, in the order of their commits. A delayed or retried job holds back the rest. */
   readonly group?: string
-  /** A deduplication key. The job is not added if a job with the same key was added within `onceMs`. */
+  /** A deduplication key. The job is not added if a job with the same key was added within `onceMs`, and not cancelled. */
   readonly once?: string
   /** How long the `once` key is remembered. Default one day. */
   readonly onceMs?: number
-  /** A deduplication key. The job is not added if a job with the same key is waiting for its first run. */
+  /**
+   * A deduplication key. The job is not added if a job with the same key is waiting for its first run. Without a `group`, the jobs with one
+   * key run one at a time and in order.
+   */
   readonly coalesce?: string
+  /** Of the jobs that are due, those with a lower number start first. An integer from -2,097,152 to 2,097,152. Default 0. */
+  readonly priority?: number
 }
+
+/** Options of {@link Queue.add}. */
+export interface AddOptions extends JobOptions, CallOptions {
+  /** Always add the job, and cancel the earlier job with its `once` key, or the one with its `coalesce` key that has not started. */
+  readonly replace?: boolean
+}
+
+/** Selects jobs by the key with which they were added. It finds them as long as they exist, also after `onceMs`. */
+export type JobKey = { readonly once: string } | { readonly coalesce: string }
 
 /** The result of {@link Queue.add}. */
 export interface AddedJob {
@@ -63,20 +79,24 @@ export interface AddedJob {
 }
 
 /** Options of {@link Queue.work}. */
-export interface WorkOptions {
+export interface WorkOptions<T = unknown> {
   /** The maximum number of jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number
   /** Other workers take over this worker's jobs this long after it dies or freezes. Default 30,000; at least 1000. */
   readonly ttlMs?: number
   /**
    * Receives the error of each failed run with the job's id, and errors of the store that the worker keeps retrying. Default: a process
-   * warning for each dead letter, and for errors that are not outages.
+   * warning for each dead letter, and for errors that are not outages. `job.state` is `waiting` if a retry follows, and otherwise `dead`.
    */
-  readonly onError?: (error: unknown, jobId: string | null) => void
+  readonly onError?: (error: unknown, jobId: string | null, job?: JobInfo<T>) => void
+  /** Called with the handler's result when this worker has recorded a job as complete. A crash or a lost response can skip the call. */
+  readonly onComplete?: (job: Omit<Job<T>, 'signal' | 'commit'>, result: unknown) => unknown
+  /** Called when this worker has recorded a job's last failure. A crash or a lost response can skip the call. */
+  readonly onDead?: (job: JobInfo<T>, error: unknown) => unknown
 }
 
 /** Options of {@link Jobs.cron}. */
-export interface CronOptions extends Omit<QueueOptions, 'limit'>, Omit<WorkOptions, 'concurrency'> {
+export interface CronOptions extends Omit<QueueOptions, 'limit'>, Pick<WorkOptions, 'ttlMs' | 'onError'> {
   /** An IANA time zone, such as `Europe/Berlin`. Default `UTC`. */
   readonly timeZone?: string
   /**
@@ -100,9 +120,13 @@ export interface Job<T> {
   readonly signal: AbortSignal
   /**
    * Completes the job and applies `operations` in one transaction, so that they take effect exactly once. Call it last.
-   * @throws FENCED if the job was cancelled, handed back or taken over; INVALID on a second call; the errors of a transaction.
+   * @throws COMPARE_FAILED if a condition in `compare` does not hold: the job stays open, and may commit again. FENCED if the job was
+   * cancelled, handed back or taken over; INVALID if it has committed already; the errors of a transaction.
    */
-  commit(operations: readonly Operation[]): Promise<{ readonly revision: number; readonly results: readonly OperationResult[] }>
+  commit(
+    operations: readonly Operation[],
+    options?: { readonly compare?: readonly Condition[] },
+  ): Promise<{ readonly revision: number; readonly results: readonly OperationResult[] }>
 }
 
 /** One run of a schedule. */
@@ -132,7 +156,7 @@ export interface QueueCounts {
   readonly dead: number
   /** Workers whose lease is alive. */
   readonly workers: number
-  /** How long the oldest job that could start has waited for a worker, or 0. */
+  /** How long the oldest job that could start has waited for a worker, or how long a schedule's tick has been overdue, or 0. */
   readonly oldestMs: number
 }
 
@@ -154,7 +178,7 @@ export interface JobInfo<T> {
   readonly failures: number
   /** The number of runs whose worker died. */
   readonly crashes: number
-  /** The last error with its stack, or null. */
+  /** The last error with its stack, code and causes, or null. */
   readonly error: string | null
 }
 
@@ -166,21 +190,23 @@ export interface Queue<T> {
    * Adds a job, and resolves when it is durable.
    * @throws INVALID for bad options or a payload that JSON would lose; TOO_LARGE for a payload above 1 MiB.
    */
-  add(data: T, options?: JobOptions & CallOptions): Promise<AddedJob>
+  add(data: T, options?: AddOptions): Promise<AddedJob>
   /** Returns an operation that adds a job. Use it once, in any transaction or `job.commit` of this store or its namespaces. */
   adding(data: T, options?: JobOptions): Operation
   /** Starts a worker. A job is retried if `handler` throws. */
-  work(handler: (job: Job<T>) => unknown, options?: WorkOptions): Worker
+  work(handler: (job: Job<T>) => unknown, options?: WorkOptions<T>): Worker
   /** Counts the jobs and workers at one revision. */
   counts(options?: CallOptions): Promise<QueueCounts>
-  /** Describes a job. Returns null if it is complete, cancelled or unknown. */
-  get(id: string, options?: CallOptions): Promise<JobInfo<T> | null>
+  /** Describes a job, or the newest one with a key. Returns null if it is complete, cancelled or unknown. */
+  get(id: string | JobKey, options?: CallOptions): Promise<JobInfo<T> | null>
+  /** Iterates over the jobs in one state. It is no snapshot: a job that moves meanwhile may be missed or repeated. */
+  list(state: JobInfo<T>['state'], options?: CallOptions): AsyncIterable<JobInfo<T>>
   /** Iterates over the dead letters. */
   dead(options?: CallOptions): AsyncIterable<JobInfo<T>>
   /** Puts a dead letter back with fresh attempts, at the end of its group. Returns false if there is none with this id. */
   retry(id: string, options?: CallOptions): Promise<boolean>
-  /** Removes a job in any state, and aborts it if it is running. Returns false if it does not exist. */
-  cancel(id: string, options?: CallOptions): Promise<boolean>
+  /** Removes a job, or all with a key, in any state. Aborts a running job and frees its keys. Returns false if there is none. */
+  cancel(id: string | JobKey, options?: CallOptions): Promise<boolean>
 }
 
 /** Evaluates cron patterns. It is a port because time zone rules come from the host. */
@@ -195,6 +221,8 @@ export interface Calendar {
 export interface JobPorts {
   /** Evaluates cron patterns. Without it, `cron` throws UNSUPPORTED. */
   readonly calendar?: Calendar
+  /** The name of the store's embedded member. Only one store can have it open, so other stores' workers with this name are dead. */
+  readonly member?: string
   /** Reports a problem for which the application has no `onError`. */
   warn?(message: string): void
   /** Returns the text to store for a failed run. Default: the error's stack, which depends on the host and the build. */

@@ -56,6 +56,13 @@ export class QueueView {
     }
   }
 
+  /** Whether a waiting token may be due. */
+  hasDue(wallMs: number): boolean {
+    return this.windows.some(({ candidates: [first], isComplete }) =>
+      first === undefined ? !isComplete : !first.isTimed || first.timeMs <= wallMs,
+    )
+  }
+
   refill(): void {
     for (const window of this.windows)
       this.#refill(window)?.then(

@@ -3,7 +3,8 @@ import { endOf, hashOf, type Layout, timeOf, type TokenEntry } from './layout.js
 
 /** A token that a worker could claim. */
 export interface Candidate extends TokenEntry {
-  /** The wall-clock time by which candidates are ordered. */
+  readonly priority: number
+  /** The wall-clock time by which candidates of one priority are ordered. */
   readonly timeMs: number
   /** Whether the token may be claimed only once `timeMs` is reached. */
   readonly isTimed: boolean
@@ -18,6 +19,7 @@ export const candidateOf = (entry: TokenEntry, timeMs = timeOf(entry.path), isTi
   name: entry.name,
   revision: entry.revision,
   token: entry.token,
+  priority: entry.token.priority ?? 0,
   timeMs,
   isTimed,
   hash: hashOf(entry.name),

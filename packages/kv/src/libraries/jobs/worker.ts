@@ -1,17 +1,30 @@
-import { BalsaError, type Timer } from '@balsa/raft'
+import { BalsaError, invariant, type Timer } from '@balsa/raft'
 import { settledWithin } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/convenience/budget.js'
-import type { Condition, Operation } from '../../api/store-types.js'
+import type { Condition, Operation, OperationResult } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
-import { type JobEnvironment, Reporter } from './environment.js'
+import { type JobEnvironment, MAX_BACKOFF_MS } from './environment.js'
 import { Heads } from './heads.js'
-import { groupOf, type JobRecord, type Layout, placeOf, resultsIn, succeeded, type Token, type TokenEntry, when } from './layout.js'
-import { claim, enqueue, ifHeld, type NewJob, park, storeJob } from './moves.js'
+import {
+  entriesIn,
+  groupOf,
+  type JobRecord,
+  type Layout,
+  recordOf,
+  resultsIn,
+  succeeded,
+  type Token,
+  type TokenEntry,
+  when,
+} from './layout.js'
+import { claim, enqueue, ifHeld, type NewJob, storeJob } from './moves.js'
 import { graceOf, type Policy, type WorkSettings } from './options.js'
 import { isSuspect, pick, STEAL_AFTER_MS } from './picker.js'
 import { Presence } from './presence.js'
-import { afterCrash, type HeadJob, Run, type RunContext, UNWIND_MS } from './run.js'
-import type { Job, Worker } from './types.js'
+import { evictPredecessors, moveBack } from './recovery.js'
+import { Reporter } from './reporter.js'
+import { afterJob, type HeadJob, Run, type RunContext, UNWIND_MS } from './run.js'
+import type { Worker } from './types.js'
 import { QueueView } from './view.js'
 import { type Candidate, candidateOf } from './window.js'
 
@@ -27,12 +40,33 @@ interface Claim {
   readonly settle: (isWon: boolean, revision: number) => void
 }
 
+/** A worker moves between the first two states with its sessions, and never returns from the last two. */
+type WorkerState =
+  /** It has no current view of the queue, and claims nothing. Its jobs keep running. */
+  | { readonly type: 'connecting' }
+  | Serving
+  /** It is closing, and waits for its claims and jobs. */
+  | { readonly type: 'draining'; readonly drained: Promise<void>; readonly onDrained: () => void }
+  | { readonly type: 'stopped' }
+
+interface Serving {
+  readonly type: 'serving'
+  readonly view: QueueView
+  /** If the queue has a `limit`: the view's revision at the last claim. The next claim waits for a newer view, to recount running jobs. */
+  countedRevision: number
+  /** See {@link FULL_PAUSE_MS}. */
+  pausedUntilMs: number
+  timer: Timer | null
+}
+
 /** The maximum number of claims in one transaction. */
 const MAX_CLAIMS = 32
 /** How long `close` waits for the outcomes of the last jobs to be written. */
 const SETTLE_MS = 2000
 /** How long a worker pauses when the store is full and another worker is running the jobs (see `#runUnclaimed`). */
 const FULL_PAUSE_MS = 1000
+/** After an outage, a worker gives the others this long to come back before it counts their jobs as crashed. */
+const RETURN_MS = MAX_BACKOFF_MS + 1000
 
 /** Claims the tokens of one queue, runs their jobs, and recovers those of dead workers. */
 export class QueueWorker implements Worker {
@@ -48,35 +82,23 @@ export class QueueWorker implements Worker {
   readonly #claims = new Set<Promise<void>>()
   /** Tokens to claim or run later, by path. Either the store was too full to requeue them, or their claim failed and must be retried. */
   readonly #kept = new Map<string, Candidate>()
-  /** The current session's view of the queue. Null between sessions. */
-  #view: QueueView | null = null
+  #state: WorkerState = { type: 'connecting' }
   /** Slots in use, by claims in flight and by running handlers. */
   #busy = 0
   #hasSuspect = false
-  /** If the queue has a `limit`: the view's revision at the last claim. The next claim waits for a newer view, to recount running jobs. */
-  #countedRevision = 0
+  /** Other workers' jobs are recovered from this time on. Infinity from an outage until the next session. */
+  #recoverFromMs = -Infinity
   #maxClaims = MAX_CLAIMS
-  #pausedUntilMs = -Infinity
   #isPumpDue = false
-  #timer: Timer | null = null
-  #isClosing = false
-  #onDrained: (() => void) | null = null
-  #drained: Promise<void> | null = null
   #onStopped: (error: BalsaError | null) => void = () => undefined
 
-  constructor(
-    environment: JobEnvironment,
-    layout: Layout,
-    policy: Policy,
-    settings: WorkSettings,
-    handler: (job: Job<unknown>) => unknown,
-  ) {
+  constructor(environment: JobEnvironment, layout: Layout, policy: Policy, settings: WorkSettings, handler: RunContext['handler']) {
     this.#environment = environment
     this.layout = layout
     this.#concurrency = Math.min(settings.concurrency, policy.limit)
-    this.#id = environment.newId()
+    this.#id = environment.newWorkerId()
     this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
-    const reporter = new Reporter(environment.ports, layout.name, settings.onError)
+    const reporter = new Reporter(environment.ports, layout.name, settings)
     this.#context = {
       environment,
       layout,
@@ -85,16 +107,21 @@ export class QueueWorker implements Worker {
       handler,
       heads: new Heads(environment, layout),
       halted: this.#halt.signal,
-      mayStart: (held) => !this.#isClosing && (!this.#isMine(held) || (this.#presence.lease?.remainingMs ?? 0) > 0),
+      mayStart: (held) => !this.#isClosing && (!this.#isMine(held) || this.#presence.isAlive),
       keep: (held, dueMs) => this.#keep(held, dueMs),
+      proceed: (held, job, removal) => this.#proceed(held, job, removal),
     }
     this.#presence = new Presence(environment, {
-      key: layout.key(`worker/${this.#id}`),
+      layout,
+      path: `worker/${this.#id}`,
       ttlMs: settings.ttlMs,
       reporter,
       value: () => '',
       serve: (signal) => this.#serve(signal),
-      onLost: (reason) => this.#runs.forEach((run) => run.interrupt('lost', reason)),
+      onLost: (reason, hasStalled) => {
+        if (!hasStalled) this.#recoverFromMs = Infinity
+        for (const run of this.#runs) run.interrupt(hasStalled ? 'stalled' : 'outage', reason)
+      },
       onEnd: (error) => void this.stop(error),
     })
     environment.onSuspectEnd.add(this.#wake)
@@ -112,9 +139,13 @@ export class QueueWorker implements Worker {
   /** The first part of `close`: resolves when the worker holds no job. */
   async handBack(graceMs: number): Promise<void> {
     const { clock } = this.#environment
-    this.#isClosing = true
-    this.#timer?.cancel()
-    const drained = (this.#drained ??= new Promise((resolve) => (this.#onDrained = resolve)))
+    if (!this.#isClosing) {
+      let onDrained = (): void => undefined
+      const drained = new Promise<void>((resolve) => (onDrained = resolve))
+      this.#enter({ type: 'draining', drained, onDrained })
+    }
+    if (this.#state.type !== 'draining') return
+    const { drained } = this.#state
     this.#checkDrained()
     await (graceMs === Infinity ? drained : settledWithin(clock, graceMs, drained))
     this.#interruptAll(new BalsaError('STOPPED', 'the worker is closing'))
@@ -123,17 +154,11 @@ export class QueueWorker implements Worker {
 
   /** Reserves a slot for a new job if no other job is due. The job then starts after one write, without a watch event or a read. */
   reserve(job: NewJob): Reservation | null {
-    const view = this.#view
     const isRegistered = this.#presence.isRegistered
-    if (view === null || isRegistered === null || this.#free() <= 0 || this.#context.policy.limit !== Infinity || this.#kept.size > 0)
-      return null
     const wallMs = this.#environment.wallMs()
-    const hasDue = view.windows.some(({ candidates: [first], isComplete }) =>
-      first === undefined ? !isComplete : !first.isTimed || first.timeMs <= wallMs,
-    )
-    if (hasDue) return null
+    if (isRegistered === null || this.#free() <= 0 || this.#context.policy.limit !== Infinity || !this.#isNothingDue(wallMs)) return null
     const { layout } = this
-    const token: Token = { worker: this.#id, startedMs: wallMs }
+    const token: Token = { priority: job.record.priority, worker: this.#id, startedMs: wallMs }
     const path = `working/${job.id}`
     this.#busy += 1
     const start = ({ result, revision }: BatchResult): void => {
@@ -147,16 +172,57 @@ export class QueueWorker implements Worker {
     }
   }
 
+  /** See {@link RunContext.proceed}. A line keeps its slot while no other is waiting, so each of its jobs takes one call. */
+  #proceed(held: TokenEntry, job: HeadJob, removal: readonly Operation[]): Promise<readonly OperationResult[] | null> | null {
+    const { layout, heads, environment } = this.#context
+    const isRegistered = this.#presence.isRegistered
+    const wallMs = environment.wallMs()
+    const next = heads.second(job.id)
+    if (isRegistered === null || next === null || this.#hasSuspect || !this.#isMine(held) || !this.#isNothingDue(wallMs)) return null
+    const [createRevision, id] = next.position
+    const token: Token = { ...afterJob(job), worker: this.#id, startedMs: wallMs }
+    const moves = [...removal, ...claim(layout, held, token), layout.read(`job/${id}`)]
+    const build = (): Operation => when([isRegistered, layout.unchanged(held.path, held.revision)], moves)
+    this.#busy += 1
+    const sent = environment.writes.send({ lane: layout.id, isLikely: true, build }).then(({ result, revision }) => {
+      if (!succeeded(result)) {
+        this.#release(1)
+        return null
+      }
+      const [entry] = entriesIn(resultsIn(result).at(-1))
+      const record = entry?.createRevision === createRevision ? recordOf<JobRecord>(entry) : null
+      heads.remaining(groupOf(id), token.after)
+      this.#start({ ...held, revision, token }, record && { id, createRevision, record, isLast: next.isLast })
+      return resultsIn(result)
+    })
+    this.#track(sent, (error) => this.#claimFailed([], 1, error))
+    return sent.catch(() => null)
+  }
+
+  #isNothingDue(wallMs: number): boolean {
+    return this.#state.type === 'serving' && this.#kept.size === 0 && !this.#state.view.hasDue(wallMs)
+  }
+
+  get #isClosing(): boolean {
+    return this.#state.type === 'draining' || this.#state.type === 'stopped'
+  }
+
+  #enter(next: WorkerState): void {
+    const state = this.#state
+    invariant(!this.#isClosing || next.type === 'stopped', 'a closing worker can only stop', { from: state.type, to: next.type })
+    this.#state = next
+    if (state.type === 'serving') state.timer?.cancel()
+    if (state.type === 'draining') state.onDrained()
+  }
+
   async stop(error: BalsaError | null): Promise<void> {
-    this.#isClosing = true
-    this.#timer?.cancel()
+    this.#enter({ type: 'stopped' })
     this.#halt.abort()
     this.#environment.onSuspectEnd.delete(this.#wake)
     if (error !== null) {
       this.#interruptAll(error)
       this.#context.reporter.storeError(error)
     }
-    this.#onDrained?.()
     await this.#presence.close()
     this.#onStopped(error)
   }
@@ -166,6 +232,8 @@ export class QueueWorker implements Worker {
   }
 
   async #serve(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#environment
+    const recover = (): void => void this.#recover(view, false).catch((error: unknown) => this.#presence.restart(error))
     const view = new QueueView(
       this.#environment,
       this.layout,
@@ -173,62 +241,52 @@ export class QueueWorker implements Worker {
       {
         onChange: this.#wake,
         onError: (error) => this.#presence.restart(error),
-        onCancel: (worker, jobId) => worker === this.#id && this.#runs.forEach((run) => run.cancel(jobId)),
-        onWorkerGone: (id) => {
-          if (id === this.#id) this.#presence.lose()
-          else this.#recover(view, false).catch((error: unknown) => this.#presence.restart(error))
-        },
+        onCancel: (worker, jobId) => worker === this.#id && this.#cancel(jobId),
+        onWorkerGone: (id) => (id === this.#id ? this.#presence.lose() : recover()),
       },
       signal,
     )
     // Wait for claims in flight. After that, a token that names this worker but has no run comes from a claim with an unknown outcome.
     await Promise.all(this.#claims)
     await view.load()
-    if (this.#presence.lease !== null && !view.workers.includes(this.#id)) return this.#presence.lose()
+    if (this.#presence.isRegistered !== null && !view.workers.includes(this.#id)) return this.#presence.lose()
+    await evictPredecessors(this.#context, view.workers)
+    this.#recoverFromMs = Math.min(this.#recoverFromMs, clock.now() + RETURN_MS)
+    const waitMs = this.#recoverFromMs - clock.now()
     await this.#recover(view, true)
     // Drop the view when the session ends. If it outlived the lease, the worker would assume a full store and run unclaimed jobs.
     if (signal.aborted) return
-    signal.addEventListener('abort', () => (this.#view = null))
-    this.#view = view
-    this.#countedRevision = 0
+    const resumeRecovery = (): void => {
+      this.#recoverFromMs = -Infinity
+      recover()
+    }
+    const timer = waitMs > 0 ? clock.setTimer(waitMs, resumeRecovery) : null
+    signal.addEventListener('abort', () => {
+      timer?.cancel()
+      if (!this.#isClosing) this.#enter({ type: 'connecting' })
+    })
+    if (!this.#isClosing) this.#enter({ type: 'serving', view, countedRevision: 0, pausedUntilMs: -Infinity, timer: null })
     this.#wake()
     await view.follow()
   }
 
-  /** Requeues the tokens of dead workers. With `includesOwn`, also requeues this worker's claimed tokens that have no run. */
-  async #recover(view: QueueView, includesOwn: boolean): Promise<void> {
-    const { store } = this.#environment
-    const { layout } = this
-    const moves: Promise<unknown>[] = []
-    const orphans: TokenEntry[] = []
-    for await (const entry of store.entries(layout.under('working/'))) orphans.push(layout.tokenOf(entry))
-    const inUse = new Set([...[...this.#runs].map(({ held }) => held), ...this.#kept.values()].map(identity))
-    for (const held of orphans) {
-      const { worker = '' } = held.token
-      const isOwn = worker === this.#id
-      if (inUse.has(identity(held)) || (isOwn ? !includesOwn : view.workers.includes(worker))) continue
-      moves.push(this.#moveBack(held, worker))
-    }
-    await Promise.all(moves)
+  #cancel(jobId: string): void {
+    const cancel = (): void => this.#runs.forEach((run) => run.cancel(jobId))
+    cancel()
+    // The watch can overtake the response to the job's claim.
+    void Promise.all(this.#claims).then(cancel)
   }
 
-  async #moveBack(held: TokenEntry, worker: string): Promise<void> {
+  /** Requeues the tokens of dead workers. With `includesOwn`, also requeues this worker's claimed tokens that have no run. */
+  async #recover(view: QueueView, includesOwn: boolean): Promise<void> {
+    const { store, clock } = this.#environment
     const { layout } = this
-    const isOwn = worker === this.#id
-    // Record which job of the group crashed. Otherwise cancelling a job would clear the crash count, or pass it to the next job.
-    const isUnnamed = !isOwn && held.token.job === undefined && groupOf(held.name) !== ''
-    const job = isUnnamed ? await this.#context.heads.claimedFor(held) : held.token.job
-    const nowMs = this.#environment.wallMs()
-    const crashed = afterCrash({ ...held.token, job }, nowMs)
-    const operation = isOwn
-      ? ifHeld(layout, held, park(layout, held, placeOf('now', nowMs), held.token))
-      : when([layout.unchanged(`worker/${worker}`, 0)], [ifHeld(layout, held, park(layout, held, placeOf('at', crashed.retryMs), crashed))])
-    try {
-      await this.#environment.writes.send({ build: () => operation })
-    } catch (error) {
-      if (!hasCode(error, 'NO_SPACE')) throw error
-      this.#keep(isOwn ? held : { ...held, token: crashed }, 0)
-    }
+    const claimed: TokenEntry[] = []
+    for await (const entry of store.entries(layout.under('working/'))) claimed.push(layout.tokenOf(entry))
+    const inUse = new Set([...[...this.#runs].map(({ held }) => held), ...this.#kept.values()].map(identity))
+    const isDead = (worker = ''): boolean => clock.now() >= this.#recoverFromMs && !view.workers.includes(worker)
+    const orphans = claimed.filter((held) => !inUse.has(identity(held)) && (this.#isMine(held) ? includesOwn : isDead(held.token.worker)))
+    await Promise.all(orphans.map((held) => moveBack(this.#context, held, this.#isMine(held))))
   }
 
   #keep(held: TokenEntry, dueMs: number): void {
@@ -241,7 +299,7 @@ export class QueueWorker implements Worker {
   }
 
   #free(): number {
-    return this.#isClosing || this.#hasSuspect ? 0 : this.#concurrency - this.#busy
+    return this.#hasSuspect ? 0 : this.#concurrency - this.#busy
   }
 
   /** Schedules one `#pump` in a microtask, so that results and events that arrive together are handled together. */
@@ -250,25 +308,30 @@ export class QueueWorker implements Worker {
     this.#isPumpDue = true
     void Promise.resolve().then(() => {
       this.#isPumpDue = false
-      this.#pump()
+      try {
+        if (this.#state.type === 'serving') this.#pump(this.#state)
+      } catch (error) {
+        this.#presence.restart(error)
+      }
     })
   }
 
-  #pump(): void {
+  #pump(state: Serving): void {
     const environment = this.#environment
-    const view = this.#view
-    const { limit } = this.#context.policy
-    this.#timer?.cancel()
-    this.#timer = null
-    if (view === null) return
+    const { view } = state
+    const { limit, crashes } = this.#context.policy
+    const slots = this.#hasSuspect ? 1 : this.#concurrency
+    invariant(this.#busy >= 0 && this.#busy <= slots, 'a worker stays within its slots', { busy: this.#busy, slots })
+    invariant(!this.#hasSuspect || environment.hasSuspect, 'the process knows of each running suspect')
+    state.timer?.cancel()
     let free = Math.min(this.#free(), this.#maxClaims)
     if (limit !== Infinity) {
       const reclaimed = [...this.#kept.keys()].filter((path) => view.running.has(path)).length
-      free = view.revision > this.#countedRevision ? Math.min(free, limit - view.running.size + reclaimed) : 0
+      free = view.revision > state.countedRevision ? Math.min(free, limit - view.running.size + reclaimed) : 0
     }
     if (free <= 0) return
     const nowMs = environment.clock.now()
-    if (nowMs < this.#pausedUntilMs) return void (this.#timer = environment.wakeIn(this.#pausedUntilMs - nowMs, this.#wake))
+    if (nowMs < state.pausedUntilMs) return void (state.timer = environment.wakeIn(state.pausedUntilMs - nowMs, this.#wake))
     const { workers } = view
     const own = workers.indexOf(this.#id)
     const { chosen, waitMs } = pick({
@@ -279,11 +342,12 @@ export class QueueWorker implements Worker {
       stealAfterMs: environment.isTest ? 0 : STEAL_AFTER_MS,
       isIdle: this.#busy === 0 && this.#runs.size === 0,
       hasSuspect: environment.hasSuspect,
+      maxCrashes: crashes,
       isOwn: ({ hash }) => own < 0 || hash % workers.length === own,
     })
-    if (chosen.length === 0) this.#timer = environment.wakeIn(waitMs, this.#wake)
+    if (chosen.length === 0) state.timer = environment.wakeIn(waitMs, this.#wake)
     else {
-      this.#claim(view, this.#take(view, chosen))
+      this.#claim(state, this.#take(view, chosen))
       this.#wake()
     }
     view.refill()
@@ -307,12 +371,13 @@ export class QueueWorker implements Worker {
     return [...newest.values()]
   }
 
-  #claim(view: QueueView, candidates: readonly Candidate[]): void {
+  #claim(state: Serving, candidates: readonly Candidate[]): void {
     if (candidates.length === 0) return
+    const { view } = state
     const { layout } = this
     const { store, writes } = this.#environment
     this.#busy += candidates.length
-    if (candidates.some(isSuspect)) this.#setSuspect(true)
+    if (candidates.some((candidate) => isSuspect(candidate, this.#context.policy.crashes))) this.#setSuspect(true)
     const isRegistered = this.#presence.isRegistered
     if (isRegistered === null) return this.#runUnclaimed(candidates)
     const startedMs = this.#environment.wallMs()
@@ -331,7 +396,7 @@ export class QueueWorker implements Worker {
         // A lost lease looks like a lost race for the token. That is safe: the watch reports it, and the next session rereads the tokens.
         const build = (): Operation => when([isRegistered, layout.unchanged(candidate.path, candidate.revision)], moves)
         const sent = writes
-          .send({ build, isLikely: view.workers.length === 1 })
+          .send({ lane: layout.id, build, isLikely: view.workers.length === 1 })
           .then(({ result, revision }) => settle(succeeded(result), revision))
         this.#track(sent, (error) => this.#claimFailed([candidate], 1, error))
       }
@@ -340,7 +405,7 @@ export class QueueWorker implements Worker {
     // The queue limits its running jobs, so claim only if no token was claimed since the view counted them. This cannot be batched.
     const claims = candidates.map(claimOf)
     const isCounted: Condition = { key: layout.under('working/'), is: '<', modRevision: view.revision + 1 }
-    this.#countedRevision = view.revision
+    state.countedRevision = view.revision
     const success = [
       when(
         [isCounted],
@@ -352,7 +417,7 @@ export class QueueWorker implements Worker {
       if (!succeeded(counted)) return this.#putBack(candidates)
       const won = resultsIn(counted).map(succeeded)
       // If no claim succeeded, nothing was written and no event may follow, so do not wait for the view to advance.
-      if (!won.includes(true)) this.#countedRevision = 0
+      if (!won.includes(true)) state.countedRevision = 0
       claims.forEach(({ settle }, at) => settle(won[at] === true, revision))
     })
     this.#track(sent, (error) => this.#claimFailed(candidates, candidates.length, error))
@@ -363,7 +428,7 @@ export class QueueWorker implements Worker {
     this.#release(candidates.length)
   }
 
-  #track(claiming: Promise<void>, onError: (error: unknown) => void): void {
+  #track(claiming: Promise<unknown>, onError: (error: unknown) => void): void {
     const tracked = claiming.catch(onError).then(() => {
       this.#claims.delete(tracked)
       this.#checkDrained()
@@ -372,19 +437,17 @@ export class QueueWorker implements Worker {
   }
 
   #claimFailed(candidates: readonly Candidate[], slots: number, error: unknown): void {
+    if (this.#state.type === 'serving') this.#state.countedRevision = 0
     if (hasCode(error, 'NO_SPACE')) {
       this.#context.reporter.storeError(error)
-      this.#countedRevision = 0
       this.#release(slots - candidates.length)
       return this.#runUnclaimed(candidates)
     }
     if (hasCode(error, 'TOO_MANY_OPERATIONS') && candidates.length > 1) {
       this.#maxClaims = candidates.length >> 1
-      this.#countedRevision = 0
       return this.#putBack(candidates)
     }
     // The next session finds out whether the claim took effect.
-    this.#view = null
     this.#release(slots)
     this.#presence.restart(error)
   }
@@ -394,17 +457,19 @@ export class QueueWorker implements Worker {
    * registered worker does this, or every worker if none is registered.
    */
   #runUnclaimed(candidates: readonly Candidate[]): void {
-    const drainer = this.#view === null ? null : (this.#view.workers[0] ?? this.#id)
+    const state = this.#state
+    const drainer = state.type === 'serving' ? (state.view.workers[0] ?? this.#id) : null
     for (const candidate of candidates) {
-      if (drainer === this.#id || this.#isMine(candidate)) this.#start(candidate, null)
+      if (drainer === this.#id || this.#isMine(candidate)) this.#start(candidate, null, true)
       else {
-        this.#pausedUntilMs = this.#environment.clock.now() + FULL_PAUSE_MS
+        if (state.type === 'serving') state.pausedUntilMs = this.#environment.clock.now() + FULL_PAUSE_MS
         this.#putBack([candidate])
       }
     }
   }
 
-  #start(held: TokenEntry, known: HeadJob | null): void {
+  #start(held: TokenEntry, known: HeadJob | null, isStoreFull = false): void {
+    invariant(isStoreFull || this.#isMine(held), 'a running job has a claim, unless the store is full', { path: held.path })
     let hasSlot = true
     const onIdle = (): void => {
       if (hasSlot) this.#release(1)
@@ -419,7 +484,6 @@ export class QueueWorker implements Worker {
       this.#checkDrained()
     }
     run.start(known).then(end, (error: unknown) => {
-      this.#view = null
       end()
       this.#presence.restart(error)
     })
@@ -437,7 +501,7 @@ export class QueueWorker implements Worker {
   }
 
   #checkDrained(): void {
-    if (this.#halt.signal.aborted || this.#runs.size + this.#claims.size === 0) this.#onDrained?.()
+    if (this.#state.type === 'draining' && this.#runs.size + this.#claims.size === 0) this.#state.onDrained()
   }
 }
 

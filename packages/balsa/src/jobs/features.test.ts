@@ -1,0 +1,293 @@
+/** Tests keys, priorities, listeners, listings and conditional commits. */
+import type { Job } from '@balsa/kv'
+import type { BalsaError } from '@balsa/raft'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { type TestStore, testStore } from '../test-store/test-store.js'
+import { all, DAY_MS, nextRun, QUIET, START_MS } from './queue.test-support.js'
+
+let store: TestStore
+beforeEach(async () => void (store = await testStore({ now: START_MS })))
+afterEach(() => store.close())
+
+const keys = async (): Promise<string[]> =>
+  (await store.range({ prefix: '_jobs/' })).entries.map((entry) => entry.keyText()).filter((key) => !key.includes('/worker/'))
+
+/** Starts a worker on the queue `q`, and returns the payloads that it runs. */
+function record(): unknown[] {
+  const done: unknown[] = []
+  store.queue('q').work(({ data }) => done.push(data))
+  return done
+}
+
+describe('keys', () => {
+  it('jobs with one coalesce key run singly and in order, also across a retry', async () => {
+    const queue = store.queue<string>('q')
+    const runs: unknown[] = []
+    const handler = async ({ data, attempt, group }: Job<string>): Promise<void> => {
+      if (runs.push([data, attempt, group]) > 1) return
+      await queue.add('v2', { coalesce: 'doc' })
+      throw new Error('not yet')
+    }
+    queue.work(handler, { concurrency: 4, ...QUIET })
+    await queue.add('v1', { coalesce: 'doc' })
+    await store.advance(1000)
+    expect(runs).toEqual([
+      ['v1', 1, null],
+      ['v1', 2, null],
+      ['v2', 1, null],
+    ])
+    expect(await keys()).toEqual([])
+  })
+
+  it('cancel frees the once key of a waiting job, but not of a completed one', async () => {
+    const queue = store.queue('q')
+    const done = record()
+    await queue.cancel((await queue.add('old', { once: 'm7', delayMs: DAY_MS })).id)
+    const { id } = await queue.add('new', { once: 'm7' })
+    await store.advance()
+    expect([done, await queue.cancel(id), await queue.cancel({ once: 'm7' })]).toEqual([['new'], false, false])
+    expect(await queue.add('again', { once: 'm7' })).toEqual({ id, added: false })
+  })
+
+  it('cancel leaves a once key that a later job has taken', async () => {
+    const queue = store.queue('q')
+    const first = await queue.add(1, { once: 'k', onceMs: 1000 })
+    await store.advance(1000)
+    const { id } = await queue.add(2, { once: 'k' })
+    await queue.cancel(first.id)
+    expect(await queue.add(3, { once: 'k' })).toEqual({ id, added: false })
+  })
+
+  describe.each([{ once: 'a/b' }, { coalesce: 'a/b' }])('with %j', (key) => {
+    it.each([{}, { group: 'g' }])('a job from a transaction is found and cancelled while waiting or running, with %j', async (options) => {
+      const queue = store.queue('q')
+      await store.transaction({ success: [queue.adding(1, { ...key, ...options })] })
+      await store.advance(7 * DAY_MS)
+      expect([await queue.get({ once: 'a' }), await queue.get({ coalesce: 'a' })]).toEqual([null, null])
+      expect(await queue.get(key)).toMatchObject({ state: 'waiting', data: 1 })
+      const job = await nextRun(queue)
+      expect(await queue.get(key)).toMatchObject({ state: 'running', id: job.id })
+      await queue.add(2, { ...key, ...options })
+      expect(await queue.get(key)).toMatchObject({ data: 2 })
+      expect(await queue.cancel(key)).toBe(true)
+      await store.advance()
+      expect([job.signal.aborted, await queue.get(key), await keys()]).toEqual([true, null, []])
+    })
+
+    it('a dead letter keeps its key, also through a retry, until it expires', async () => {
+      const queue = store.queue('q', { attempts: 1 })
+      queue.work(() => Promise.reject(new Error('no')), QUIET)
+      const { id } = await queue.add(1, key)
+      await store.advance(10 * DAY_MS)
+      await queue.retry(id)
+      await store.advance(10 * DAY_MS)
+      expect(await queue.get(key)).toMatchObject({ id, state: 'dead' })
+      await store.advance(10 * DAY_MS)
+      expect(await keys()).toEqual([])
+    })
+
+    it.each([1000, 9 * DAY_MS])('replace gives a job the payload of the last call, and a delay of %i ms', async (delayMs) => {
+      const queue = store.queue('q')
+      const done = record()
+      await queue.add('first', { ...key, delayMs: 7 * DAY_MS, replace: true })
+      await store.advance(2 * DAY_MS)
+      const added = await Promise.all([1, 2, 3].map((n) => queue.add(n, { ...key, delayMs, replace: true })))
+      await store.advance(delayMs - 1)
+      expect([done, added.map((job) => job.added)]).toEqual([[], [true, true, true]])
+      await store.advance(1)
+      expect(done).toEqual([3])
+      await store.advance(10 * DAY_MS)
+      expect([done, await keys()]).toEqual([[3], []])
+    })
+
+    it('replace aborts a running job only under a once key', async () => {
+      const queue = store.queue('q')
+      await queue.add(1, key)
+      const job = await nextRun(queue)
+      await queue.add(2, { ...key, replace: true, delayMs: DAY_MS })
+      await expect.poll(() => job.signal.aborted).toBe('once' in key)
+      expect((await queue.get(job.id)) === null).toBe('once' in key)
+      await queue.cancel(key)
+    })
+  })
+})
+
+describe('a group', () => {
+  it('a cancelled delayed job leaves no token that holds its group back', async () => {
+    const queue = store.queue('q')
+    const done = record()
+    await store.transaction({ success: [queue.adding(1, { group: 'g' }), queue.adding(2, { group: 'g', delayMs: DAY_MS })] })
+    await store.advance()
+    for await (const { id } of queue.list('waiting')) await queue.cancel(id)
+    await queue.add(3, { group: 'g' })
+    await store.advance()
+    expect([done, await keys()]).toEqual([[1, 3], []])
+  })
+
+  it('a job that is cancelled just before its failure is recorded does not hold its group back', async () => {
+    const queue = store.queue('q', { backoffMs: DAY_MS })
+    const [first] = await Promise.all([1, 2].map((n) => queue.add(n, { group: 'g' })))
+    const runs: unknown[] = []
+    queue.work(async ({ data }) => {
+      if (runs.push(data) > 1) return
+      // This is `cancel` before it has notified the worker.
+      await store.delete(`_jobs/1/q/job/${first?.id}`)
+      throw new Error('failed')
+    }, QUIET)
+    await store.advance()
+    expect(runs).toEqual([1, 2])
+  })
+
+  it('a long group gives its slot to other jobs, and honours delays and cancellations', async () => {
+    const queue = store.queue<number>('q')
+    const added = await Promise.all([0, 1, 2, 3, 4, 5, 6].map((n) => queue.add(n, { group: 'g', delayMs: n === 6 ? 1000 : 0 })))
+    const done: number[] = []
+    queue.work(async ({ data }) => {
+      done.push(data)
+      if (data === 0) await queue.cancel(added[1]?.id ?? '')
+      if (data === 2) await queue.add(99, { priority: -1 }).then(() => queue.counts())
+    })
+    await store.advance()
+    expect(done).toEqual([0, 2, 99, 3, 4, 5])
+  })
+})
+
+describe('priorities', () => {
+  it('a lower number starts first, also behind a long backlog and after a delay or failure', async () => {
+    const queue = store.queue<string>('q', { backoffMs: 0 })
+    await queue.add('last', { priority: 2 ** 21 })
+    await queue.add('late', { priority: 9 })
+    await Promise.all(Array.from({ length: 300 }, () => queue.add('plain')))
+    await queue.add('delayed', { priority: -1, delayMs: 10 })
+    await queue.add('grouped', { priority: -10, group: 'g' })
+    await queue.add('replaced', { priority: 5, coalesce: 'c' })
+    await queue.add('raised', { priority: -5, coalesce: 'c', replace: true })
+    await queue.add('failing', { priority: -(2 ** 21) })
+    await store.advance(10)
+    const runs: string[] = []
+    queue.work(({ data }) => (runs.push(data) === 1 ? Promise.reject(new Error('once')) : null), QUIET)
+    await store.advance()
+    expect([...new Set(runs)]).toEqual(['failing', 'grouped', 'raised', 'delayed', 'plain', 'late', 'last'])
+    expect(runs.lastIndexOf('failing')).toBeLessThan(4)
+    expect(await keys()).toEqual([])
+  })
+
+  it('oldestMs covers all priorities, and cancel finds their tokens', async () => {
+    const queue = store.queue('q')
+    const ids: string[] = []
+    for (const priority of [7, 1, 0, -1, -7]) {
+      ids.push((await queue.add(1, { priority })).id)
+      await store.advance(1000)
+    }
+    for (const [at, id] of ids.entries()) {
+      expect((await queue.counts()).oldestMs).toBe(5000 - 1000 * at)
+      await queue.cancel(id)
+    }
+    expect(await keys()).toEqual([])
+  })
+})
+
+it('lists each waiting job once, with all jobs of a group in their order', async () => {
+  const queue = store.queue<number>('q')
+  const numbers = Array.from({ length: 150 }, (_, n) => n)
+  await Promise.all(numbers.map((n) => queue.add(n, { group: 'g' })))
+  const { id } = await nextRun(queue)
+  await queue.add(152, { delayMs: 1000 })
+  await store.transaction({ success: [150, 151].map((n) => queue.adding(n, { group: 'h' })) })
+  const waiting = await all(queue.list('waiting'))
+  expect(waiting.map(({ data, state }) => [data, state])).toEqual([...numbers.slice(1), 150, 151, 152].map((n) => [n, 'waiting']))
+  expect(await all(queue.list('running'))).toMatchObject([{ id, state: 'running' }])
+})
+
+it('tells completions, retries and dead letters apart, and retries only the errors that retryIf accepts', async () => {
+  const queue = store.queue<string>('q', { attempts: 2, retryIf: (error) => !(error instanceof RangeError) })
+  const events: string[] = []
+  const handler = async (job: Job<string>): Promise<number> => {
+    if (job.data === 'commits') await job.commit([])
+    if (job.data === 'cancelled') await queue.cancel(job.id)
+    if (job.data === 'fails') throw new Error('again')
+    if (job.data === 'invalid') throw new RangeError('never')
+    return 7
+  }
+  queue.work(handler, {
+    onComplete: async ({ id, data }, result) => events.push(`${data}: ${String(result)}, stored ${(await queue.get(id)) !== null}`),
+    onError: (_, __, job) => events.push(`${job?.data}: ${job?.state} after ${job?.failures}`),
+    onDead: async ({ id, data }, error) => events.push(`${data}: ${String(error)}, stored ${(await queue.get(id))?.state}`),
+  })
+  for (const name of ['returns', 'commits', 'cancelled', 'fails', 'invalid']) {
+    await queue.add(name)
+    await store.advance(1000)
+  }
+  expect(events).toEqual([
+    'returns: 7, stored false',
+    'commits: 7, stored false',
+    'fails: waiting after 1',
+    'fails: dead after 2',
+    'fails: Error: again, stored dead',
+    'invalid: dead after 1',
+    'invalid: RangeError: never, stored dead',
+  ])
+})
+
+it('a dead letter keeps the codes and causes of its error, even of a long or circular one', async () => {
+  const queue = store.queue('q', { attempts: 1 })
+  const refused = Object.assign(new Error('port 443'), { code: 'ECONNREFUSED' })
+  const error = new TypeError(`fetch failed ${'x'.repeat(5000)}`, { cause: new AggregateError([refused, 'text']) })
+  refused.cause = error
+  queue.work(() => Promise.reject(error), QUIET)
+  const { id } = await queue.add(1)
+  await store.advance()
+  expect((await queue.get(id))?.error).toMatch(
+    /^TypeError: fetch.*Caused by: AggregateError.*port 443.*code: ECONNREFUSED\nCaused by: text$/s,
+  )
+})
+
+describe('conditions on commit', () => {
+  it.each(['commits again', 'throws'])('no update is lost if a handler %s after a failed condition', async (reaction) => {
+    const bank = store.namespace('bank/')
+    const queue = bank.queue('q', { attempts: Infinity, backoffMs: 0 })
+    const codes = new Set<string>()
+    const handler = async (job: Job<unknown>): Promise<unknown> => {
+      const entry = await bank.get('balance')
+      const value = String(Number(entry?.text() ?? 0) + 1)
+      return job
+        .commit([{ type: 'put', key: 'balance', value }], { compare: [{ key: 'balance', modRevision: entry?.modRevision ?? 0 }] })
+        .catch((error: BalsaError) => {
+          codes.add(error.code)
+          return reaction === 'throws' ? Promise.reject(error) : handler(job)
+        })
+    }
+    await Promise.all(Array.from({ length: 30 }, (_, n) => queue.add(n)))
+    queue.work(handler, { concurrency: 8, ...QUIET })
+    await store.advance()
+    expect([(await bank.get('balance'))?.text(), [...codes]]).toEqual(['30', ['COMPARE_FAILED']])
+  })
+
+  it('a cancelled job gets FENCED whatever its conditions say', async () => {
+    const queue = store.queue('q')
+    const { id } = await queue.add(1)
+    const job = await nextRun(queue)
+    await expect(job.commit([], { if: [] } as object)).rejects.toMatchObject({ code: 'INVALID' })
+    await store.delete(`_jobs/1/q/job/${id}`)
+    await expect(job.commit([], { compare: [{ key: 'a', version: 1 }] })).rejects.toMatchObject({ code: 'FENCED' })
+  })
+})
+
+it("closing one worker removes its keys, and keeps the others' lease", async () => {
+  const done = record()
+  const other = store.queue('other').work(() => undefined)
+  await store.advance()
+  await other.close()
+  expect((await store.range({ prefix: '_jobs/1/other/' })).count).toBe(0)
+  await store.queue('q').add(1)
+  await store.advance()
+  expect(done).toEqual([1])
+})
+
+it('an add that waits for its turn can be aborted, and a closing store sends the others', async () => {
+  const queue = store.queue('q')
+  const added = Array.from({ length: 100 }, (_, n) => queue.add(n, { deadlineMs: 60_000 }))
+  await expect(queue.add(1, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ABORTED' })
+  await store.close()
+  expect(await Promise.all(added)).toHaveLength(100)
+})
