@@ -12,17 +12,15 @@
  *   --rounds N     measurements of 3 s for each workload and cluster (3)
  *   --only LIST    workloads, such as put:1,batch:4 (name:callers)
  *   --beside FILE  compare with another build's balsad.js instead of etcd
- *   --chart FILE   write the ratios as SVG
  */
 import { execFileSync } from 'node:child_process'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { BALSAD, sleep } from '../tests/support/local-cluster.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
 import { deployCluster, prepareLoad } from './load/deployed-cluster.mjs'
 import { median, summary, withRange } from './load/median.mjs'
-import { ratioChart } from './load/ratio-chart.mjs'
 import { ETCD } from './load/servers.mjs'
 
 /** @import { Turn } from './load/deployed-cluster.mjs' */
@@ -38,7 +36,6 @@ const flags = readFlags(import.meta.url, {
   rounds: { type: 'string', default: '3' },
   only: { type: 'string', default: ALL },
   beside: { type: 'string' },
-  chart: { type: 'string' },
 })
 const [size, keys, rounds] = [
   wholeNumber('members', flags.members, 1),
@@ -87,7 +84,6 @@ async function measure(name) {
   const turns = []
   for (let round = 0; round < rounds; round++) turns.push([await turn(balsa, name), await turn(other, name)])
   const ratios = turns.map(([ours, theirs]) => ours.rate / theirs.rate)
-  const row = { name, coldRatio, ratio: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) }
   /** @param {keyof Turn} figure @param {(values: number[]) => number} [summarize] */
   const pair = (figure, digits = 0, summarize = median) =>
     [turns.map(([ours]) => ours[figure]), turns.map(([, theirs]) => theirs[figure])]
@@ -97,7 +93,7 @@ async function measure(name) {
   console.log(
     `| ${[name, withRange(ratios), coldRatio.toFixed(2), pair('rate'), pair('p99', 1), pair('cpuUs'), pair('memoryMiB'), errors].join(' | ')} |`,
   )
-  return row
+  return { coldRatio, ratio: median(ratios) }
 }
 
 try {
@@ -112,7 +108,6 @@ try {
   for (const workload of workloads) rows.push(await measure(workload))
   console.log(`warmed up: ${summary(rows.map(({ ratio }) => ratio))}`)
   console.log(`in the first 3 s: ${summary(rows.map(({ coldRatio }) => coldRatio))}`)
-  if (flags.chart !== undefined) await writeFile(flags.chart, ratioChart(rows))
 } finally {
   await Promise.all([balsa.close(), other.close()])
   await rm(directory, { recursive: true, force: true })
