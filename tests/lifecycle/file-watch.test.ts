@@ -1,6 +1,6 @@
 /** Sets up a FileWatch on real files, without a member. `settle` replaces the inspection that runs once a second. */
 import { type BigIntStats, lstatSync } from 'node:fs'
-import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { NodeClock, NodeFileSystem } from '@balsa/host'
 import { holdFile } from '@balsa/host/internal'
@@ -18,7 +18,7 @@ async function watching(hold: (path: string) => ReturnType<typeof holdFile> = ho
   onTestFinished(() => watch.stop().then(() => rm(root, { recursive: true })))
   const events: string[] = []
   watch.start({
-    onDirectoryGone: () => void events.push('gone'),
+    onGone: async () => void events.push('gone'),
     onLost: async (path) => void events.push(`lost ${path.slice(directory.length + 1)}`),
     onFailed: ({ code }) => void events.push(code),
   })
@@ -59,6 +59,58 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(await contents()).toEqual(['identity: other', 'peers: other'])
     expect(new Set(outcomes)).toEqual(new Set(['IO_ERROR']))
     expect(events).toEqual(['gone'])
+  })
+
+  it.each(['moved', 'detached'])('writes nothing at the path of a second directory that was %s', async (how) => {
+    const { root, watch, events } = await watching()
+    await mkdir(`${root}/log`)
+    await replaceFile(watch, `${root}/log`, 'wal-1.wal', Buffer.from('own'))
+    await rename(`${root}/log`, `${root}/moved`)
+    // A detached volume leaves its empty mount point.
+    if (how === 'detached') await mkdir(`${root}/log`)
+    await expect(watch.open(`${root}/log/wal-2.wal`, 'create')).rejects.toThrow('was removed, moved or replaced')
+    await watch.settle()
+    expect(events).toEqual(['gone'])
+    expect(await readdir(`${root}/log`).catch(() => null)).toEqual(how === 'moved' ? null : [])
+  })
+
+  it('does not recreate a directory that went away between two runs', async () => {
+    const { root, directory, watch } = await watching()
+    await watch.stop()
+    await rm(directory, { recursive: true })
+    await expect(watch.makeDirectory(directory)).rejects.toThrow('was removed')
+    expect(await readdir(root)).toEqual([])
+  })
+
+  it('rebuilds the files of a linked directory that is still there, and stops when its target is moved', async () => {
+    const { root, watch, events } = await watching()
+    await mkdir(`${root}/target`)
+    await symlink(`${root}/target`, `${root}/log`)
+    await replaceFile(watch, `${root}/log`, 'wal-1.wal', Buffer.from('own'))
+    await rm(`${root}/log/wal-1.wal`)
+    await watch.settle()
+    expect([events, await readdir(`${root}/target`)]).toEqual([[], ['wal-1.wal']])
+    await rename(`${root}/target`, `${root}/moved`)
+    await watch.settle()
+    expect(events).toEqual(['gone'])
+  })
+
+  it('completes no sync during a rebuild, and keeps what is written meanwhile', async () => {
+    const { directory, fileSystem, watch } = await watching()
+    const path = `${directory}/wal-1.wal`
+    const handle = await watch.open(path, 'create')
+    handle.write(0, Buffer.from('before'))
+    const rename = fileSystem.rename.bind(fileSystem)
+    vi.spyOn(fileSystem, 'rename').mockImplementationOnce((from, to) => {
+      handle.write(6, Buffer.from(' during'))
+      return rename(from, to)
+    })
+    await rm(path)
+    void watch.exists(path)
+    await handle.datasync()
+    handle.write(13, Buffer.from(' after'))
+    expect(await readFile(path, 'utf8')).toBe('before during after')
+    await handle.close()
   })
 
   it('reports a truncated temporary file as lost, and reports it again after its rename', async () => {

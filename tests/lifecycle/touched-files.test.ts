@@ -84,6 +84,23 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
     expect(site.log()).not.toContain('storage is corrupt')
   })
 
+  it('refuses to start a sole voter from an older copy of its log, until the loss is accepted', async () => {
+    const { site, node: first, start } = await startSingle(entryPoint)
+    await first.close()
+    const rollBack = await site.copy('m1')
+    const node = await start()
+    await node.add()
+    await node.close()
+    const path = site.path('m1', 'applied')
+    const record = await readFile(path)
+    await rollBack()
+    await writeFile(path, record)
+    for (let starts = 0; starts < 2; starts++)
+      await expect(start()).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining(`delete ${path}`) })
+    await rm(path)
+    expect(await (await start()).add()).toBe(3)
+  })
+
   it('loses nothing when the logs of all members are removed', async () => {
     const site = await nodeSite(entryPoint)
     const startAll = () => Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
@@ -185,6 +202,19 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
     await expect.poll(() => site.log(), PATIENT).toMatch(/repair: (?:rebuilding|wrote)/)
     expect(await addEventually(node)).toBe(2)
   })
+
+  it.each(['balsad', 'openStore'] as const)(
+    '%s saves its state and stops when the directory of its tables is removed',
+    async (entryPoint) => {
+      const { site, node, start } = await startSingle(entryPoint)
+      await rm(site.path('m1', 'tables'), { recursive: true, maxRetries: 5 })
+      expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY', hint: expect.stringContaining('saved its state') })
+      await node.close()
+      expect(await namesOf(site, 'm1', /^tables/)).toEqual([])
+      expect(await (await start()).add()).toBe(3)
+      expect(site.log()).not.toContain('storage is corrupt')
+    },
+  )
 
   it.each(['replicate', 'openStore'] as const)('%s stops, and writes nothing, when a copy replaces its directory', async (entryPoint) => {
     const { site, node: first, start } = await startSingle(entryPoint)

@@ -29,19 +29,19 @@ export const lifecycle = [
   {
     key: 'LF1',
     title: 'a member does not inspect its files while it runs',
-    patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'unlinked';", 'return null;']],
+    patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'removed or replaced';", 'return null;']],
     swarm: ['touched'],
   },
   {
     key: 'LF2',
     title: 'the member goes on writing to a removed file after copying it back',
-    patches: [['raft/member/watched-file', '[spare, this.writer] = [this.writer, copy];', ';']],
+    patches: [['raft/member/watched-file', '[unused, this.#writer] = [this.#writer, copy];', ';']],
     swarm: ['touched'],
   },
   {
     key: 'LF3',
     title: 'the member mistakes its own removal of a file for another program’s',
-    patches: [['raft/member/file-watch', 'this.#forget(file);\n        try {', 'try {']],
+    patches: [['raft/member/file-watch', 'this.#forget(path);\n            await', 'await']],
     swarm: ['touched'],
   },
   {

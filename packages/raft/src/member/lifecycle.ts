@@ -137,7 +137,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     try {
       if (discovery !== undefined && discovery.peers.length > 0) this.#stopAnnouncing = await discovery.announceData()
       this.#label = await claimDirectory(this.#options)
-      if (this.#files !== null) await adoptRestoredFiles(this.#options, this.#options.storage?.walDirectory)
+      if (this.#files !== null) await adoptRestoredFiles(this.#options)
       await this.#open(undefined, waitsAtStart)
       await this.#grow()
       if (this.#stop.aborted) throw new BalsaError('ABORTED', 'the start of the member was aborted', { cause: signal?.reason })

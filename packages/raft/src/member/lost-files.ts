@@ -10,8 +10,9 @@ import type { SnapshotMeta } from '../base/types.js'
 /** How long the log blocks new writes while it waits for its last entries to be committed and applied. */
 const APPLY_TIMEOUT_MS = 3000
 const POLL_MS = 10
+const SAVE_TIMEOUT_MS = 60_000
 
-/** Ends the run after a snapshot has replaced the log. The files are intact, but the replica still expects the old entries. */
+/** Makes the member close and reopen its files, because a snapshot has replaced its log. */
 export class LogReplacedError extends BalsaError {
   constructor(path: string) {
     super('IO_ERROR', `another program has cut or overwritten ${path}; a snapshot has replaced the log`, {
@@ -45,6 +46,18 @@ export async function replaceLostFile(path: string, replica: Replica, storage: D
   } catch (cause) {
     return cause instanceof LogReplacedError ? cause : lostFile(path, cause)
   }
+}
+
+/** Tries to save a state whose directory is gone, but whose files are still open, in a snapshot. Returns the error to stop with. */
+export function saveState(replica: Replica, clock: Clock, gone: BalsaError): Promise<BalsaError> {
+  const saved = new BalsaError(gone.code, gone.message, { hint: 'Start the member again: it has saved its state in a snapshot.' })
+  return new Promise((resolve) => {
+    const timer = clock.setTimer(SAVE_TIMEOUT_MS, () => resolve(gone))
+    void Promise.allSettled([replica.takeSnapshot()]).then(([{ status }]) => {
+      timer.cancel()
+      resolve(status === 'fulfilled' ? saved : gone)
+    })
+  })
 }
 
 async function snapshotThrough(index: number, replica: Replica, clock: Clock): Promise<SnapshotMeta> {

@@ -131,7 +131,10 @@ export interface MemberPorts extends KindOptions {
   /** Returns a directory's free disk space, or null if it is unknown. With it, the log shrinks when space is short (log-space.ts). */
   readonly freeBytes?: ((directory: string) => number | null) | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
-  readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>>
+  readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>> & {
+    /** The directory that holds only the state machine's own files. */
+    readonly stateDirectory?: string
+  }
   /** Peers below this cluster version take no part in rollback detection. */
   readonly minGuardedVersion?: number | undefined
   /** Throws to refuse an existing directory. */

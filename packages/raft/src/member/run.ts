@@ -6,7 +6,7 @@ import { IncarnationTable } from '../log/incarnation-table.js'
 import type { Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
 import type { Transport } from '../ports/transport.js'
-import { type DiskSpace, isDiskFull, isOutOfDescriptors } from '../space/disk-space.js'
+import { type DiskSpace, isShortage } from '../space/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../space/waiting-file-system.js'
@@ -20,7 +20,7 @@ import { withAnnouncedAddress } from './announced-address.js'
 import { type ClusterView, describePeer, viewOf } from './cluster-view.js'
 import { LABEL_NAME } from './directory-kind.js'
 import type { FileWatch } from './file-watch.js'
-import { isDispensable, LogReplacedError, lostFile, replaceLostFile } from './lost-files.js'
+import { isDispensable, LogReplacedError, lostFile, replaceLostFile, saveState } from './lost-files.js'
 import type { MemberPorts, Meters, PeerTransport, RunContext } from './options.js'
 import { checkOwner, type LabelStep } from './ownership.js'
 import { recordRivals, rivalError } from './rival-record.js'
@@ -56,8 +56,6 @@ const NO_NETWORK: Transport = {
 /** Returns a nonzero 48-bit random number. It uses two draws, because one draw may have only 32 bits. */
 const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2 ** 24) * 2 ** 24 + Math.floor(random.next() * 2 ** 24) || 1
 
-export const isShortage = (error: unknown): boolean => isDiskFull(error) || isOutOfDescriptors(error)
-
 export class Run implements RunContext {
   readonly fileSystem: FileSystem
   readonly space: DiskSpace
@@ -75,6 +73,8 @@ export class Run implements RunContext {
   #recording: Promise<void> | null = null
   /** A failure that came before the replica existed. */
   #earlyFailure: BalsaError | null = null
+  /** Set when one of the directories has gone away. It explains any failure of this run. */
+  #gone: BalsaError | null = null
   #filesStopped: Promise<void> | undefined
   #closeOptions: CloseOptions = {}
   #closing: Promise<void> | null = null
@@ -93,10 +93,7 @@ export class Run implements RunContext {
   }
 
   #watchFiles(files: FileWatch): void {
-    const onDirectoryGone = (): void => {
-      if (this.#closing === null) this.fail(directoryGone(this.#subject))
-    }
-    files.start({ onDirectoryGone, onLost: (path) => this.#onLost(path), onFailed: this.fail })
+    files.start({ onGone: (directories) => this.#onGone(directories), onLost: (path) => this.#onLost(path), onFailed: this.fail })
     this.onClose(() => this.#stopWatchingFiles())
   }
 
@@ -104,6 +101,14 @@ export class Run implements RunContext {
   #stopWatchingFiles(): Promise<void> | undefined {
     this.#filesStopped ??= this.#files?.stop()
     return this.#filesStopped
+  }
+
+  async #onGone(directories: readonly string[]): Promise<void> {
+    const { repair, clock, directory: own } = this.#ports
+    const other = [own, ...directories].find((each) => directories.includes(each) && each !== repair?.stateDirectory)
+    this.#gone = directoryGone({ ...this.#subject, directory: other ?? repair?.stateDirectory ?? own })
+    if (other === undefined && this.#consensus !== null) this.#gone = await saveState(this.#consensus.replica, clock, this.#gone)
+    if (this.#closing === null) this.fail(this.#gone)
   }
 
   async #onLost(path: string): Promise<void> {
@@ -255,6 +260,7 @@ export class Run implements RunContext {
     if (this.#files !== null) await this.#stopWatchingFiles()
     // Running out of disk space or descriptors during `close` counts as a clean stop: no acknowledgement depends on the aborted write.
     if (reason === null || (this.#closing !== null && isShortage(reason))) return null
+    if (this.#gone !== null) return this.#gone
     const { fileSystem, directory } = this.#ports
     // Check whether the directory is gone, because a write may fail before the directory watch notices.
     if ((reason.code === 'IO_ERROR' || isDamage(reason)) && (await isGone(fileSystem, directory))) return directoryGone(this.#subject)

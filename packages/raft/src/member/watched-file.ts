@@ -1,4 +1,4 @@
-/** Tracks the expected contents of one file in use, and restores the file. file-watch.ts decides when. */
+/** Tracks the expected contents of one file in use, and rebuilds the file. file-watch.ts decides when. */
 import { syncOrFail } from '../log/spare-pool.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { QUARANTINE_SUFFIX } from '../repair/files.js'
@@ -12,9 +12,6 @@ export interface HeldFile {
   read(position: number, length: number): Uint8Array | null
   release(): void
 }
-
-/** `unlinked`: removed or replaced, with its bytes intact. `changed`: truncated or overwritten in place. */
-export type Touch = 'unlinked' | 'changed'
 
 interface Extent {
   readonly position: number
@@ -32,18 +29,18 @@ export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf
 
 export class WatchedFile {
   path: string
-  /** The second descriptor of the file. Null while the member removes or replaces the file, or if no descriptor was free. */
-  held: HeldFile | null = null
-  /** The number of the member's own renames, removals and truncations that are in flight. */
-  busy = 0
-  /** The restore in progress, from the moment that the change is detected. */
-  restoring: Promise<void> | null = null
-  /** Set when the file can no longer be checked or restored. */
+  /** Set when the file can no longer be checked or rebuilt. */
   isIgnored = false
+  readonly #holdFile: (path: string) => HeldFile | null
+  /** Null while the member replaces the file, or if no descriptor was free. */
+  #held: HeldFile | null = null
   /** Whether some of the file's bytes are lost, even if later writes hide the loss. */
-  isLost = false
-  /** The handle that the member writes through. `relink` swaps it. */
-  writer: FileHandle | null = null
+  #isLost = false
+  #isTruncating = false
+  /** The handle that the member writes through. A rebuild swaps it. */
+  #writer: FileHandle | null = null
+  /** The unfinished copy during a rebuild. It gets every write too. */
+  #copy: FileHandle | null = null
   #size = 0
   #contents: Uint8Array | null = null
   /**
@@ -54,24 +51,41 @@ export class WatchedFile {
    * Pieces of the contents from before the last inspection. They reveal a swap for an older copy, even if that copy was written to since.
    */
   #samples: Extent[] = []
-  /** The writes made while `relink` copies the file. Null at other times. */
-  #journal: Extent[] | null = null
 
-  constructor(path: string) {
+  constructor(path: string, holdFile: (path: string) => HeldFile | null) {
     this.path = path
+    this.#holdFile = holdFile
   }
 
-  get canRewrite(): boolean {
-    return this.#contents !== null && !this.isLost
+  get isAtPath(): boolean | undefined {
+    return this.#held?.status(this.path)?.isAtPath
+  }
+
+  hold(): void {
+    if (this.#held !== null) return
+    this.#held = this.#holdFile(this.path)
+    this.#learn()
+  }
+
+  release(): void {
+    this.#held?.release()
+    this.#held = null
+  }
+
+  renamed(path: string): this {
+    this.path = path
+    // A temporary file's lost bytes were ignored. They matter under its final name, so let the next inspection report the loss.
+    if (this.#isLost) this.isIgnored = false
+    return this
   }
 
   /** Records the file's current size and contents as the expected ones. */
-  learn(): void {
-    const { held } = this
+  #learn(): void {
+    const held = this.#held
     const size = held?.status(this.path)?.size
     if (held === null || size === undefined) return
     this.#size = size
-    const contents = this.writer === null && size <= MAX_KEPT_BYTES ? held.read(0, size) : null
+    const contents = this.#writer === null && size <= MAX_KEPT_BYTES ? held.read(0, size) : null
     this.#contents = contents
     this.#recent = []
     this.#samples = (contents === null ? [0, Math.max(0, size - SAMPLE_BYTES)] : []).flatMap((position) => {
@@ -80,17 +94,44 @@ export class WatchedFile {
     })
   }
 
-  opened(writer: FileHandle): void {
-    this.writer = writer
+  /** Returns a handle that follows the file through rebuilds. Its asynchronous calls wait while `pause` returns a promise. */
+  writeThrough(first: FileHandle, pause: () => Promise<void> | null): FileHandle {
+    // Stop checking a file that has two writers, because its contents cannot be tracked.
+    this.isIgnored ||= this.#writer !== null
+    if (this.#writer !== null) return first
+    this.#writer = first
     this.#contents = null
+    let isOpen = true
+    const current = (): FileHandle => (isOpen ? this.#writer : null) ?? first
+    const later = <Result>(call: (handle: FileHandle) => Promise<Result>): Promise<Result> =>
+      pause()?.then(() => later(call)) ?? call(current())
+    const close = (handle: FileHandle): Promise<void> => {
+      if (isOpen) this.#writer = null
+      isOpen = false
+      if (this.#size <= MAX_KEPT_BYTES && this.inspect() !== 'cut or overwritten') this.#learn()
+      return handle.close()
+    }
+    return {
+      path: first.path,
+      ...(first.readSync && { readSync: (position: number, into: Uint8Array) => current().readSync?.(position, into) ?? 0 }),
+      write: (position, data) => this.#write(current(), position, data),
+      datasync: () => (pause() === null ? current().datasync() : later(async (handle) => void (await handle.datasync()))),
+      size: () => later((handle) => handle.size()),
+      read: (position, length, memory) => later((handle) => handle.read(position, length, memory)),
+      truncate: (size) => later((handle) => this.#truncate(handle, size)),
+      close: () => later(close),
+    }
   }
 
-  closed(): void {
-    this.writer = null
-    if (this.#size <= MAX_KEPT_BYTES && this.inspect() !== 'changed') this.learn()
+  #truncate(writer: FileHandle, size: number): Promise<void> {
+    this.#isTruncating = true
+    return writer.truncate(size).finally(() => {
+      this.#isTruncating = false
+      this.#learn()
+    })
   }
 
-  write(writer: FileHandle, position: number, data: Uint8Array): void {
+  #write(writer: FileHandle, position: number, data: Uint8Array): void {
     const isApart = (extent: Extent): boolean =>
       extent.position >= position + data.length || extent.position + extent.bytes.length <= position
     // Drop overlapping samples before the write, because a failed write may have changed any part of its range.
@@ -98,16 +139,17 @@ export class WatchedFile {
     this.#recent = this.#recent.filter(isApart)
     this.#contents = null
     writer.write(position, data)
+    this.#copy?.write(position, data)
     if (data.length === 0) return
     if (position === 0 && data.length >= this.#size && data.length <= MAX_RECORD_BYTES) this.#contents = new Uint8Array(data)
     this.#size = Math.max(this.#size, position + data.length)
     if (this.#recent.push({ position, bytes: new Uint8Array(data.subarray(0, SAMPLE_BYTES)) }) > 2) this.#recent.shift()
-    this.#journal?.push({ position, bytes: new Uint8Array(data) })
   }
 
-  inspect(): Touch | null {
-    const { held } = this
-    const status = this.busy > 0 || this.isIgnored ? null : held?.status(this.path)
+  /** Returns what another program has done to the file, if anything. */
+  inspect(): 'removed or replaced' | 'cut or overwritten' | null {
+    const held = this.#held
+    const status = this.#isTruncating || this.isIgnored ? null : held?.status(this.path)
     if (held === null || status === null || status === undefined) return null
     const contents = this.#contents
     const extents = contents === null ? [...this.#samples, ...this.#recent] : [{ position: 0, bytes: contents }]
@@ -116,69 +158,63 @@ export class WatchedFile {
       return found !== null && !bytes.every((byte, at) => byte === found[at])
     }
     const isChanged = status.size < this.#size || (contents !== null && status.size > this.#size) || extents.some(differs)
-    if (isChanged || this.isLost) return 'changed'
+    if (isChanged || this.#isLost) return 'cut or overwritten'
     if (this.#recent.length > 1) this.#samples = [...this.#recent]
-    return status.isAtPath ? null : 'unlinked'
+    return status.isAtPath ? null : 'removed or replaced'
   }
 
-  /** Restores the file from the contents in memory. It writes in place, because a reader may have the file open. */
-  async rewrite(fileSystem: FileSystem): Promise<void> {
+  /** Writes the file again, from memory or from its descriptor. Returns false if its bytes are lost. Can be repeated. */
+  async rebuild(fileSystem: FileSystem): Promise<boolean> {
+    this.#isLost ||= this.#contents === null && this.inspect() === 'cut or overwritten'
+    if (!this.#isLost) await (this.isAtPath === true ? this.#rewrite(fileSystem) : this.#relink(fileSystem))
+    await fileSystem.syncDirectory(parentOf(this.path))
+    // Some file systems have unstable inode numbers. Stop watching a file that still seems replaced.
+    this.isIgnored = this.#isLost || (this.isAtPath === false && (await fileSystem.exists(this.path)))
+    return !this.#isLost
+  }
+
+  /** Writes in place, because a reader may have the file open. */
+  async #rewrite(fileSystem: FileSystem): Promise<void> {
     const handle = await fileSystem.open(this.path, 'readwrite')
     try {
-      const contents = this.#contents
-      if (contents === null) return
-      handle.write(0, contents)
-      await handle.truncate(contents.length)
+      if (this.#contents === null) return
+      handle.write(0, this.#contents)
+      await handle.truncate(this.#size)
       await syncOrFail(handle)
     } finally {
       await handle.close()
     }
   }
 
-  /**
-   * Copies the file back to its path, and keeps whatever is there as `NAME.damaged`. The member keeps writing to the old file meanwhile.
-   * Those writes are replayed in the copy, which then takes its place. Returns false if the old file cannot be read. Can be repeated.
-   */
-  async relink(fileSystem: FileSystem, hold: (path: string) => HeldFile | null): Promise<boolean> {
+  /** Puts a copy at the file's path, and keeps whatever is there as `NAME.damaged`. */
+  async #relink(fileSystem: FileSystem): Promise<void> {
     const { path } = this
     const temporary = path + RESTORED_SUFFIX
-    await fileSystem.makeDirectory(parentOf(path))
     if (await fileSystem.exists(temporary)) await fileSystem.remove(temporary)
-    let spare = await fileSystem.open(temporary, 'create')
-    const copy = spare
-    const journal: Extent[] = []
-    this.#journal = journal
-    let isComplete = false
+    const copy = await fileSystem.open(temporary, 'create')
+    let [unused, isComplete] = [copy, false]
+    this.#copy = copy
     try {
-      if (!(await this.#copyTo(copy))) return false
+      for (let position = 0; position < this.#size; position += COPY_BYTES) {
+        const length = Math.min(COPY_BYTES, this.#size - position)
+        const bytes = this.#contents ?? this.#held?.read(position, length)
+        if (bytes?.length !== length) return void (this.#isLost = true)
+        copy.write(position, bytes)
+        // Yield to the event loop.
+        await copy.size()
+      }
       await syncOrFail(copy)
       isComplete = true
       if (await fileSystem.exists(path)) await fileSystem.rename(path, path + QUARANTINE_SUFFIX)
-      // It is safe to rename before replaying the journal: the copy lacks only writes whose sync has not returned yet.
       await fileSystem.rename(temporary, path)
-      for (const { position, bytes } of journal) copy.write(position, bytes)
-      if (this.writer !== null) [spare, this.writer] = [this.writer, copy]
-      this.held?.release()
-      this.held = hold(path)
+      if (this.#writer !== null) [unused, this.#writer] = [this.#writer, copy]
+      this.release()
+      this.#held = this.#holdFile(path)
     } finally {
-      this.#journal = null
-      await spare.close()
+      this.#copy = null
+      await unused.close()
       // Remove a partial copy, which would otherwise hold the last free space.
       if (!isComplete) await fileSystem.remove(temporary)
     }
-    await fileSystem.syncDirectory(parentOf(path))
-    return true
-  }
-
-  async #copyTo(copy: FileHandle): Promise<boolean> {
-    for (let position = 0; position < this.#size; position += COPY_BYTES) {
-      const length = Math.min(COPY_BYTES, this.#size - position)
-      const bytes = this.#contents ?? this.held?.read(position, length)
-      if (bytes?.length !== length) return false
-      copy.write(position, bytes)
-      // Yield to the event loop.
-      await copy.size()
-    }
-    return true
   }
 }

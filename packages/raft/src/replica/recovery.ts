@@ -8,7 +8,7 @@
 import { BalsaError } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock } from '../ports/clock.js'
-import type { Entry, LogIndex } from '../base/types.js'
+import { asIndex, type Entry, EntryType, type LogIndex, type MemberId } from '../base/types.js'
 import type { AppliedPoint, AppliedRecord } from './applied-record.js'
 import type { LogPosition } from './apply-loop.js'
 import type { CallOptions } from './calls.js'
@@ -36,17 +36,30 @@ export interface RecoveryPlan {
   readonly shownIndex: number
 }
 
-export async function planRecovery(record: AppliedRecord | null, storage: Storage, start: LogPosition): Promise<RecoveryPlan> {
-  const { lastIndex } = storage.recovered
+export async function planRecovery(
+  id: MemberId,
+  record: AppliedRecord | null,
+  storage: Storage,
+  start: LogPosition,
+): Promise<RecoveryPlan> {
+  const { lastIndex, configurations, baseConfiguration, voteFloor } = storage.recovered
+  record?.requireLog(id, configurations.at(-1)?.configuration ?? baseConfiguration, lastIndex, voteFloor !== undefined)
   const point = record?.recovered ?? null
   const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity }
-  if (point === null) return { ...plan, shownIndex: record === null ? 0 : lastIndex }
+  if (point === null) return { ...plan, shownIndex: record === null ? 0 : await lastChangeAfter(storage, start.index) }
   // The record is older than the snapshot. An earlier release, which keeps no record, may have run since and applied the whole log.
-  if (point.index < start.index) return { ...plan, shownIndex: Math.max(plan.shownIndex, lastIndex) }
+  if (point.index < start.index) return { ...plan, shownIndex: Math.max(plan.shownIndex, await lastChangeAfter(storage, start.index)) }
   if (point.index === start.index) return plan
   // Check that the entry is in the log, because a member may apply an entry that only its peers have synced.
   const [entry] = point.index <= lastIndex ? await storage.readEntries(point.index, point.index, 1) : []
   return entry?.term === point.term ? { ...plan, committed: point } : { ...plan, shownIndex: Infinity }
+}
+
+/** Returns `index` if no later entry is a command, such as after a final snapshot and a leadership transfer. Otherwise the last index. */
+async function lastChangeAfter(storage: Storage, index: LogIndex): Promise<LogIndex> {
+  const { lastIndex } = storage.recovered
+  const entries = index < lastIndex ? await storage.readEntries(asIndex(index + 1), lastIndex, READ_BYTES) : []
+  return entries.length === lastIndex - index && entries.every(({ type }) => type !== EntryType.command) ? index : lastIndex
 }
 
 interface Parts {

@@ -24,6 +24,8 @@ export function isOutOfDescriptors(error: unknown): error is BalsaError {
   return code === 'EMFILE' || code === 'ENFILE' || isOutOfDescriptors(error.cause)
 }
 
+export const isShortage = (error: unknown): error is BalsaError => isDiskFull(error) || isOutOfDescriptors(error)
+
 /** Repeats operations that fail because a resource is exhausted. */
 export class Shortage {
   readonly #clock: Clock

@@ -33,6 +33,7 @@ export async function openMemberTables(
 }
 
 export const tableRepairs = (fileSystem: FileSystem, path: string): MemberPorts['repair'] => ({
+  stateDirectory: `${path}/tables`,
   statePatcher: new ValuePatcher(path),
   quarantineState: () => quarantineTables(path, fileSystem),
   rewindState: () => rewindTables(path, { fileSystem }),
