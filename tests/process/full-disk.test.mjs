@@ -66,6 +66,8 @@ for (const [what, folder = ''] of [['the data directory'], ['the data file', 'ta
         intervalMs: 200,
       })
     try {
+      const { revision } = await store.put('k', valueOf(0))
+      for (let at = 1; at < 30; at++) await store.put('k', valueOf(at))
       await store.put('k', 'before')
       await lead()
       const free = fill(disk)
@@ -80,6 +82,7 @@ for (const [what, folder = ''] of [['the data directory'], ['the data file', 'ta
       await gauge(0)
       await lead()
       await check(store, 80)
+      assert.equal((await store.get('k', { revision }))?.text(), valueOf(0), 'the history is kept')
       assert.match(readFileSync(member.logFile, 'utf8'), /the disk is full[^]*writes resume/)
     } finally {
       await store.close()
@@ -96,11 +99,14 @@ test('an embedded store refuses writes, serves reads, resumes, and closes while 
     for (; count < 400; count++) await store.put(`key${count}`, valueOf(count))
   }
   try {
+    const { revision } = await store.put('k', valueOf(0))
+    for (let at = 1; at < 30; at++) await store.put('k', valueOf(at))
     let free = fill(dataDir)
     await assert.rejects(write(), FULL)
     await check(store, count)
     free()
     await until(() => store.put('after', 'space').catch(() => null), { what: 'writes to resume' })
+    assert.equal((await store.get('k', { revision }))?.text(), valueOf(0), 'the history is kept')
     free = fill(dataDir)
     await assert.rejects(write(), FULL)
     await store.close()

@@ -16,9 +16,9 @@ test('balsad stops when its WAL directory is moved, and has every acknowledged w
   await assert.rejects(async () => {
     while (!existsSync(join(cwd, 'log'))) await put()
   })
-  await member.until('log was removed, emptied or moved', 60_000)
-  await member.end('SIGKILL')
   assert.ok(!existsSync(join(cwd, 'log')))
+  assert.equal(await member.ended, 1)
+  assert.match(member.err, /DATA_DIRECTORY: .*log was removed, emptied or moved/)
   await balsad(cwd, [...flags, '--wal-dir=moved'])
   const found = await call(url, 'kv/range', { key: btoa('key'), range_end: btoa('kez'), count_only: true })
   assert.ok(Number(found.count) >= count, `${found.count} of ${count} keys`)

@@ -41,8 +41,8 @@ export const snapshots = [
     patches: [
       [
         'raft/log/durable-storage',
-        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: nonWaiting?.fileSystem, directory, identity, crc32 }, names);',
-        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: nonWaiting?.fileSystem, directory, identity, crc32 }, names).catch(async () => {\n            for (const name of names.splice(0))\n                if (name !== IDENTITY_NAME)\n                    await fileSystem.remove(`${directory}/${name}`);\n            return FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, []);\n        });',
+        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting, directory, identity, crc32 }, names);',
+        'const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting, directory, identity, crc32 }, names).catch(async () => {\n            for (const name of names.splice(0))\n                if (name !== IDENTITY_NAME)\n                    await fileSystem.remove(`${directory}/${name}`);\n            return FileSnapshotStore.open({ fileSystem, directory, identity, crc32 }, []);\n        });',
       ],
     ],
     swarm: ['disk', 'snapshots'],

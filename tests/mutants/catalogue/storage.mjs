@@ -1,7 +1,7 @@
 // @ts-check
 /** Bugs in the handling of a full disk, and in the repairs of a single node. */
 
-const KEEPER = ['packages/service/src/background/disk-keeper.test.ts']
+const KEEPER = ['packages/service/src/background/early-compaction.test.ts']
 const EVERY_FILE = ['tests/lifecycle/every-file.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -9,7 +9,7 @@ export const storage = [
   {
     key: 'SG1',
     title: 'a member that has spent its reserve accepts puts',
-    patches: [['service/background/disk-keeper', '!this.isStuck && !mayAddData(command)', '!this.isStuck']],
+    patches: [['service/background/early-compaction', '!addsData(decodeCommand(command))', 'true']],
     tests: KEEPER,
   },
   {

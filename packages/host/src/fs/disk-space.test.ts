@@ -12,3 +12,9 @@ it('distinguishes a full file system from one that reports no size', () => {
   expect(freeDiskBytes('', () => ({ bavail: 0, blocks: 100, bsize: 4096 }))).toBe(0)
   expect(freeDiskBytes('', () => ({ bavail: 0, blocks: 0, bsize: 4096 }))).toBeNull()
 })
+
+it('counts blocks in frsize, and without it distrusts a bsize that is a transfer size', () => {
+  const share = { bavail: 10, blocks: 100, bsize: 1024 * 1024 }
+  expect(freeDiskBytes('', () => ({ ...share, frsize: 4096 }))).toBe(40_960)
+  expect(freeDiskBytes('', () => share)).toBeNull()
+})

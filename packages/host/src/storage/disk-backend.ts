@@ -48,12 +48,12 @@ export class DiskBackend extends ReadThrough implements Backend {
 
   /** Opens, converts or creates the tables in the directory. @throws IO_ERROR, DISK_FULL, CORRUPT, NEWER_VERSION (fatal). */
   static async open(options: DiskBackendOptions): Promise<DiskBackend> {
-    const { directory, fileSystem, clock, maxDelayMs, retryWhenFull } = options
+    const { directory, fileSystem, clock, maxDelayMs, retryWhenFull, freeBytes = freeDiskBytes } = options
     const settings: EngineOptions = {
       ...engineFiles(directory, fileSystem, clock),
       limits: maxDelayMs === undefined ? {} : { maxDelayMs },
       retry: retryWhenFull && ((attempt) => retryWhenFull(async () => attempt())),
-      freeBytes: async () => freeDiskBytes(directory),
+      freeBytes: async () => freeBytes(directory),
       onCheckpoint: options.onCommit,
     }
     return new DiskBackend(await openConverted(settings, options), settings, options)

@@ -18,7 +18,7 @@ export interface VerifyOptions {
 }
 
 export interface TablesOptions
-  extends Pick<DiskBackendOptions, 'clock' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull'> {
+  extends Pick<DiskBackendOptions, 'clock' | 'onConverting' | 'onOvergrown' | 'onCommit' | 'onVerified' | 'retryWhenFull' | 'freeBytes'> {
   readonly fileSystem?: FileSystem | undefined
 }
 

@@ -24,3 +24,4 @@ export { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock, ty
 export { type FileWrite, sharedZeros } from '../testing/memory/file-image.js'
 export { MemoryFile } from '../testing/memory/memory-file.js'
 export { ioError, MemoryVolume } from '../testing/memory/memory-volume.js'
+export { quorumValue } from '../core/quorum.js'

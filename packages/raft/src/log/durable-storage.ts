@@ -13,6 +13,7 @@ import {
   ZERO_INDEX,
   ZERO_TERM,
 } from '../base/types.js'
+import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
 import { homeOf, IDENTITY_NAME, readIdentity, writeIdentity } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { LogState } from './log-state.js'
@@ -21,13 +22,10 @@ import { checkIdentity, type RecoveredLog, recoverLog } from './recovery.js'
 import { isSegmentName, isSpareName, segmentNameIn, segmentNumbers } from './segment.js'
 import { type DurablePosition, MAX_SEGMENT_BYTES, SegmentWriter, type WriterOptions } from './segment-writer.js'
 import { FileSnapshotStore, isInstalledName, isSnapshotName } from './snapshot-store.js'
-import { type NonWaitingFiles, SparePool } from './spare-pool.js'
+import { SparePool } from './spare-pool.js'
 import type { Storage } from './storage.js'
 import { Wal } from './wal.js'
 import { placeLog, refuseForeignLog } from './wal-directory.js'
-
-export const NON_WAITING: unique symbol = Symbol('non-waiting files')
-export const IS_SPACE_SHORT: unique symbol = Symbol('is space short')
 
 /** Options of {@link DurableStorage.open}. */
 export interface DurableStorageOptions {
@@ -55,10 +53,8 @@ export interface DurableStorageOptions {
   readonly segmentBytes?: number
   /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
-  /** Files that fail on a full disk instead of waiting, used for local snapshots and spare segments. Default: `fileSystem`. */
-  readonly [NON_WAITING]?: NonWaitingFiles | undefined
-  /** Whether the log's disk has too little space for several spare segments. Default: never. */
-  readonly [IS_SPACE_SHORT]?: () => boolean
+  /** How the log adapts to a disk that is short of space. Default: it does not. */
+  readonly [LOG_SPACE]?: LogSpace | undefined
 }
 
 export const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
@@ -97,7 +93,8 @@ export class DurableStorage implements Storage {
    * IO_ERROR or SYNC_FAILED (all fatal), or INVALID (refused) for bad options.
    */
   static async open(given: DurableStorageOptions): Promise<DurableStorage> {
-    const { fileSystem, crc32, [NON_WAITING]: nonWaiting } = given
+    const { fileSystem, crc32, [LOG_SPACE]: space } = given
+    const nonWaiting = space?.givesWay === true ? space.nonWaiting : undefined
     const { incarnation, directory, home, isNew, restrictions, hasSafeNames = false } = await locate(given)
     const identity = { ...given.identity, hasSafeNames }
     const walDirectory = given.walDirectory === given.directory ? undefined : given.walDirectory
@@ -113,9 +110,8 @@ export class DurableStorage implements Storage {
     const names = await fileSystem.list(directory)
     const logNames = logDirectory === directory ? names : await fileSystem.list(logDirectory)
     if (segmentNumbers(logNames).length === 0) requireNew(isNew ? names : [IDENTITY_NAME], logDirectory)
-    const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting: nonWaiting?.fileSystem, directory, identity, crc32 }, names)
-    const spares = new SparePool(fileSystem, logDirectory, segmentBytes, nonWaiting)
-    spares.isSpaceShort = given[IS_SPACE_SHORT] ?? spares.isSpaceShort
+    const snapshots = await FileSnapshotStore.open({ fileSystem, nonWaiting, directory, identity, crc32 }, names)
+    const spares = new SparePool(fileSystem, logDirectory, segmentBytes, space)
     let base: Configuration = options.initialConfiguration
     const baseConfiguration = (): Configuration => snapshots.latest?.configuration ?? base
     const files = { fileSystem, directory: logDirectory, identity, crc32 }

@@ -3,10 +3,10 @@ import { expect, it } from 'vitest'
 import { ManualClock } from '../testing/memory/manual-clock.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../testing/memory/seeded-random.js'
-import { DiskSpace } from '../space/disk-space.js'
+import { LOG_SPACE } from '../space/log-space.js'
+import { logSpaceOf } from '../space/space.test-support.js'
 import { waitingFileSystem } from '../space/waiting-file-system.js'
 import { asIndex } from '../base/types.js'
-import { NON_WAITING } from './durable-storage.js'
 import { LOCAL_NAME } from './snapshot-store.js'
 import {
   chunksOf,
@@ -29,9 +29,9 @@ async function filled() {
   const ballast = await disk.open(BALLAST, 'create')
   ballast.write(0, new Uint8Array(SEGMENT_BYTES))
   await ballast.close()
-  const space = new DiskSpace(clock, () => undefined)
-  space.start()
-  const storage = await openStorage(waitingFileSystem(disk, space), { [NON_WAITING]: { fileSystem: disk, retry: space.retry } })
+  const logSpace = logSpaceOf(() => disk.freeBytes, clock, disk)
+  const space = logSpace.keeper
+  const storage = await openStorage(waitingFileSystem(disk, space), { [LOG_SPACE]: logSpace })
   await storage.persist(effectOf({ hardState: hardStateOf(1), entries: ENTRIES.slice(0, 6) }))
   return { disk, clock, space, storage }
 }
@@ -64,4 +64,16 @@ it('a write that waits for a new segment triggers compaction early, and survives
     const reopened = await openStorage(moment)
     expect(await reopened.readEntries(asIndex(6), asIndex(6), Infinity), `seed ${seed}`).toEqual([ENTRIES[5]])
   }
+})
+
+it.each([true, false])('opens after a power loss although no whole segment fits (state in memory: %s)', async (givesWay) => {
+  const segmentBytes = 1024 * 1024
+  const disk = new MemoryFileSystem({ capacityBytes: 1.25 * segmentBytes })
+  const space = { ...logSpaceOf(() => null, new ManualClock(), disk), givesWay }
+  const open = () => openStorage(waitingFileSystem(disk, space.keeper), { segmentBytes, [LOG_SPACE]: space })
+  for (const entries of [ENTRIES.slice(0, 4), ENTRIES.slice(4)]) {
+    await (await open()).persist(effectOf({ hardState: hardStateOf(1), entries }))
+    disk.crash('lost')
+  }
+  expect(await (await open()).readEntries(asIndex(1), asIndex(8), Infinity)).toEqual(ENTRIES)
 })

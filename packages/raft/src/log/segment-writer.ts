@@ -315,7 +315,7 @@ export class SegmentWriter {
     { bytes = 0, redo = null, gap = 0 }: { bytes?: number; redo?: Redo | null; gap?: number } = {},
   ): Promise<void> {
     invariant(this.#encoder.records === 0, 'everything collected is written before the next segment starts')
-    const { crc32, identity, segmentBytes, spares, fileSystem, directory } = this.#options
+    const { crc32, identity, spares, fileSystem, directory } = this.#options
     const segment = (this.#segments.at(-1)?.number ?? 0) + 1 + gap
     const salt = this.#options.incarnation >>> 0
     const firstBatch = redo?.batch ?? this.#nextBatch
@@ -329,7 +329,7 @@ export class SegmentWriter {
     const again = redo === null ? null : encodeRedo(crc32, redo, second)
     const needed = end + (again?.bytes.length ?? alignToSector(bytes)) + SECTOR_BYTES
     invariant(needed <= MAX_SEGMENT_BYTES, 'a record fits into a segment', { bytes })
-    const { handle, path, capacity } = await spares.take(Math.max(segmentBytes, needed))
+    const { handle, path, capacity } = await (redo === null ? spares.take(needed) : spares.takeForRecovery(needed))
     handle.write(0, encodeSegmentHeader({ identity, segment, salt, firstBatch, firstSequence, capacity }, crc32))
     handle.write(FIRST_BATCH_OFFSET, batch)
     if (again !== null) handle.write(end, again.bytes)

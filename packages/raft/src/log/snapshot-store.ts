@@ -13,6 +13,7 @@ import { BalsaError, invariant } from '../base/errors.js'
 import { isStateless } from '../core/witness.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { isDiskFull } from '../space/disk-space.js'
 import type { Identity, SnapshotMeta } from '../base/types.js'
 import type { StoredIdentity } from './identity-file.js'
 import { fileChecksum, chunksOf, readSnapshotMeta, readSnapshotState, SnapshotFileWriter, SYNC_EVERY_BYTES } from './snapshot-file.js'
@@ -165,7 +166,7 @@ export class FileSnapshotStore implements SnapshotStore {
       meta = await this.#writeFile(LOCAL_NAME, description, chunks, chunks === null ? fileSystem : nonWaiting)
     } catch (error) {
       // Remove the partial file, which has taken all the free space.
-      if (error instanceof BalsaError && error.code === 'DISK_FULL') await this.#removeLocal()
+      if (isDiskFull(error)) await this.#removeLocal()
       throw error
     }
     return this.#place(meta, LOCAL_NAME)

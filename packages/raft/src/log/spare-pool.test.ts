@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { logSpaceOf } from '../space/space.test-support.js'
 import { SparePool, syncOrFail } from './spare-pool.js'
 
 const BYTES = 8192
@@ -35,10 +36,16 @@ describe('SparePool', () => {
   })
 
   it('keeps only one retired segment while space is short', async () => {
-    const pool = await poolOn(new MemoryFileSystem())
+    let freeBytes = 2 ** 40
+    const pool = new SparePool(
+      new MemoryFileSystem(),
+      '/d',
+      BYTES,
+      logSpaceOf(() => freeBytes),
+    )
     pool.recycled(['spare-1.tmp'])
     expect(pool.freeSlots).toBe(3)
-    pool.isSpaceShort = () => true
+    freeBytes = 2 ** 20
     expect(pool.freeSlots).toBe(0)
   })
 

@@ -4,6 +4,8 @@
  */
 import { BalsaError, messageOf } from '../base/errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { isDiskFull } from '../space/disk-space.js'
+import type { LogSpace } from '../space/log-space.js'
 import { isSpareName, spareName } from './segment.js'
 
 /**
@@ -18,13 +20,8 @@ const SYNCED_BYTES = 256 * 1024
 const ZEROS = new Uint8Array(16 * 1024)
 /** The most retired segments that are kept for reuse; the rest are deleted. One compaction can retire several. */
 const MAX_SPARES = 4
-
-/** A file system that fails on a full disk instead of waiting, so that a partly written file does not hold the last free space. */
-export interface NonWaitingFiles {
-  readonly fileSystem: FileSystem
-  /** Repeats `attempt` until it finds space. */
-  retry<Result>(attempt: () => Promise<Result>): Promise<Result>
-}
+/** The room for new records in a segment that recovery creates on a full disk. It suffices for elections, and so for reads. */
+const RECOVERY_ROOM_BYTES = 64 * 1024
 
 interface Spare {
   readonly handle: FileHandle
@@ -33,12 +30,10 @@ interface Spare {
 }
 
 export class SparePool {
-  /** Frees disk space. With `NonWaitingFiles`, `take` calls it before each retry on a full disk. */
+  /** Frees disk space. `take` calls it before each retry on a full disk. */
   reclaim: (() => Promise<void>) | null = null
-  /** While this is true, the pool keeps only one retired segment. More would withhold the last free space from other files. */
-  isSpaceShort: () => boolean = () => false
   readonly #fileSystem: FileSystem
-  readonly #nonWaiting: NonWaitingFiles | undefined
+  readonly #space: LogSpace | undefined
   readonly #directory: string
   readonly #segmentBytes: number
   #ready: string[] = []
@@ -49,16 +44,16 @@ export class SparePool {
    */
   #hasFailed = false
 
-  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, nonWaiting?: NonWaitingFiles) {
-    this.#nonWaiting = nonWaiting
+  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, space?: LogSpace) {
+    this.#space = space
     this.#fileSystem = fileSystem
     this.#directory = directory
     this.#segmentBytes = segmentBytes
   }
 
-  /** How many more files the pool would keep. */
+  /** How many more files the pool would keep. Unless space is ample it keeps one, so that other files get the rest. */
   get freeSlots(): number {
-    return Math.max(0, (this.isSpaceShort() ? 1 : MAX_SPARES) - this.#ready.length)
+    return Math.max(0, ((this.#space?.keeper.logLevel ?? 'ample') === 'ample' ? MAX_SPARES : 1) - this.#ready.length)
   }
 
   #path(name: string): string {
@@ -99,9 +94,9 @@ export class SparePool {
   prepare(): void {
     if (this.#preparing !== null || this.#ready.length > 0 || this.#hasFailed) return
     this.#preparing = this.#create(this.#segmentBytes)
-      .then(async ({ handle, name }) => {
+      .then(async ({ handle, path }) => {
         await handle.close()
-        this.#ready.push(name)
+        this.#ready.push(path.slice(this.#directory.length + 1))
       })
       .catch(() => {
         this.#hasFailed = true
@@ -118,40 +113,42 @@ export class SparePool {
 
   /** Returns an open, preallocated file of at least `bytes`. Its contents are durable, but its name need not be. */
   take(bytes: number): Promise<Spare> {
-    if (this.#nonWaiting === undefined) return this.#take(bytes)
+    if (this.#space === undefined) return this.#take(bytes)
     let attempts = 0
-    return this.#nonWaiting.retry(async () => {
+    return this.#space.keeper.retry(async () => {
       if (attempts++ > 0) await this.reclaim?.()
       return this.#take(bytes)
     })
   }
 
+  /** Like `take`, for a log that is opening. If a whole segment does not fit, it returns little more than `bytes`. */
+  takeForRecovery(bytes: number): Promise<Spare> {
+    return this.#create(Math.max(bytes, this.#segmentBytes), this.#space?.nonWaiting).catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error
+      return this.#create(bytes + Math.min(RECOVERY_ROOM_BYTES, this.#segmentBytes), this.#fileSystem)
+    })
+  }
+
   async #take(bytes: number): Promise<Spare> {
-    if (bytes > this.#segmentBytes) {
-      const { handle, name } = await this.#create(bytes)
-      return { handle, path: this.#path(name), capacity: bytes }
-    }
+    if (bytes > this.#segmentBytes) return this.#create(bytes)
     await this.#preparing
     this.#hasFailed = false
     const ready = this.#ready.shift()
-    if (ready !== undefined) {
-      const path = this.#path(ready)
-      return { handle: await this.#fileSystem.open(path, 'readwrite'), path, capacity: this.#segmentBytes }
-    }
-    const { handle, name } = await this.#create(this.#segmentBytes)
-    return { handle, path: this.#path(name), capacity: this.#segmentBytes }
+    if (ready === undefined) return this.#create(this.#segmentBytes)
+    const path = this.#path(ready)
+    return { handle: await this.#fileSystem.open(path, 'readwrite'), path, capacity: this.#segmentBytes }
   }
 
-  async #create(bytes: number): Promise<{ readonly handle: FileHandle; readonly name: string }> {
+  async #create(bytes: number, fileSystem = this.#space?.givesWay === true ? this.#space.nonWaiting : this.#fileSystem): Promise<Spare> {
     const name = this.#newName()
-    const handle = await (this.#nonWaiting?.fileSystem ?? this.#fileSystem).open(this.#path(name), 'create')
+    const handle = await fileSystem.open(this.#path(name), 'create')
     try {
       for (let position = 0; position < bytes; ) {
         handle.write(position, ZEROS.subarray(0, Math.min(ZEROS.length, bytes - position)))
         position += ZEROS.length
         if (position % SYNCED_BYTES === 0 || position >= bytes) await syncOrFail(handle)
       }
-      return { handle, name }
+      return { handle, path: this.#path(name), capacity: bytes }
     } catch (error) {
       await handle.close()
       // Ignore a failed removal, so that the original error is reported. The next startup removes the file.

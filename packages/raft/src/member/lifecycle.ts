@@ -60,6 +60,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   #options: LifecycleOptions<Parts, Front>
   readonly #repair: SelfRepair
   readonly #files: FileWatch | null
+  readonly #openSpace: (() => Promise<void>) | undefined
   readonly #stop = new StopSignal()
   #label: LabelStep = () => Promise.resolve()
   /** Closes the temporary listener that responds to probes on the peer port until the first transport listens there. */
@@ -73,6 +74,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     this.#files = options.holdFile === undefined ? null : new FileWatch(options)
     const fileSystem = waitingForDescriptors(this.#files ?? options.fileSystem, health.descriptors)
     this.health = health
+    this.#openSpace = options.freeBytes && (() => health.space.open(options))
     this.stopped = new Promise((resolve) => (this.#onStopped = resolve))
     this.#options = { ...options, fileSystem }
     this.#repair = new SelfRepair({
@@ -137,6 +139,7 @@ export class Lifecycle<Parts, Front extends MemberFront> {
     try {
       if (discovery !== undefined && discovery.peers.length > 0) this.#stopAnnouncing = await discovery.announceData()
       this.#label = await claimDirectory(this.#options)
+      if (this.#openSpace !== undefined) await this.#openSpace()
       if (this.#files !== null) await adoptRestoredFiles(this.#options)
       await this.#open(undefined, waitsAtStart)
       await this.#grow()

@@ -9,7 +9,7 @@ import type { StoreOptions } from '../log/survey.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
 import type { Transport } from '../ports/transport.js'
-import type { DiskSpace } from '../space/disk-space.js'
+import type { SpaceKeeper, SpacePorts } from '../space/space-keeper.js'
 import type { SelfRepairOptions } from '../repair/self-repair.js'
 import type { ReplicaOptions } from '../replica/options.js'
 import type { Replica } from '../replica/replica.js'
@@ -78,7 +78,7 @@ export type ReplicaSettings<Result, Query, Answer> = Omit<
 export interface RunContext {
   /** A file system whose operations wait for disk space and file descriptors instead of failing. */
   readonly fileSystem: FileSystem
-  readonly space: DiskSpace
+  readonly space: SpaceKeeper
   /** Stops the member. If the error is corruption, the member is repaired and reopened. */
   readonly fail: (error: BalsaError) => void
   /** Registers a step that runs when this run ends or fails to open. Steps run in reverse order. */
@@ -107,7 +107,7 @@ export interface MemberFront {
 type OwnRepairOptions = keyof StoreOptions | 'clock' | 'random' | 'createTransport' | 'expectsPeers' | 'segmentBytes'
 
 /** The dependencies and settings of a member. The caller must hold the lock on `directory`. */
-export interface MemberPorts extends KindOptions {
+export interface MemberPorts extends KindOptions, SpacePorts {
   readonly clock: Clock
   readonly random: Random
   readonly logger: MemberLogger
@@ -128,8 +128,6 @@ export interface MemberPorts extends KindOptions {
   readonly discovery?: Discovery | undefined
   /** Opens a second descriptor of a file of `fileSystem`. Without it, the member notices only the removal of its whole directory. */
   readonly holdFile?: ((path: string) => HeldFile | null) | undefined
-  /** Returns a directory's free disk space, or null if it is unknown. With it, the log shrinks when space is short (log-space.ts). */
-  readonly freeBytes?: ((directory: string) => number | null) | undefined
   readonly storage?: Pick<DurableStorageOptions, 'walDirectory' | 'segmentBytes' | 'cacheBytes'>
   readonly repair?: Partial<Omit<SelfRepairOptions, OwnRepairOptions>> & {
     /** The directory that holds only the state machine's own files. */

@@ -1,17 +1,18 @@
 /** One opening of a member's files: it assembles log, transport and replica, watches them, and closes everything in order. */
 import { DEFAULT_ELECTION_TIMEOUT_MS } from '../core/options.js'
 import { BalsaError, invariant, messageOf } from '../base/errors.js'
-import { DurableStorage, IS_SPACE_SHORT, NON_WAITING } from '../log/durable-storage.js'
+import { DurableStorage } from '../log/durable-storage.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
 import type { Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
 import type { Transport } from '../ports/transport.js'
-import { type DiskSpace, isShortage } from '../space/disk-space.js'
+import { isShortage } from '../space/disk-space.js'
 import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../space/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
-import { LOG_SPACE, LogSpace, SMALL_SEGMENT_BYTES } from '../space/log-space.js'
+import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
+import type { SpaceKeeper } from '../space/space-keeper.js'
 import { APPLIED_RECORD } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../base/types.js'
@@ -21,7 +22,7 @@ import { type ClusterView, describePeer, viewOf } from './cluster-view.js'
 import { LABEL_NAME } from './directory-kind.js'
 import type { FileWatch } from './file-watch.js'
 import { isDispensable, LogReplacedError, lostFile, replaceLostFile, saveState } from './lost-files.js'
-import type { MemberPorts, Meters, PeerTransport, RunContext } from './options.js'
+import type { MemberPorts, PeerTransport, RunContext } from './options.js'
 import { checkOwner, type LabelStep } from './ownership.js'
 import { recordRivals, rivalError } from './rival-record.js'
 import { RivalWatch } from './rival-watch.js'
@@ -58,7 +59,7 @@ const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2
 
 export class Run implements RunContext {
   readonly fileSystem: FileSystem
-  readonly space: DiskSpace
+  readonly space: SpaceKeeper
   readonly #ports: MemberPorts
   readonly #health: StorageHealth
   readonly #repair: SelfRepair
@@ -137,10 +138,9 @@ export class Run implements RunContext {
 
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
     const { identity, clock, random, network, logger, minGuardedVersion, freeBytes } = this.#ports
-    const isDurable = (options.stateMachine.durable ?? null) !== null
-    const logDirectory = this.#ports.storage?.walDirectory ?? this.#ports.directory
-    const logSpace = freeBytes && new LogSpace(clock, this.space, () => freeBytes(logDirectory))
-    const { storage, peers } = await this.#openLog(meters, logSpace, isDurable)
+    const metered = meters.fileSystem?.(this.#ports.fileSystem) ?? this.#ports.fileSystem
+    const logSpace = freeBytes && { keeper: this.space, nonWaiting: metered, givesWay: (options.stateMachine.durable ?? null) === null }
+    const { storage, peers } = await this.#openLog(metered, logSpace)
     const transport =
       network?.createTransport({
         identity,
@@ -206,18 +206,13 @@ export class Run implements RunContext {
     if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
-  async #openLog(meters: Meters, logSpace: LogSpace | undefined, isDurable: boolean): Promise<Pick<Consensus, 'storage' | 'peers'>> {
+  async #openLog(metered: FileSystem, logSpace: LogSpace | undefined): Promise<Pick<Consensus, 'storage' | 'peers'>> {
     const ports = this.#ports
     const { directory, crc32, identity } = ports
-    const metered = meters.fileSystem?.(ports.fileSystem) ?? ports.fileSystem
     const files = { directory, crc32, fileSystem: waitingFileSystem(metered, this.space) }
-    const isLow = (): boolean => logSpace?.isLow() === true
-    const fitting = {
-      [NON_WAITING]: logSpace !== undefined && !isDurable ? { fileSystem: metered, retry: this.space.retry } : undefined,
-      [IS_SPACE_SHORT]: isLow,
-      // Shrink segments only for a durable state. With an in-memory state, a segment's unused part is the only room for freeing space.
-      ...(isDurable && isLow() && { segmentBytes: SMALL_SEGMENT_BYTES }),
-    }
+    // Shrink segments only for a durable state. With an in-memory state, a segment's unused part is the only room for freeing space.
+    const isSmall = logSpace?.givesWay === false && this.space.logLevel !== 'ample'
+    const fitting = { [LOG_SPACE]: logSpace, ...(isSmall && { segmentBytes: this.space.leastBytes }) }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     const initial = { incarnation: drawIncarnation(ports.random), initialConfiguration: foundingConfiguration(ports.members) }
     const storage = await DurableStorage.open({ ...files, ...fitting, ...ports.storage, ...initial, identity })

@@ -1,6 +1,7 @@
 /** Logs and counts a member's shortages and repairs. */
 import type { Clock } from '../ports/clock.js'
-import { DiskSpace, isOutOfDescriptors, Shortage } from '../space/disk-space.js'
+import { isOutOfDescriptors, Shortage } from '../space/disk-space.js'
+import { SpaceKeeper } from '../space/space-keeper.js'
 import type { RepairEvent, RepairMethod } from '../repair/self-repair.js'
 import type { MemberLogger } from './options.js'
 
@@ -35,7 +36,7 @@ export interface StorageStatus {
 }
 
 export class StorageHealth {
-  readonly space: DiskSpace
+  readonly space: SpaceKeeper
   readonly descriptors: Shortage
   /** A repair has discarded the state, and the member has not caught up since. */
   isStatePartial = false
@@ -47,7 +48,7 @@ export class StorageHealth {
 
   constructor(clock: Clock, logger: MemberLogger) {
     this.#logger = logger
-    this.space = new DiskSpace(clock, (error) => {
+    this.space = new SpaceKeeper(clock, (error) => {
       if (error === null) logger.info({}, 'disk space is available again: writes resume')
       else logger.error({ code: error.code, error: error.message }, 'the disk is full: writes are refused until there is free space')
     })

@@ -15,6 +15,9 @@ export const REFUSED_OPEN: RetryPolicy = { codes: ['EBUSY'], limitMs: 30_000 }
 /** Retries a failed read. The limit is short: a bad sector gives the same error, and a synchronous read blocks the event loop. */
 export const FAILED_READ: RetryPolicy = { codes: ['EIO', 'EAGAIN', 'EBUSY', 'EINTR', 'ENOMEM', 'ETIMEDOUT'], limitMs: 2000 }
 
+/** How long a fault must last before a member answers it with something that cannot be undone. */
+export const LASTING_MS = 30_000
+
 const LONGEST_PAUSE_MS = 100
 /** After a read has used up its retries, reads are not retried for this long. Otherwise a scan would wait at every bad sector. */
 const NO_READ_RETRIES_MS = 10_000

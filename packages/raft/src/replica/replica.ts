@@ -124,7 +124,6 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       const resolved = resolveReplicaOptions(options)
       const codec = typeof exactlyOnce === 'object' ? exactlyOnce : null
       const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
-      space?.admitFor(machine)
       const start = await startMachine(machine, storage)
       if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions, storage.recovered.lastIndex)
       const plan = await planRecovery(resolved.core.id, record, storage, start)

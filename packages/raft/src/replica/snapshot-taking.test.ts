@@ -1,13 +1,13 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { Input } from '../core/effects.js'
 import { BalsaError } from '../base/errors.js'
 import { ManualClock } from '../testing/memory/manual-clock.js'
-import { DiskSpace } from '../space/disk-space.js'
 import type { SnapshotMeta } from '../base/types.js'
 import { asIndex, asMemberId } from '../base/types.js'
 import { ApplyLoop, START } from './apply-loop.js'
 import { CallGuards } from './calls.js'
-import { LogSpace } from '../space/log-space.js'
+import type { LogSpace } from '../space/log-space.js'
+import { logSpaceOf } from '../space/space.test-support.js'
 import { ProposalTable } from './proposals.js'
 import { SnapshotTaker } from './snapshot-taking.js'
 import { configurationOf } from './configuration.test-support.js'
@@ -23,6 +23,7 @@ let storage: TestStorage
 let machine: WordList
 let loop: ApplyLoop<number>
 let taker: SnapshotTaker<number>
+let space: LogSpace | undefined
 let inputs: Taken[]
 let failures: unknown[]
 
@@ -49,7 +50,7 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeByt
     hooks: { ...hooks, applied: (_index, bytes) => taker.applied(bytes), restored: (meta) => taker.restored(meta) },
     start: START,
   })
-  const space = freeBytes && new LogSpace(clock, new DiskSpace(clock, () => undefined), freeBytes)
+  space = freeBytes && logSpaceOf(freeBytes, clock)
   taker = new SnapshotTaker<number>({ core, storage, machine, applyLoop: loop, policy, hooks, space })
 }
 
@@ -87,6 +88,29 @@ describe('snapshots on a disk that is short of space', () => {
     taker.applied(20 * MIB)
     await settle()
     expect(inputs.map(({ meta, firstIndexToKeep }) => meta.index + 1 - firstIndexToKeep)).toEqual([kept])
+  })
+
+  it('takes a snapshot as soon as a write fails, although the file system reports free space', async () => {
+    freeMib = 10_000
+    await applyEntries()
+    taker.applied(20 * MIB)
+    await settle()
+    expect(inputs).toEqual([])
+    space?.keeper.declare(new BalsaError('DISK_FULL', 'full'))
+    await settle()
+    expect(inputs.map(({ firstIndexToKeep }) => firstIndexToKeep)).toEqual([21])
+  })
+
+  it('counts as full while a snapshot does not fit, and takes the next one from the state of that time', async () => {
+    freeMib = 10
+    await applyEntries()
+    vi.spyOn(storage.snapshots, 'write').mockRejectedValueOnce(new BalsaError('DISK_FULL', 'full'))
+    taker.applied(20 * MIB)
+    await settle()
+    write('more')
+    expect([space?.keeper.isFull, failures]).toEqual([true, []])
+    await clock.advanceAsync(1000)
+    expect([space?.keeper.isFull, inputs.map(({ meta }) => meta.index)]).toEqual([false, [21]])
   })
 
   it('does not take another snapshot just because free space was low while the first was written', async () => {

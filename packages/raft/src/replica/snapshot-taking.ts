@@ -1,6 +1,7 @@
 import type { Input } from '../core/effects.js'
-import { BalsaError } from '../base/errors.js'
+import { BalsaError, invariant } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
+import type { Timer } from '../ports/clock.js'
 import type { DurableState, StateMachine } from '../ports/state-machine.js'
 import { isDiskFull } from '../space/disk-space.js'
 import type { LogIndex, SnapshotMeta } from '../base/types.js'
@@ -10,17 +11,9 @@ import { machineFailure } from './apply-loop.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { LogSpace } from '../space/log-space.js'
+import { entriesToKeep, isLogCostly, isSnapshotDue, type LogFacts, type SnapshotPolicy } from './snapshot-policy.js'
 
-/** Controls when the replica takes snapshots automatically. The service can also request one at any time. */
-export interface SnapshotPolicy {
-  /** A snapshot is taken when it would free more than this many log bytes. -1: never. */
-  readonly maxLogBytes: number
-  /**
-   * How many entries are kept below a snapshot, so that a slightly lagging follower needs no snapshot. Large entries are limited to half of
-   * `maxLogBytes` in total.
-   */
-  readonly trailingEntries: number
-}
+export type { SnapshotPolicy }
 
 export interface TakingHooks {
   input(input: Input): void
@@ -29,11 +22,9 @@ export interface TakingHooks {
   track(work: Promise<unknown>): void
 }
 
-/** While a peer is being sent a snapshot, the log may grow to this multiple of its limit before the next one is taken. */
-const TRANSFER_LOG_FACTOR = 3
-
-/** At least this many entries are kept below a snapshot, whatever their size. */
-const MIN_TRAILING_ENTRIES = 16
+const MIN_RETRY_MS = 250
+/** The pause after a snapshot that did not fit, as a multiple of the failed attempt's duration. */
+const RETRY_FACTOR = 4
 
 interface Waiter {
   /** The snapshot must cover at least this index. */
@@ -45,8 +36,18 @@ interface Waiter {
 /** A snapshot either refers to the durable state machine's own files, or contains the whole state. */
 type Kind = 'reference' | 'whole'
 
-/** Replaying the log is about this many times slower than receiving the same amount of state. */
-const LOG_COST = 4
+type Phase =
+  | { readonly type: 'idle' | 'stopped' }
+  /** Waits for the end of the current batch. */
+  | { readonly type: 'requested'; kind: Kind }
+  /** Waits for the durable state machine, before a reference is written. */
+  | { readonly type: 'flushing' }
+  /** `unread` is the captured state, until the storage starts to read it. */
+  | { readonly type: 'writing'; readonly sinceMs: number; unread: AsyncIterator<Uint8Array> | null }
+  /** The last attempt did not fit on the disk. */
+  | { readonly type: 'pausing'; readonly timer: Timer }
+
+const IDLE: Phase = { type: 'idle' }
 
 /**
  * Takes local snapshots, one at a time. The state is captured synchronously between two batches, then streamed to storage while later
@@ -65,9 +66,7 @@ export class SnapshotTaker<Result> {
   readonly #hooks: TakingHooks
   readonly #space: LogSpace | undefined
   #waiters: Waiter[] = []
-  #requested: Kind | null = null
-  #writing = false
-  #stopped = false
+  #phase = IDLE
   /** Index of the newest snapshot, taken or installed. */
   #snapshotIndex: LogIndex
   /** The estimated bytes applied since the newest snapshot. A long log triggers a snapshot only if enough of it has been applied. */
@@ -76,8 +75,10 @@ export class SnapshotTaker<Result> {
   readonly #whole = new Map<LogIndex, number>()
   /** The next whole snapshot may replace a reference at the same index. */
   #mayReplace = false
-  /** The captured state, until the storage starts to read it. */
-  #unread: AsyncIterator<Uint8Array> | null = null
+  /** How much log the disk had room for, and the bytes applied since that sample. */
+  #room = { bytes: Infinity, appliedBytes: 0 }
+  /** Set while the disk counts as full because a snapshot did not fit. */
+  #endShortage: (() => void) | null = null
 
   constructor(options: {
     readonly core: ConsensusCore
@@ -97,15 +98,17 @@ export class SnapshotTaker<Result> {
     this.#space = options.space
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
     this.#bytesSince = this.#bytesAppliedBeforeStart()
+    if (options.space !== undefined) options.space.keeper.replica = { machine: options.machine, onFull: () => this.applied(0, true) }
   }
 
   /** Called after each batch. Starts a snapshot if one is due. */
-  applied(bytes: number): void {
+  applied(bytes: number, isFull = false): void {
     this.#bytesSince += bytes
-    this.#space?.applied(bytes, this.#storage.snapshots.latest?.sizeBytes ?? 0)
-    if (this.#writing || this.#requested !== null || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
+    this.#room.appliedBytes += bytes
+    if (isFull || this.#room.appliedBytes >= (this.#space?.keeper.mibBytes ?? Infinity)) this.#sampleRoom()
+    if (this.#phase !== IDLE || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
     if (!this.#hasConfigurationAt(this.#applyLoop.appliedIndex)) return
-    if (this.#logTooLong() || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
+    if (isSnapshotDue(this.#policy, this.#log) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
       this.#request(this.#refers ? 'reference' : 'whole')
     }
   }
@@ -177,13 +180,14 @@ export class SnapshotTaker<Result> {
     if (this.#stopped) return Promise.reject(stopped())
     return new Promise((resolve, reject) => {
       this.#waiters.push({ index, resolve, reject })
-      if (!this.#writing) this.#request('whole')
+      this.#request('whole')
     })
   }
 
   stop(cause?: unknown): void {
-    this.#stopped = true
-    this.#space?.stop()
+    if (this.#phase.type === 'pausing') this.#phase.timer.cancel()
+    this.#phase = { type: 'stopped' }
+    this.#fitted()
     for (const waiter of this.#waiters) waiter.reject(stopped(cause))
     this.#waiters = []
   }
@@ -193,52 +197,54 @@ export class SnapshotTaker<Result> {
     return this.#core.configurationAt(index).voters.length > 0
   }
 
-  /** The policy's limit, or less when the disk is short of space. */
-  get #maxLogBytes(): number {
-    return Math.min(this.#policy.maxLogBytes, this.#space?.limitBytes ?? Number.POSITIVE_INFINITY)
+  get #stopped(): boolean {
+    return this.#phase.type === 'stopped'
   }
 
-  get #isSpaceShort(): boolean {
-    return this.#maxLogBytes < this.#policy.maxLogBytes
+  #sampleRoom(): void {
+    this.#room = { bytes: this.#space?.keeper.logLimit(this.#storage.snapshots.latest?.sizeBytes ?? 0) ?? Infinity, appliedBytes: 0 }
   }
 
-  #logTooLong(): boolean {
-    const maxLogBytes = this.#maxLogBytes
-    if (maxLogBytes < 0) return false
-    const { logBytes } = this.#storage
-    // Also require that half of `maxLogBytes` was newly applied: a snapshot frees neither uncommitted entries nor those kept for followers.
-    if (logBytes <= maxLogBytes || this.#bytesSince < maxLogBytes / 2) return false
-    // A durable state can be far larger than `maxLogBytes`. Wait until as many bytes were applied, or the total I/O would be quadratic.
-    if (this.#durable?.needsWholeSnapshots === true && this.#bytesSince < (this.#storage.snapshots.latest?.sizeBytes ?? 0)) return false
-    const sending = this.#core.peers().some((peer) => peer.state === 'snapshot')
-    return !sending || logBytes > TRANSFER_LOG_FACTOR * this.#policy.maxLogBytes
+  readonly #isSending = (): boolean => this.#core.peers().some((peer) => peer.state === 'snapshot')
+
+  get #log(): LogFacts {
+    return {
+      logBytes: this.#storage.logBytes,
+      entries: this.#core.lastIndex + 1 - this.#core.firstIndex,
+      roomBytes: this.#room.bytes,
+      appliedBytes: this.#bytesSince,
+      copiedBytes: this.#durable?.needsWholeSnapshots === true ? (this.#storage.snapshots.latest?.sizeBytes ?? 0) : 0,
+      isSending: this.#isSending,
+    }
   }
 
   #request(kind: Kind): void {
-    if (this.#stopped) return
-    if (this.#requested !== null) {
-      if (kind === 'whole') this.#requested = kind
-      return
-    }
-    this.#requested = kind
+    if (this.#phase.type === 'requested' && kind === 'whole') this.#phase.kind = kind
+    // A whole snapshot needs no flush, so it does not wait for one, which may never end.
+    if (this.#phase !== IDLE && this.#phase.type !== 'flushing') return
+    const phase: Phase = { type: 'requested', kind }
+    this.#phase = phase
     this.#applyLoop.whenIdle((point) => {
-      const requested = this.#requested
-      this.#requested = null
-      if (requested === 'reference' && this.#durable !== null) this.#refer(point, this.#durable)
+      if (this.#stopped) return
+      invariant(this.#phase === phase, 'one snapshot at a time')
+      this.#phase = IDLE
+      if (phase.kind === 'reference' && this.#durable !== null) this.#refer(point, this.#durable)
       else this.#write(point)
     })
   }
 
   #refer({ index, before }: SnapshotPoint, durable: DurableState): void {
-    if (this.#stopped || before === null || before.index <= this.#snapshotIndex || !this.#hasConfigurationAt(before.index)) return
-    this.#writing = true
+    if (before === null || before.index <= this.#snapshotIndex || !this.#hasConfigurationAt(before.index)) return
+    const phase: Phase = { type: 'flushing' }
+    this.#phase = phase
     this.#bytesSince = 0
     const description = { ...before, configuration: this.#core.configurationAt(before.index) }
     // `close` must not wait for the flush: after a log failure, the state may never become durable.
     durable.flush(index).then(
       () => {
-        if (!this.#stopped)
-          this.#finish('reference', this.#storage.snapshots.write(description, durable.reference(before.index)), before.index)
+        if (this.#phase !== phase) return
+        this.#phase = { type: 'writing', sinceMs: 0, unread: null }
+        this.#finish('reference', this.#storage.snapshots.write(description, durable.reference(before.index)), before.index)
       },
       (error: unknown) => this.#failed(error),
     )
@@ -247,14 +253,14 @@ export class SnapshotTaker<Result> {
   #write({ index, term, timeMs }: SnapshotPoint): void {
     const replace = this.#mayReplace && index === this.#snapshotIndex
     this.#mayReplace = false
-    if (this.#stopped || (index <= this.#snapshotIndex && !replace)) return this.#space?.clear()
-    this.#writing = true
+    if (index <= this.#snapshotIndex && !replace) return this.#fitted()
+    const phase: Phase = { type: 'writing', sinceMs: this.#space?.keeper.clock.now() ?? 0, unread: null }
+    this.#phase = phase
     this.#bytesSince = 0
-    this.#space?.snapshotStarted()
     const configuration = this.#core.configurationAt(index)
     let chunks: AsyncIterable<Uint8Array> | null
     try {
-      chunks = this.#core.isWitness ? null : this.#captureChunks()
+      chunks = this.#core.isWitness ? null : this.#captureChunks(phase)
     } catch (error) {
       this.#hooks.failed(machineFailure('snapshot', error))
       return
@@ -271,33 +277,38 @@ export class SnapshotTaker<Result> {
     this.#hooks.track(written)
   }
 
+  /** A snapshot that does not fit is taken again later, from the state of that time. Meanwhile the member counts as full. */
   #failed(error: unknown): void {
-    const space = this.#durable === null && !this.#stopped ? this.#space : undefined
-    if (space !== undefined && isDiskFull(error)) return space.snapshotDidNotFit(error, () => this.#retry())
-    this.#writing = false
-    if (!this.#stopped) this.#hooks.failed(error)
+    const phase = this.#phase
+    if (this.#stopped) return
+    if (this.#space?.givesWay !== true || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
+    const { keeper } = this.#space
+    this.#endShortage ??= keeper.declare(error)
+    // Release the failed attempt's capture, or the state machine would keep one for each attempt.
+    phase.unread?.return?.().catch(() => undefined)
+    const timer = keeper.clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (keeper.clock.now() - phase.sinceMs)), () => {
+      this.#phase = IDLE
+      this.#mayReplace ||= this.#storage.snapshots.isLatestLost === true
+      this.#request('whole')
+    })
+    this.#phase = { type: 'pausing', timer }
   }
 
-  #retry(): void {
-    // Release the failed attempt's capture, or the state machine would keep one for each attempt.
-    this.#unread?.return?.().catch(() => undefined)
-    this.#unread = null
-    this.#writing = false
-    this.#mayReplace ||= this.#storage.snapshots.isLatestLost === true
-    this.#request('whole')
+  #fitted(): void {
+    this.#endShortage?.()
+    this.#endShortage = null
   }
 
   /** Captures the state by requesting the first chunk now. A generator runs only on that request, and would otherwise see a later state. */
-  #captureChunks(): AsyncIterable<Uint8Array> {
+  #captureChunks(phase: Extract<Phase, { type: 'writing' }>): AsyncIterable<Uint8Array> {
     const isStopped = (): boolean => this.#stopped
     const iterator = this.#machine.snapshot()[Symbol.asyncIterator]()
     const first = iterator.next()
     // The consumer handles a failure later. Avoid an unhandled rejection until then.
     first.catch(() => undefined)
-    this.#unread = iterator
-    const onRead = (): void => void (this.#unread = null)
+    phase.unread = iterator
     async function* chunks(): AsyncGenerator<Uint8Array> {
-      onRead()
+      phase.unread = null
       let exhausted = false
       try {
         for (let result = await first; ; result = await iterator.next()) {
@@ -317,31 +328,22 @@ export class SnapshotTaker<Result> {
   }
 
   #written(meta: SnapshotMeta, kind: Kind): void {
-    this.#writing = false
     if (this.#stopped) return
+    invariant(this.#phase.type === 'writing', 'one snapshot at a time')
+    this.#phase = IDLE
     this.#covered(meta, kind)
-    this.#space?.sample(meta.sizeBytes)
-    const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - this.#trailingEntries))
+    // Sample again, because the snapshot's partial file lowered earlier results.
+    this.#sampleRoom()
+    const [policy, log] = [this.#policy, this.#log]
+    const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - entriesToKeep(policy, log, this.#space?.keeper.leastBytes ?? 0)))
     const stateBytes = this.#durable?.sizeBytes ?? meta.sizeBytes
-    const isLogCostly = this.#isSpaceShort || this.#storage.logBytes > Math.max(0, this.#policy.maxLogBytes) + stateBytes / LOG_COST
-    this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, isLogCostly })
+    this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, isLogCostly: isLogCostly(policy, log, stateBytes) })
     this.#hooks.taken(meta)
     if (this.#waiters.length > 0) this.#request('whole')
   }
 
-  /** How many entries to keep below a snapshot, estimated from the average entry size. */
-  get #trailingEntries(): number {
-    const { maxLogBytes, trailingEntries } = this.#policy
-    if (maxLogBytes < 0) return trailingEntries
-    const entryBytes = this.#storage.logBytes / Math.max(1, this.#core.lastIndex + 1 - this.#core.firstIndex)
-    const fitting = Math.floor(this.#maxLogBytes / 2 / Math.max(1, entryBytes))
-    if (!this.#isSpaceShort) return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, fitting))
-    // Keep some entries if possible. A lagging follower's disk is probably short of space too, and a snapshot would need more.
-    return this.#space?.isExhausted === true ? 0 : Math.min(trailingEntries, fitting)
-  }
-
   #covered(meta: SnapshotMeta, kind: Kind): void {
-    this.#space?.clear()
+    this.#fitted()
     if (meta.index > this.#snapshotIndex) this.#snapshotIndex = meta.index
     if (kind === 'reference') return
     this.#whole.set(meta.index, meta.checksum)

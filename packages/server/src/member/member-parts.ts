@@ -7,7 +7,6 @@ import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import { type Lifecycle, type MemberNetwork, type RunContext, StorageHealth, waitingForDescriptors } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
-import { DiskReserve } from '@balsa/service/internal'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
 import { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
@@ -45,7 +44,6 @@ interface MemberHost {
   readonly logger: Logger
   readonly health: StorageHealth
   readonly directory: string
-  readonly reserve: DiskReserve
 }
 
 /** The components below the service: log, state machine, peer transport and replica. */
@@ -88,10 +86,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   return openMember<Parts, RunningMember, StartedMember>({ ...given, warn, access, clientListeners, whileLocking }, async (ports) => {
     const options = { ...settings, list: listOf(settings), ...(await given.findPlace?.(ports, access && probesOn(access))) }
     const { clusterId, memberId, fileSystem = ports.fileSystem } = options
-    const reserve = new DiskReserve(fileSystem, ports.directory, ports.random)
-    // Free the reserved disk space, which recovery after a crash may need.
-    await reserve.release()
-    const host = { ...ports, options, logger, health, reserve }
+    const host = { ...ports, options, logger, health }
     const newest: Newest = {}
     return {
       ...host,

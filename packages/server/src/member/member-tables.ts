@@ -20,6 +20,7 @@ export async function openMemberTables(
   const { directory, backend } = await openTables(borrowed(path), {
     onCommit: (ms) => metrics.backendCommit.observe(ms / 1000),
     fileSystem: context.fileSystem,
+    freeBytes: (tables) => context.space.workingBytes(tables),
     retryWhenFull: context.space.retry,
     onVerified: ({ occasion, bytes, ms }) =>
       logger[occasion === 'scrub' ? 'debug' : 'info']({ occasion, bytes, ms: Math.round(ms) }, 'verified the data file'),

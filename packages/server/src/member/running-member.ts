@@ -1,8 +1,8 @@
-import { crc32, dialerFor, freeDiskBytes } from '@balsa/host'
+import { crc32, dialerFor } from '@balsa/host'
 import { type BalsaError, isDamage, type MembershipChange } from '@balsa/raft'
 import type { MemberFront, RunContext } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
-import { DiskKeeper } from '@balsa/service/internal'
+import { EarlyCompaction } from '@balsa/service/internal'
 import { Authenticator } from '../auth/authenticator.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
@@ -16,7 +16,7 @@ export class RunningMember implements MemberFront {
   readonly service: MemberService
   readonly authenticator: Authenticator
   /** Null if the caller supplied the state machine. */
-  readonly #disk: DiskKeeper | null
+  readonly #disk: EarlyCompaction | null
   #endpoint: ClientEndpoint | null = null
   #fatal: BalsaError | null = null
 
@@ -83,12 +83,11 @@ export class RunningMember implements MemberFront {
     await this.#endpoint.listen()
   }
 
-  #keepDisk(): DiskKeeper {
-    const { clock, options, health, directory } = this.parts
-    return new DiskKeeper({
+  #keepDisk(): EarlyCompaction {
+    const { clock, options, health } = this.parts
+    return new EarlyCompaction({
       ...this.parts,
       space: health.space,
-      freeBytes: () => freeDiskBytes(directory),
       compact: (revision) =>
         this.service.store.execute({ type: 'compact', stamp: null, revision }, { untilMs: clock.now() + options.requestTimeoutMs }),
     })
@@ -98,7 +97,7 @@ export class RunningMember implements MemberFront {
     const { options, clock, random, replica, machine, metrics, logger, transport } = this.parts
     const { limits, warning } = withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit())
     if (warning !== null && hasClientPort(options)) logger.warn({}, warning)
-    const isStuck = (): boolean => this.#disk?.isStuck ?? this.parts.health.space.isFull
+    const { space } = this.parts.health
     return new MemberService({
       ...options,
       replica,
@@ -110,7 +109,7 @@ export class RunningMember implements MemberFront {
       version: VERSION,
       disk: {
         get isFull() {
-          return isStuck()
+          return space.isStuck
         },
       },
       authenticator: this.authenticator,

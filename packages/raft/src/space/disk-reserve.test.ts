@@ -1,5 +1,6 @@
-import { MemoryFileSystem, SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
+import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
+import { SeededRandom } from '../testing/memory/seeded-random.js'
 import { DiskReserve } from './disk-reserve.js'
 
 const MIB = 1024 * 1024

@@ -2,7 +2,8 @@
  * A file that reserves disk space. Deleting keys and compacting are writes too, so a member that is out of space could otherwise never free
  * any. The file is named like a spare log segment, which every release removes on startup.
  */
-import type { FileHandle, FileSystem, Random } from '@balsa/raft'
+import type { Random } from '../ports/clock.js'
+import type { FileHandle, FileSystem } from '../ports/file-system.js'
 
 const NAME = 'spare-0.tmp'
 const CHUNK_BYTES = 256 * 1024
@@ -44,14 +45,14 @@ export class DiskReserve {
 
   async #fill(handle: FileHandle, bytes: number, isCancelled: () => boolean): Promise<number> {
     // Write random data, because a compressing file system would allocate nothing for zeros.
-    const noise = new Uint32Array(CHUNK_BYTES / 4)
+    const noise = new Uint32Array(Math.ceil(Math.min(CHUNK_BYTES, bytes - this.bytes) / 4))
     let word = Math.floor(this.#random.next() * 2 ** 32)
     for (let at = 0; at < noise.length; at++) noise[at] = word = Math.imul(word, 1_664_525) + 1_013_904_223
     let position = this.bytes
     while (position < bytes && !isCancelled()) {
       handle.write(position, new Uint8Array(noise.buffer))
-      position += CHUNK_BYTES
-      if (position % SYNCED_BYTES === 0 || position >= bytes) await handle.datasync()
+      position += noise.byteLength
+      if (position % SYNCED_BYTES < CHUNK_BYTES || position >= bytes) await handle.datasync()
     }
     return position
   }

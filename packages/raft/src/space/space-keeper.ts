@@ -1,0 +1,232 @@
+/**
+ * Owns a member's disk space: every sample, every threshold, and what a full member still accepts.
+ *
+ *  - Only a failed write makes a disk `full`. The file system's figure may be wrong or missing, so it can only make a disk `low`.
+ *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
+ *    has it back, it stays full and accepts only commands that free space.
+ *  - What cannot be undone goes by the lasting free space. The member's own growth lowers that at once, and anything else after LASTING_MS.
+ */
+import { BalsaError } from '../base/errors.js'
+import type { Clock, Random, Timer } from '../ports/clock.js'
+import type { FileSystem } from '../ports/file-system.js'
+import { LASTING_MS } from '../ports/passing-errors.js'
+import type { StateMachine } from '../ports/state-machine.js'
+import { DiskReserve } from './disk-reserve.js'
+import { DiskSpace, isDiskFull } from './disk-space.js'
+
+/** The thresholds, in MiB. */
+const MIB = {
+  /** A disk is low with less than this free, plus a sixteenth of the store's size. */
+  ample: 1024,
+  /** The lowest log size limit, a store's segment size on a low disk, and the least that is worth freeing. */
+  least: 4,
+  /** A store of this size always holds a reserve. The figure may be too high, or miss a per-user quota. */
+  largeStore: 16,
+  /** The assumed fastest fill rate. The poll interval is the time that the free space would last at this rate. */
+  filledPerMs: 2,
+}
+/** The log may use 1/4 of the free space. It needs the margin because it grows during a snapshot, and is freed only in whole segments. */
+const LOG_SHARE = 1 / 4
+/** The free space that the reserve needs, as a multiple of its size. With less, the next write would release it again. */
+const RESERVE_MARGIN = 1.25
+const POLL_MS = { min: 50, unknown: 200, max: 1000 }
+/** The time that blocked writes need to notice free space. */
+const RELEASE_MS = 1000
+
+export interface SpacePorts {
+  /** Must fail on a full disk, not wait. */
+  readonly fileSystem: FileSystem
+  readonly directory: string
+  readonly random: Random
+  /** Returns a directory's free disk space, or null if it is unknown. Without it, the member only waits when its disk is full. */
+  readonly freeBytes?: ((directory: string) => number | null) | undefined
+  readonly storage?: { readonly walDirectory?: string | undefined }
+  /** What the thresholds count as one MiB. A simulation lowers it, so that small disks suffice. */
+  readonly mibBytes?: number | undefined
+}
+
+/** A state on disk that can give up data. */
+export interface SpaceUser {
+  /** `historyBytes` is the part of `fileBytes` that it can give up. */
+  sizes(): { readonly fileBytes: number; readonly logBytes: number; readonly historyBytes: number }
+  freesSpace(command: Uint8Array): boolean
+  /** Called after each sample. */
+  onSample(need: SpaceNeed): void
+}
+
+export interface SpaceNeed {
+  /** More garbage than this should be removed. */
+  readonly garbageBytes: number
+  /** Whether the history exceeds the lasting free space. */
+  readonly lacksRoom: boolean
+  /** Whether giving up history would help. */
+  readonly helps: boolean
+}
+
+export class SpaceKeeper extends DiskSpace {
+  readonly clock: Clock
+  /** Set by the running replica. */
+  replica: { readonly machine: Pick<StateMachine, 'freesSpace'>; onFull(): void } | null = null
+  #ports: SpacePorts | null = null
+  #reserve: DiskReserve | null = null
+  #user: SpaceUser | null = null
+  #timer: Timer | null = null
+  #storeBytes = 0
+  /** The free space plus the member's own bytes, at each recent sample. */
+  #rooms: { readonly atMs: number; readonly bytes: number }[] = []
+  #reserving: Promise<unknown> | null = null
+  /** When the reserve last gave space back, by a release or after it failed to grow. */
+  #releasedAtMs = -Infinity
+  /** Set while the disk counts as full because the reserve is missing. */
+  #endShortage: (() => void) | null = null
+
+  constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
+    super(clock, (error) => {
+      onChange(error)
+      if (error !== null && this.replica !== null) clock.defer(() => this.replica?.onFull())
+    })
+    this.clock = clock
+  }
+
+  override admits = (command: Uint8Array): boolean => {
+    try {
+      return !this.isStuck && (this.#user ?? this.replica?.machine)?.freesSpace?.(command) === true
+    } catch {
+      // Do not throw, because the core calls this in the middle of a step.
+      return false
+    }
+  }
+
+  /** Also releases the reserve that a crash has left, because recovery may need the space. */
+  open(ports: SpacePorts): Promise<void> {
+    this.#ports = ports
+    this.#reserve = new DiskReserve(ports.fileSystem, ports.directory, ports.random)
+    return this.#reserve.release()
+  }
+
+  get mibBytes(): number {
+    return this.#ports?.mibBytes ?? 1024 * 1024
+  }
+
+  get leastBytes(): number {
+    return MIB.least * this.mibBytes
+  }
+
+  /** Whether writes are blocked, and the reserve cannot help. */
+  get isStuck(): boolean {
+    const isHeld = (this.#reserve?.bytes ?? 0) > 0 || this.#reserving !== null
+    return this.isBlocked && !isHeld && this.clock.now() - this.#releasedAtMs >= RELEASE_MS
+  }
+
+  /** The level of the log's volume. */
+  get logLevel(): 'ample' | 'low' | 'full' {
+    return this.#level(this.#sample(this.#ports?.storage?.walDirectory))
+  }
+
+  /** How much log the disk has room for. The next snapshot, of `snapshotBytes`, coexists with the current one. */
+  logLimit(snapshotBytes: number): number {
+    const free = this.isFull ? 0 : (this.#sample(this.#ports?.storage?.walDirectory) ?? Infinity)
+    return Math.max(this.leastBytes, LOG_SHARE * (free - snapshotBytes))
+  }
+
+  /** The space in `directory` for work that frees space only at its end. Null if unknown. */
+  workingBytes(directory: string): number | null {
+    const figure = this.#sample(directory)
+    // While no write fails, a figure of 0 says nothing: root can write beyond it.
+    return this.isFull ? Math.min(figure ?? Infinity, RESERVE_MARGIN * this.#reserveBytes) : figure || null
+  }
+
+  #sample(directory = this.#ports?.directory ?? ''): number | null {
+    return this.#ports?.freeBytes?.(directory) ?? null
+  }
+
+  #level(figure: number | null): 'ample' | 'low' | 'full' {
+    if (this.isFull) return 'full'
+    return (figure ?? 0) < MIB.ample * this.mibBytes + this.#storeBytes / 16 ? 'low' : 'ample'
+  }
+
+  /** Enough for a log segment, pending changes and the live part of a data file, but less for a small store. */
+  get #reserveBytes(): number {
+    const [mib, store] = [this.mibBytes, this.#storeBytes]
+    return Math.max(mib, Math.min(store / 2, 24 * mib + store / 8, 96 * mib))
+  }
+
+  /** Samples the disk and holds a reserve for a store, until `release`. */
+  keep(user: SpaceUser): void {
+    const { fileBytes, logBytes, historyBytes } = user.sizes()
+    this.#user = user
+    this.#storeBytes = fileBytes
+    // Assume that there was room until now, because a member may start during a passing fault.
+    this.#rooms = [{ atMs: this.clock.now(), bytes: fileBytes + logBytes + this.#reserveBytes + 2 * historyBytes }]
+    this.#poll(user)
+  }
+
+  /** Ends `keep`, and releases the reserve because the final checkpoint may need the space. */
+  async release(): Promise<void> {
+    this.#user = null
+    this.#timer?.cancel()
+    await this.#reserving
+    await this.#reserve?.release()
+    this.#setReserveMissing(false)
+  }
+
+  #poll(user: SpaceUser): void {
+    const figure = this.#sample()
+    const { fileBytes, logBytes, historyBytes } = user.sizes()
+    const delayMs = this.isFull ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
+    this.#timer = this.clock.setTimer(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), () => this.#poll(user))
+    this.#storeBytes = fileBytes
+    const isAmple = this.#level(figure) === 'ample'
+    if (!isAmple || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(figure)
+    const free = this.isFull ? 0 : figure || Infinity
+    // When the figure falls to 0, a write is about to fail. If none has after a while, the figure is wrong.
+    const isUndecided = figure === 0 && !this.isFull && this.clock.now() - (this.#rooms.at(-1)?.atMs ?? 0) < 2 * POLL_MS.max
+    const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
+    // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
+    const missing = this.isFull && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
+    user.onSample({
+      garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
+      lacksRoom: !isAmple && historyBytes > Math.max(free, lasting),
+      helps: !this.isStuck && historyBytes > Math.max(missing, this.leastBytes),
+    })
+  }
+
+  /** Records a sample, and returns the free space that the member would have with the most room of the last LASTING_MS. */
+  #lastingBytes(free: number, ownBytes: number): number {
+    const nowMs = this.clock.now()
+    const bytes = free + ownBytes + (this.#reserve?.bytes ?? 0)
+    this.#rooms = [...this.#rooms.filter((room) => room.bytes > bytes && nowMs - room.atMs < LASTING_MS), { atMs: nowMs, bytes }]
+    return (this.#rooms[0]?.bytes ?? bytes) - ownBytes - this.#reserveBytes
+  }
+
+  #keepReserve(figure: number | null): void {
+    const [reserve, wanted, sinceMs] = [this.#reserve, this.#reserveBytes, this.clock.now() - this.#releasedAtMs]
+    if (reserve === null || this.#reserving !== null) return
+    if (this.isBlocked) {
+      if (reserve.bytes === 0) return
+      this.#setReserveMissing(true)
+      this.#releasedAtMs = this.clock.now()
+      this.#reserving = reserve.release().then(() => (this.#reserving = null))
+      return
+    }
+    // Without any reserve, try now and then even against the figure, because only a write can tell.
+    const mayFit = (figure || Infinity) >= RESERVE_MARGIN * wanted - reserve.bytes || (reserve.bytes === 0 && sinceMs >= LASTING_MS)
+    if (reserve.bytes >= 0.75 * wanted || !mayFit || sinceMs < RELEASE_MS) return
+    this.#reserving = reserve
+      .growTo(wanted, () => this.#user === null)
+      .then((error) => {
+        this.#reserving = null
+        if (error !== null) this.#releasedAtMs = this.clock.now()
+        this.#setReserveMissing(isDiskFull(error) && reserve.bytes === 0)
+      })
+  }
+
+  #setReserveMissing(isMissing: boolean): void {
+    if (isMissing)
+      this.#endShortage ??= this.declare(new BalsaError('DISK_FULL', 'the remaining space is kept for deleting and compacting'))
+    else {
+      this.#endShortage?.()
+      this.#endShortage = null
+    }
+  }
+}

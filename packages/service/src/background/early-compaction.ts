@@ -1,0 +1,153 @@
+/**
+ * Frees a store's disk space when the `SpaceKeeper` reports a need. Defragmenting loses nothing. A compaction halves the history on every
+ * member, so a member that lacks room first asks the others, and does nothing if those with room form a quorum.
+ *
+ *     peer call "space"   request: varint revision that the caller has compacted early, or 0    response: u8 whether the callee has room
+ */
+import { decodeCommand, type KvStateMachine } from '@balsa/kv'
+import { addsData } from '@balsa/kv/internal'
+import { BalsaError, ByteReader, ByteWriter, type Clock, formatId, type MemberId, type Replica } from '@balsa/raft'
+import { LASTING_MS, quorumValue, type SpaceKeeper, type SpaceNeed, type SpaceUser } from '@balsa/raft/internal'
+import type { Logger } from '../ports/logger.js'
+
+export interface EarlyCompactionOptions {
+  readonly clock: Clock
+  readonly logger: Pick<Logger, 'warn'>
+  readonly machine: Pick<KvStateMachine, 'disk' | 'query' | 'advanceAtMs' | 'history'>
+  readonly replica: Pick<Replica, 'id' | 'status' | 'callPeer' | 'handlePeerCalls'>
+  readonly space: SpaceKeeper
+  readonly compact: (revision: number) => Promise<unknown>
+}
+
+const METHOD = 'space'
+const PAUSE_MS = 2000
+const LOG_INTERVAL_MS = 60_000
+
+export const COMPACTED_EARLY = 'the disk is nearly full: compacted the history early'
+
+export class EarlyCompaction implements SpaceUser {
+  readonly #options: EarlyCompactionOptions
+  /** When each kind of work may start again. Infinity while it runs. */
+  readonly #nextMs = { defragment: -Infinity, compact: -Infinity, tell: -Infinity }
+  /** For each peer that has not responded while this member lacks room: since when. */
+  readonly #silentSinceMs = new Map<MemberId, number>()
+  /** For each peer that has not heard of this member's last compaction: its revision. */
+  readonly #untold = new Map<MemberId, number>()
+  #sizes = { fileBytes: 0, logBytes: 0, historyBytes: 0 }
+  #lacksRoom = false
+  #loggedAtMs = -Infinity
+  /** The bytes of garbage that the last defragmentation could not reclaim. */
+  #overheadBytes = 0
+  #stopping: Promise<void> | null = null
+
+  constructor(options: EarlyCompactionOptions) {
+    this.#options = options
+    options.replica.handlePeerCalls(METHOD, (request, from) => {
+      const revision = new ByteReader(request, METHOD).varint('revision')
+      if (revision > 0) this.#log(revision, from)
+      return Uint8Array.of(Number(!this.#lacksRoom))
+    })
+    options.space.keep(this)
+  }
+
+  /** Idempotent. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#options.space.release()
+    return this.#stopping
+  }
+
+  sizes(): ReturnType<SpaceUser['sizes']> {
+    const { machine, replica } = this.#options
+    try {
+      const { usedBytes, totalBytes: fileBytes = usedBytes } = machine.disk
+      this.#sizes = { fileBytes, logBytes: replica.status().logBytes, historyBytes: machine.query({ type: 'stats' }).historyBytes }
+    } catch {
+      // Keep the last sizes. The store is being replaced, or has failed and stops the member.
+    }
+    return this.#sizes
+  }
+
+  freesSpace(command: Uint8Array): boolean {
+    return !addsData(decodeCommand(command))
+  }
+
+  onSample({ garbageBytes, lacksRoom, helps }: SpaceNeed): void {
+    // A full member first sees what the defragmentation frees. Its history does not grow meanwhile.
+    const waits = this.#options.space.isFull && this.#nextMs.defragment === Infinity
+    this.#lacksRoom = lacksRoom
+    if (!lacksRoom) this.#silentSinceMs.clear()
+    if (garbageBytes < Infinity) this.#start('defragment', () => this.#defragment(garbageBytes))
+    if (lacksRoom && helps && !waits) this.#start('compact', () => this.#compact())
+    if (this.#untold.size > 0) this.#start('tell', () => this.#askPeers().then(() => PAUSE_MS))
+  }
+
+  /** `work` resolves to the pause before its next run. */
+  #start(kind: 'defragment' | 'compact' | 'tell', work: () => Promise<number>): void {
+    const { clock } = this.#options
+    if (clock.now() < this.#nextMs[kind]) return
+    this.#nextMs[kind] = Infinity
+    void work()
+      .catch(() => PAUSE_MS)
+      .then((pauseMs) => (this.#nextMs[kind] = clock.now() + pauseMs))
+  }
+
+  async #defragment(toleratedBytes: number): Promise<number> {
+    const { disk } = this.#options.machine
+    const garbage = (): number => (disk.totalBytes ?? disk.usedBytes) - disk.usedBytes
+    this.#overheadBytes = Math.min(this.#overheadBytes, garbage())
+    if (garbage() - this.#overheadBytes <= toleratedBytes) return 0
+    await disk.defragment?.()
+    // Record what is left as overhead, up to a quarter of the live data. Anything more is new garbage, written during the defragmentation.
+    this.#overheadBytes = Math.min(garbage(), disk.usedBytes / 4)
+    return 0
+  }
+
+  async #compact(): Promise<number> {
+    const { machine, compact, replica, space } = this.#options
+    const { revision, compactedRevision } = machine.query({ type: 'stats' })
+    // Wait while an earlier compaction is still deleting blocks, because the history's size still includes them.
+    if (compactedRevision >= revision || machine.advanceAtMs === 0) return 0
+    const hasRoom = await this.#askPeers()
+    if (quorumValue(replica.status().configuration, (id) => Number(hasRoom.get(id) ?? false)) > 0) return PAUSE_MS / 8
+    if (!this.#lacksRoom || this.#stopping !== null || machine.history.compactedRevision > compactedRevision) return 0
+    const target = compactedRevision + Math.ceil((revision - compactedRevision) / 2)
+    await compact(target)
+    this.#log(target, replica.id)
+    for (const id of hasRoom.keys()) this.#untold.set(id, target)
+    return space.isFull ? PAUSE_MS : 0
+  }
+
+  /** Tells each peer of the last compaction, and returns whether it has room. */
+  async #askPeers(): Promise<Map<MemberId, boolean>> {
+    const { replica } = this.#options
+    const peers = replica.status().configuration.members.flatMap(({ id }) => (id === replica.id ? [] : id))
+    for (const id of this.#untold.keys()) if (!peers.includes(id)) this.#untold.delete(id)
+    return new Map(await Promise.all(peers.map(async (id) => [id, await this.#ask(id)] as const)))
+  }
+
+  async #ask(id: MemberId): Promise<boolean> {
+    const { replica, clock } = this.#options
+    const [request, told] = [new ByteWriter(), this.#untold.get(id)]
+    request.varint(told ?? 0)
+    try {
+      const [hasRoom] = await replica.callPeer(id, METHOD, request.view(), { timeoutMs: PAUSE_MS })
+      if (this.#untold.get(id) === told) this.#untold.delete(id)
+      this.#silentSinceMs.delete(id)
+      return hasRoom === 1
+    } catch (error) {
+      // An earlier release does not know the call, and looks after its own disk.
+      if (error instanceof BalsaError && error.code === 'UNSUPPORTED') return true
+      // The peer's absence must last too, because it may only be restarting.
+      const sinceMs = this.#silentSinceMs.get(id) ?? clock.now()
+      this.#silentSinceMs.set(id, sinceMs)
+      return clock.now() - sinceMs < LASTING_MS
+    }
+  }
+
+  #log(compactedRevision: number, member: MemberId): void {
+    const { clock, logger } = this.#options
+    if (clock.now() - this.#loggedAtMs < LOG_INTERVAL_MS) return
+    this.#loggedAtMs = clock.now()
+    logger.warn({ compactedRevision, diskOf: formatId(member) }, COMPACTED_EARLY)
+  }
+}
