@@ -5,16 +5,18 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
 import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
+import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
 const deadlineMs = 60_000
 const cluster = await LocalCluster.start(1)
 const dataDir = await temporaryDirectory()
-afterAll(() => Promise.all([cluster.close(), rm(dataDir, { recursive: true })]))
+const relay = await relayWithoutLeases(cluster.endpoints[0] ?? '')
+afterAll(() => Promise.all([relay[Symbol.dispose](), cluster.close(), rm(dataDir, { recursive: true })]))
 
 describe.each([
   ['openStore', () => openStore({ dataDir, deadlineMs })],
   ['connect', () => connect({ endpoints: cluster.endpoints, deadlineMs })],
-  ['connect over the etcd API', () => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs })],
+  ['connect over the etcd API', () => connect({ endpoints: relay.endpoints, protocol: 'etcd', deadlineMs })],
 ])('%s', (_name, open: () => Promise<Store>) => {
   let store: Store
   beforeAll(async () => void (store = await open()), deadlineMs)

@@ -1,3 +1,4 @@
+import type { Store } from '@balsa/kv'
 import { storeConformance } from '@balsa/kv/conformance'
 import { MaintenanceService } from '@balsa/proto/etcdserverpb'
 import { BalsaError } from '@balsa/raft'
@@ -5,6 +6,7 @@ import { Member } from '@balsa/server'
 import { describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
 import { LocalCluster } from './local-cluster.test-support.js'
+import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
 const WRITES = 60
 
@@ -23,13 +25,40 @@ async function withCluster(size: number, run: (cluster: LocalCluster) => Promise
   }
 }
 
+/** Runs against a server that omits the leases from keys-only ranges. */
+const withEtcd37 = (run: (store: Store) => Promise<void>): Promise<void> =>
+  withCluster(1, async ({ endpoints: [endpoint = ''] }) => {
+    using relay = await relayWithoutLeases(endpoint)
+    await using store = await connect({ endpoints: relay.endpoints, protocol: 'etcd' })
+    await run(store)
+  })
+
 describe('the store over the etcd API', () => {
-  it.each(storeConformance().map((one) => [one.name, one] as const))('%s', (_name, { run }) =>
-    withCluster(1, async ({ endpoints }) => {
-      await using store = await connect({ endpoints, protocol: 'etcd' })
-      await run(store)
-    }),
-  )
+  it.each(storeConformance().map((one) => [one.name, one] as const))('%s', (_name, { run }) => withEtcd37(run))
+
+  it('gives a lock to one contender at a time, although keys-only ranges have no leases', () =>
+    withEtcd37(async (store) => {
+      await store.put('job/42', 'not a contender')
+      const held = await store.lock('job')
+      expect((await store.range(held.key, { keysOnly: true })).entries[0]?.lease).toBe(0n)
+      await expect(store.lock('job', { waitMs: 1 })).rejects.toThrow('not free')
+      const waiting = store.lock('job')
+      await held.release()
+      await (await waiting).release()
+    }))
+
+  it('finds a leader among values too large for a sorted range', () =>
+    withEtcd37(async (store) => {
+      for (const key of ['mail/1', 'mail/2']) await store.put(key, new Uint8Array(600_000))
+      await using _leadership = await store.election('mail').campaign('me')
+      expect((await store.election('mail').leader())?.text()).toBe('me')
+    }))
+
+  it('leaves one lease for a key that is rewritten with a long TTL', () =>
+    withEtcd37(async (store) => {
+      for (let round = 0; round < 5; round++) await store.put('session', '', { ttlMs: 3_600_000 })
+      await expect.poll(() => store.leases(), { timeout: 20_000 }).toHaveLength(1)
+    }))
 
   it('rejects the features that etcd lacks', () =>
     withCluster(1, async ({ endpoints }) => {

@@ -12,18 +12,21 @@ import { run } from './cli/cli.test-support.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { StoreService } from '@balsa/proto/balsa-v1'
+import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
 type Store = Awaited<ReturnType<typeof storeOf>>
 
 const clock = new NodeClock()
 const open: { close(): Promise<void> }[] = []
 let clusters: LocalCluster[]
+/** Migrations reach both clusters through these, as if they were etcd 3.7. */
+let relays: Awaited<ReturnType<typeof relayWithoutLeases>>[]
 let source: Store
 let target: Store
 
 const storeOf = (cluster: LocalCluster) => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs: 20_000 })
 const clientOf = (at: 0 | 1, more: { readonly maxMessageBytes?: number } = {}): EtcdClient => {
-  const endpoints = clusters[at]?.endpoints ?? []
+  const endpoints = relays[at]?.endpoints ?? []
   const client = EtcdClient.open({ endpoints, clock, random: new NodeRandom(), dialer: new NodeHttp2Dialer(), deadlineMs: 20_000, ...more })
   open.push(client)
   return client
@@ -31,6 +34,7 @@ const clientOf = (at: 0 | 1, more: { readonly maxMessageBytes?: number } = {}): 
 
 beforeAll(async () => {
   clusters = [await LocalCluster.start(1), await LocalCluster.start(1)]
+  relays = await Promise.all(clusters.map(({ endpoints: [endpoint = ''] }) => relayWithoutLeases(endpoint)))
   ;[source, target] = (await Promise.all(clusters.map(storeOf))) as [Store, Store]
 })
 
@@ -44,11 +48,12 @@ afterEach(async () => {
 
 afterAll(async () => {
   await Promise.all([source.close(), target.close()])
+  for (const relay of relays) relay[Symbol.dispose]()
   await Promise.all(clusters.map((cluster) => cluster.close()))
 })
 
 const migrate = (...args: readonly string[]) => {
-  const [from = '', to = ''] = clusters.map(({ endpoints }) => endpoints.join(','))
+  const [from = '', to = ''] = relays.map(({ endpoints }) => endpoints.join(','))
   return run(['migrate', '--from', from, '--to', to, ...args])
 }
 const PROGRESS_KEY = '__balsa_migration__'

@@ -54,6 +54,11 @@ export async function* pairsAt(
   }
 }
 
+/** Whether a key from a keys-only range exists and has no lease. From 3.7, etcd omits leases there, so the key is read again. */
+export async function isUnleased(client: EtcdClient, { key, lease }: KeyValue): Promise<boolean> {
+  return lease === 0n && (await client.call(Range, { key })).kvs[0]?.lease === 0n
+}
+
 /** Merge-joins two sequences that are sorted by key. The element is null for a sequence that lacks the key. */
 export async function* joinByKey(
   left: AsyncIterator<KeyValue>,

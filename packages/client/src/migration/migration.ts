@@ -9,7 +9,7 @@ import type { KeyValue } from '@balsa/proto/mvccpb'
 import { BalsaError, type Clock, type Crc32, type Random } from '@balsa/raft'
 import type { EtcdClient } from '../etcd/etcd-client.js'
 import { type Changed, changesFrom, isDeletion } from './follow.js'
-import { summarize, pairsAt, joinByKey } from './key-space.js'
+import { summarize, pairsAt, isUnleased, joinByKey } from './key-space.js'
 import { MappedLeases } from './leases.js'
 import { type ProgressRecord, PROGRESS_KEY } from './progress-record.js'
 import { type Change, type Step, Target } from './target.js'
@@ -189,17 +189,16 @@ export class Migration {
     const changed: Listed[] = []
     const surplus: Uint8Array[] = []
     let seen = 0
-    const present = this.#mayHaveMore ? pairsAt(to, this.#space, 0, { keysOnly: true }) : NOTHING
-    for await (const [pair, other] of joinByKey(
-      pairsAt(from, this.#space, revision, { keysOnly: true }),
-      present[Symbol.asyncIterator](),
-    )) {
+    // A resumed copy pairs up the leases of both sides. That takes whole entries, as etcd 3.7 omits leases from a keys-only range.
+    const keysOnly = !this.#mayHaveMore
+    const present = this.#mayHaveMore ? pairsAt(to, this.#space, 0, { keysOnly }) : NOTHING
+    for await (const [pair, other] of joinByKey(pairsAt(from, this.#space, revision, { keysOnly }), present[Symbol.asyncIterator]())) {
       if (signal?.aborted === true) stop(signal)
       if (pair !== null && !isProgressKey(pair.key) && (pair.modRevision > since || (other === null && this.#mayHaveMore)))
-        changed.push({ key: pair.key, modRevision: pair.modRevision })
+        changed.push({ key: new Uint8Array(pair.key), modRevision: pair.modRevision })
       // The key needs no copy, but its lease must be kept alive.
       else if (pair !== null && other !== null && other.lease !== 0n) await this.#leases.of(pair.lease, other.lease)
-      if (pair === null && other !== null && !isProgressKey(other.key)) surplus.push(other.key)
+      if (pair === null && other !== null && !isProgressKey(other.key)) surplus.push(new Uint8Array(other.key))
       seen += 1
       if (seen % 1000 === 0) this.#report('looking', seen, null)
     }
@@ -343,7 +342,7 @@ export class Migration {
     const keysOf = (client: EtcdClient) => pairsAt(client, this.#space, 0, { keysOnly: true })
     for await (const [pair, other] of joinByKey(keysOf(from), keysOf(to))) {
       const key = pair?.key ?? other?.key
-      const isWritten = pair === null ? other?.lease === 0n : pair.modRevision > comparison.fromRevision
+      const isWritten = pair === null ? other !== null && (await isUnleased(to, other)) : pair.modRevision > comparison.fromRevision
       if (key !== undefined && isWritten && !isProgressKey(key) && differing.push(key) === MAX_DIFFERING) break
     }
     return { ...comparison, equal: differing.length === 0, differing }

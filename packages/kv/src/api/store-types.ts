@@ -45,7 +45,7 @@ export interface Cut {
   readonly revision?: number
   /** The sort direction. Default `ascending`. */
   readonly order?: SortOrder
-  /** Omit the values. */
+  /** Omit the values. etcd 3.7 and later also omit the leases. */
   readonly keysOnly?: boolean
   /** Return only keys whose `modRevision` is at least this. */
   readonly minModRevision?: number

@@ -88,7 +88,8 @@ async function grant({ store, random }: ConvenienceEnvironment, ttlMs: number, b
 }
 
 async function leaseOf({ store }: ConvenienceEnvironment, key: Uint8Array, budget: Budget): Promise<bigint> {
-  return (await store.range(key, { ...budget.remaining(), keysOnly: true })).entries[0]?.lease ?? 0n
+  // Read the value too: from 3.7, etcd omits the lease from a keys-only range.
+  return (await store.get(key, budget.remaining()))?.lease ?? 0n
 }
 
 async function revokeIfEmpty({ store }: ConvenienceEnvironment, lease: bigint): Promise<void> {

@@ -3,7 +3,7 @@ import { checkCall } from '../../api/calls/call-options.js'
 import type { BytesLike, CallOptions, Fence, KeyValue, ReadOptions } from '../../api/store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, TRANSIENT } from './kept-lease.js'
-import { isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
+import { firstContender, isContender, PAGE_KEYS, type Place, queuePrefix, untilDeleted, waitInQueue } from './queue.js'
 import type { CampaignOptions, Coordination, Election, Held, Lead, Leadership, LeadOptions, Lease, LockOptions } from './types.js'
 import { Waiting } from '../../api/calls/waiting.js'
 
@@ -253,7 +253,7 @@ class QueueElection implements Election {
     }
     // The values exceed the size limit of a sorted range, so find the leader by keys and read its value separately.
     for (;;) {
-      const found = await this.#search({ ...options, keysOnly: true })
+      const found = await this.#search(options, true)
       if (found.leader === null) return found
       const { entries, revision } = await this.#environment.store.range(found.leader.key, options)
       const [leader] = entries
@@ -262,13 +262,15 @@ class QueueElection implements Election {
     }
   }
 
-  async #search(options: ReadOptions & { readonly keysOnly?: true }): Promise<First> {
+  async #search(options: ReadOptions, keysOnly = false): Promise<First> {
     for (let bound = 0; ; ) {
       const { entries, more, revision } = await this.#environment.store.range(
         { prefix: this.#prefix },
-        { ...options, sortBy: 'createRevision', limit: PAGE_KEYS, minCreateRevision: bound },
+        { ...options, keysOnly, sortBy: 'createRevision', limit: PAGE_KEYS, minCreateRevision: bound },
       )
-      const leader = entries.find((entry) => isContender(this.#prefix, entry))
+      const leader = keysOnly
+        ? await firstContender(this.#environment, this.#prefix, entries, options)
+        : entries.find((entry) => isContender(this.#prefix, entry))
       const last = entries.at(-1)
       if (leader !== undefined || !more || last === undefined) return { leader: leader ?? null, revision }
       bound = last.createRevision + 1

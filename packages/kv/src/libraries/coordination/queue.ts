@@ -3,9 +3,9 @@
  * create revision is the holder. Each waiter watches only its predecessor, so a release wakes one waiter.
  */
 import { BalsaError } from '@balsa/raft'
-import { bytesEqual } from '../../backend/byte-string.js'
+import { bytesEqual, keyToString } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../../api/calls/selection.js'
-import type { BytesLike, CallOptions, KeyValue } from '../../api/store-types.js'
+import type { BytesLike, CallOptions, KeyValue, ReadOptions } from '../../api/store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
@@ -171,7 +171,7 @@ async function untilAnswered<Answer>(call: () => Promise<Answer>): Promise<Answe
 
 /** Finds the preceding contender, or null if there is none. Throws LEASE_LOST if this contender's key is gone. */
 async function findPredecessor(
-  { store }: CoordinationEnvironment,
+  environment: CoordinationEnvironment,
   prefix: Uint8Array,
   { createRevision }: Place,
   signal: AbortSignal,
@@ -179,15 +179,41 @@ async function findPredecessor(
   const newestFirst = { sortBy: 'createRevision', order: 'descending', keysOnly: true, limit: PAGE_KEYS, signal } as const
   let bound = createRevision
   for (;;) {
-    const { entries, more, revision } = await store.range({ prefix }, { ...newestFirst, maxCreateRevision: bound })
+    const { entries, more, revision } = await environment.store.range({ prefix }, { ...newestFirst, maxCreateRevision: bound })
     if (bound === createRevision && entries[0]?.createRevision !== createRevision)
       throw new BalsaError('LEASE_LOST', 'the place in the queue is gone')
-    const before = entries.find((entry) => entry.createRevision < createRevision && isContender(prefix, entry))
+    const before = await firstContender(
+      environment,
+      prefix,
+      entries.filter((entry) => entry.createRevision < createRevision),
+      { signal },
+    )
     if (before !== undefined) return { before, revision }
     const last = entries.at(-1)
     if (!more || last === undefined) return { before: null, revision }
     bound = last.createRevision - 1
   }
+}
+
+/**
+ * Returns the first contender among the entries of a keys-only range. From 3.7, etcd omits the leases there, so each key that could be a
+ * contender's is read again. One that has been deleted meanwhile counts as a contender, which makes the caller search again.
+ */
+export async function firstContender(
+  { store, commands }: CoordinationEnvironment,
+  prefix: Uint8Array,
+  entries: readonly KeyValue[],
+  options: ReadOptions,
+): Promise<KeyValue | undefined> {
+  // Only the native protocol has the lock command, and it always carries leases.
+  const hasLeases = commands?.mayHave('lockCommand') === true
+  for (const entry of entries) {
+    if (isContender(prefix, entry)) return entry
+    if (hasLeases || entry.lease !== 0n || !/^-?[1-9a-f][0-9a-f]{0,15}$/.test(keyToString(entry.key.subarray(prefix.length)))) continue
+    const [whole] = (await store.range(entry.key, options)).entries
+    if (whole?.createRevision !== entry.createRevision || isContender(prefix, whole)) return entry
+  }
+  return undefined
 }
 
 /** Whether the key is a contender's: the prefix plus its own lease id. Users' keys and other locks may share the prefix. */
