@@ -49,6 +49,7 @@ export const PROOFS = {
   'write-order': 'O1',
   'expiry-together': 'O4',
   'expiry-final': 'O6b',
+  'expiry-past': 'O5b',
   'expiry-late': 'O6c',
   'lock-exclusive': 'I7',
   'lock-fence': 'G12',

@@ -184,7 +184,7 @@ export class KeyvBalsa extends EventEmitter {
 
   /**
    * Stores a serialized value. `expiry` is a duration in ms from Keyv 5, and a Unix time in ms from Keyv 6. Keyv also stores the exact time
-   * in the value and checks it on every read. The key's TTL, which is at least a second, frees the space.
+   * in the value and checks it on every read. The key's TTL frees the space.
    */
   async set(key: string, value: string, expiry: number = 0): Promise<boolean> {
     const isBridged = this.#isBridged()

@@ -29,7 +29,19 @@ export const storeRules = [
   {
     key: 'O5',
     title: 'a transaction that writes sees expired keys',
-    patches: [['kv/mvcc/execute-txn', "hasRule(cluster.version, 'hiddenExpiredKeys')", 'false']],
+    patches: [['kv/mvcc/execute-txn', 'Expiry.inCommand(reader.tables, cluster, context.timeMs)', 'null']],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O5b',
+    title: 'a read at an earlier revision takes a replaced lease for an expired one',
+    patches: [['kv/mvcc/expiry', 'deletion?.superseded === undefined', 'true']],
+    swarm: ['store', 'default'],
+  },
+  {
+    key: 'O5c',
+    title: 'a key that was deleted in time vanishes from earlier revisions at its deadline',
+    patches: [['kv/mvcc/writer', 'cause = EventFlag.unexpired', 'cause = 0']],
     swarm: ['store', 'default'],
   },
   {

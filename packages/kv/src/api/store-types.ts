@@ -104,7 +104,7 @@ export interface WriteOptions extends CallOptions {
 
 /** Options of {@link KeyValueStore.put}. */
 export interface PutOptions extends WriteOptions {
-  /** The key expires after this time, rounded up to at least one second. Downtime counts. The key gets a lease of its own. */
+  /** The key expires after this time; over the etcd API, after whole seconds. Downtime counts. The key gets a lease of its own. */
   readonly ttlMs?: number
   /** Attach the key to this lease. By default a put detaches the key from any lease. */
   readonly lease?: bigint

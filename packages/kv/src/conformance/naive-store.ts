@@ -6,6 +6,7 @@ import type { CommandResult, KeyMetadata, RefusalCode } from '../model/result.js
 import { isKeyLease, keyLeaseId, queueKey } from '../model/lease-ids.js'
 import type { Epoch } from '../mvcc/cluster-state.js'
 import { type KeyClock, withReading } from '../mvcc/key-clock.js'
+import { hasRule } from '@balsa/raft/internal'
 
 export interface NaiveRecord extends KeyMetadata {
   readonly key: readonly number[]
@@ -61,8 +62,11 @@ export class NaiveStore {
   compacted = 0
   timeMs = 0
   restartedAtMs: number = Infinity
-  /** The epoch of the next command. Setting it selects the expiry rules of cluster version 4. */
+  /** The epoch of the next command. Setting it selects the expiry rules of cluster version 4 or later. */
   epoch: Epoch | null = null
+  clusterVersion = 4
+  /** The lease that decides whether a deleted key counts as expired, by create revision and key. 0n if it never does. */
+  lastLeases = new Map<string, bigint>()
   #keyClock: KeyClock | undefined
   #drawn = 0
   #replaced: bigint[] = []
@@ -75,6 +79,7 @@ export class NaiveStore {
     for (const lease of this.overdue().slice(0, 16)) this.#expire(lease)
     for (const id of this.epoch === null ? [] : this.#leasesNamedBy(command))
       for (const lease of this.overdue().filter((each) => each.id === id)) this.#expire(lease)
+    if (command.type === 'epoch') this.clusterVersion = Math.max(this.clusterVersion, command.clusterVersion)
     if (command.type === 'openSession') return this.#open(index, command.ttlMs, command.clientNonce.join())
     if (command.type === 'advance' || command.type === 'space' || command.type === 'alarm' || command.type === 'auth')
       return { type: 'advanced' }
@@ -134,7 +139,7 @@ export class NaiveStore {
   }
 
   #keyLease(records: Records, key: Uint8Array, wantedMs: number): bigint {
-    const ttlMs = Math.max(1000, wantedMs)
+    const ttlMs = hasRule(this.clusterVersion, 'shortKeyTtls') ? wantedMs : Math.max(1000, wantedMs)
     let id = records[key.join()]?.lease ?? 0n
     const isShared = Object.values(records).filter(({ lease }) => lease === id).length > 1
     if (!isKeyLease(id) || isShared || this.living(id)?.ttlMs !== ttlMs) {
@@ -158,11 +163,15 @@ export class NaiveStore {
     return this.leases.find((lease) => lease.id === id && this.timeMs <= lease.deadlineMs)
   }
 
-  /** Whether this version is hidden as expired: its lease is gone, and the key has since been deleted or has expired too. */
-  #hasExpired({ key, lease, createRevision }: NaiveRecord): boolean {
+  /** Whether this version is hidden as expired: its lease is gone, and so is that of the key's last version. */
+  #hasExpired({ key, lease, createRevision }: NaiveRecord, isCommand: boolean): boolean {
     const isOver = (id: bigint): boolean => this.epoch !== null && isKeyLease(id) && this.living(id) === undefined
     const current = this.records[key.join()]
-    return isOver(lease) && (current?.createRevision !== createRevision || isOver(current.lease))
+    if (current?.createRevision === createRevision) return isOver(lease) && isOver(current.lease)
+    if (isCommand && !hasRule(this.clusterVersion, 'unexpiredDeletions')) return isOver(lease)
+    return (
+      isOver(lease) && isOver(this.lastLeases.get(`${createRevision} ${key}`) ?? this.past[this.revision]?.[key.join()]?.lease ?? lease)
+    )
   }
 
   inRange({ key, rangeEnd }: KeyRange, records: Records = this.records): NaiveRecord[] {
@@ -177,13 +186,13 @@ export class NaiveStore {
   }
 
   /** Returns a range result in the real store's format, or a refusal. */
-  range(request: RangeRequest, newest = this.revision): Record<string, unknown> | RefusalCode {
+  range(request: RangeRequest, newest = this.revision, isCommand = false): Record<string, unknown> | RefusalCode {
     if (request.revision > newest) return 'FUTURE_REVISION'
     if (request.revision > 0 && request.revision < this.compacted) return 'COMPACTED'
     const isHistoryCheck = ({ modRevision }: NaiveRecord): boolean =>
       request.rangeEnd.length === 0 && request.keysOnly && !request.countOnly && modRevision === request.revision
     const all = this.inRange(request, request.revision === 0 ? this.records : this.past[request.revision]).filter(
-      (record) => isHistoryCheck(record) || !this.#hasExpired(record),
+      (record) => isHistoryCheck(record) || !this.#hasExpired(record, isCommand),
     )
     if (request.countOnly) return { entries: [], more: false, count: all.length }
     const passing = all.filter(
@@ -283,8 +292,8 @@ export class NaiveStore {
     const keys = Object.values(this.records)
       .filter((record) => record.lease === id)
       .sort((a, b) => lexical(a.key, b.key))
-    this.leases = this.leases.filter((lease) => lease.id !== id)
     this.#change((draft) => keys.forEach(({ key }) => draft.delete(key)))
+    this.leases = this.leases.filter((lease) => lease.id !== id)
     return keys.length
   }
 
@@ -293,6 +302,12 @@ export class NaiveStore {
     const draft = new Draft(this.revision + 1, this.records)
     const result = run(draft)
     if (draft.events.length === 0) return result
+    for (const { key, record } of draft.events) {
+      const last = this.past[this.revision]?.[key.join()]
+      if (record !== null || last === undefined) continue
+      const isEarly = hasRule(this.clusterVersion, 'unexpiredDeletions') && this.living(last.lease) !== undefined
+      this.lastLeases.set(`${last.createRevision} ${key}`, isEarly ? 0n : last.lease)
+    }
     this.revision += 1
     this.records = draft.records
     this.past[this.revision] = draft.records
@@ -388,7 +403,7 @@ export class NaiveStore {
     if (step.type === 'nested') return { type: 'txn', outcome: this.#run(draft, before, step.path) }
     if (step.type === 'range') {
       const seen = Object.assign(new NaiveStore(), this, { records: draft.records })
-      return { type: 'range', ...(seen.range(step.request, before) as Record<string, unknown>) }
+      return { type: 'range', ...(seen.range(step.request, before, true) as Record<string, unknown>) }
     }
     const present = draft.records[step.key.join()]
     if (step.type === 'delete') {

@@ -74,7 +74,7 @@ const COUNT_STEP_KEYS = 4096
 /** Chooses the branches and checks them, without writing. Returns the path to run, or a refusal. */
 export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): Steps<Path | RefusalCode> {
   const { keys, dataBytes, cluster } = context.counters
-  const expiry = hasRule(cluster.version, 'hiddenExpiredKeys') ? new Expiry(reader.tables, cluster, context.timeMs) : null
+  const expiry = Expiry.inCommand(reader.tables, cluster, context.timeMs)
   const readBudget: ReadBudget = { bytes: MAX_SEEN_BYTES + SEEN_KEY_BYTES * keys + dataBytes, spareBytes: MAX_SEEN_BYTES, expiry }
   const path = yield* choosePath(reader, txn, context.stepKeys, readBudget)
   if (readBudget.bytes < 0) return 'TOO_LARGE'
@@ -381,7 +381,7 @@ function* deleteRange(
   let last: ByteString | undefined
   for (const keys of pagesOf(versions.reader, operation, stepKeys)) {
     for (const key of keys) {
-      const removed = versions.remove(key, operation.previous)
+      const removed = versions.remove(key, operation.previous, expiry)
       if (versions.reader.endsStep()) yield
       const hasExpired = removed !== undefined && expiry?.hides(removed.previous.lease) === true
       if (hasExpired) expired += 1

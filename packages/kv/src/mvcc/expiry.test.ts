@@ -103,6 +103,44 @@ describe('an earlier revision', () => {
     expect(seen).toEqual([['b/deleted', 'b/renewed'], ['b/renewed'], []])
   })
 
+  const remove: Command = { type: 'delete', stamp: null, key: bytes('b/1') }
+  const removeAll: Command = { type: 'txn', stamp: null, txn: txnOf([{ type: 'delete', ...B, previous: false }]) }
+  const rewrites = Array.from({ length: 200 }, (_, at) => expiring('b/1', 2000 + at))
+
+  /** Counts the keys at `revision` with a query, and inside a command. */
+  async function counts(machine: DrivenMachine, revision: number): Promise<unknown[]> {
+    const result = machine.run({ type: 'txn', stamp: null, txn: txnOf([{ type: 'range', request: request({ revision }) }]) })
+    const [range] = (result?.type === 'txn' && result.responses) || []
+    return [(await scanned(machine, { revision })).count, range?.type === 'range' && range.count]
+  }
+
+  it.each<[string, Command[], number]>([
+    ['deleted', [remove], 1],
+    ['given another TTL and deleted', [expiring('b/1', 2000), remove], 1],
+    ['given another TTL and deleted with its range', [expiring('b/1', 2000), removeAll], 1],
+    ['made permanent and deleted', [put('b/1'), remove], 1],
+    ['rewritten often, deleted, and followed by a key that expires', [...rewrites, remove, ...rewrites], 1],
+    ['rewritten often and left to expire', rewrites, 0],
+  ])('hides a key only if it has expired: %s', async (_, commands, expected) => {
+    const machine = started(5)
+    machine.run(expiring('b/1', 1000))
+    const { revision } = machine
+    machine.run(...commands)
+    expect(await counts(machine, revision)).toEqual([1, 1])
+    machine.nowMs = 5000
+    machine.run(ADVANCE, ...rewrites, remove)
+    expect(await counts(machine, revision)).toEqual([expected, expected])
+    expect((await scanned(await machine.copy(), { revision })).count).toBe(expected)
+  })
+
+  it('shows a key with a replaced TTL to queries at cluster version 4, where commands keep the released rule', async () => {
+    const machine = started(4)
+    machine.run(expiring('b/1', 1000))
+    const { revision } = machine
+    machine.run(expiring('b/1', 2000), remove)
+    expect(await counts(machine, revision)).toEqual([1, 0])
+  })
+
   it('a count at an old revision is recomputed after one of its keys has expired', async () => {
     const machine = started()
     machine.run(expiring('b/1', 1000), put('b/2'))
@@ -112,6 +150,19 @@ describe('an earlier revision', () => {
     machine.run(ADVANCE)
     expect((await scanned(machine, parts)).count).toBe(1)
   })
+})
+
+it.each([
+  [4, ['1', '2', '3']],
+  [5, ['1', '1', '1']],
+])('at cluster version %i, a counter with a TTL of 200 ms that is incremented every 230 ms counts %j', (version, expected) => {
+  const machine = started(version)
+  const values = []
+  for (machine.nowMs of [0, 230, 460]) {
+    machine.run({ type: 'increment', stamp: null, key: bytes('rate'), by: 1, ttlMs: 200 })
+    values.push(machine.text('rate'))
+  }
+  expect(values).toEqual(expected)
 })
 
 describe('a read that starts after the last log entry', () => {

@@ -2,7 +2,8 @@
  * A key has expired once the log's time has passed its deadline. It is deleted later, in the background, and until then every read, count
  * and condition skips it. The log's time is committed and never goes back, so an expired key cannot reappear.
  *
- * A read at an earlier revision skips the key too. Otherwise the later pages of a list would show what the first page hid.
+ * A read at an earlier revision skips the key too. Otherwise the later pages of a list would show what the first page hid. A key that
+ * was deleted before its deadline never expires, so such a read shows it.
  */
 import { hasRule } from '@balsa/raft/internal'
 import type { TableReader } from '../backend/backend.js'
@@ -12,6 +13,8 @@ import { type ClusterState, downtimeOf } from './cluster-state.js'
 import { dueMs, hasKeyLeases, keysOfLease, leaseOf, leasesDue, livingLease } from './leases.js'
 import { decodeHead } from './record.js'
 import type { KeyEntry } from '../model/key-record.js'
+import { EventFlag } from './history-block.js'
+import type { VersionReader } from './reader.js'
 
 /** `expiresIn` checks at most this many leases, and this many keys per lease. Beyond that, it assumes that a key in the range expires. */
 const MAX_CHECKED = 16
@@ -26,9 +29,11 @@ export class Expiry {
   readonly #tables: TableReader
   readonly #cluster: ClusterState
   readonly #timeMs: number
+  readonly #readsDeletions: boolean
   #hasBacklog: boolean | null = null
 
-  constructor(tables: TableReader, cluster: ClusterState, timeMs: number) {
+  private constructor(tables: TableReader, cluster: ClusterState, timeMs: number, readsDeletions = true) {
+    this.#readsDeletions = readsDeletions
     this.#tables = tables
     this.#cluster = cluster
     this.#timeMs = timeMs
@@ -37,6 +42,12 @@ export class Expiry {
   /** Returns the expiry rules at `timeMs`, or null if this cluster version has no expiring keys. */
   static at(tables: TableReader, cluster: ClusterState, timeMs: number): Expiry | null {
     return hasRule(cluster.version, 'keyExpiry') ? new Expiry(tables, cluster, timeMs) : null
+  }
+
+  /** Like `at`, for a command. Its result must be the same on members of all releases, so each rule waits for its cluster version. */
+  static inCommand(tables: TableReader, cluster: ClusterState, timeMs: number): Expiry | null {
+    const { version } = cluster
+    return hasRule(version, 'hiddenExpiredKeys') ? new Expiry(tables, cluster, timeMs, hasRule(version, 'unexpiredDeletions')) : null
   }
 
   get hasExpiringKeys(): boolean {
@@ -54,12 +65,16 @@ export class Expiry {
     return isKeyLease(lease) && livingLease(this.#tables, lease, this.#timeMs, this.#cluster) === undefined
   }
 
-  /** Like `hides`, for an old version. Its lease may be gone only because the key was rewritten, so it is shown while the key lives. */
-  hidesVersion({ key, lease, createRevision }: KeyEntry): boolean {
+  /** Like `hides`, for a key's version at `revision`. A later write may have replaced its lease, so the key's last version decides. */
+  hidesVersion({ key, lease, createRevision }: KeyEntry, revision: number, reader: VersionReader): boolean {
     if (!this.hides(lease)) return false
     const stored = this.#tables.get('current', key)
     const current = stored === undefined ? undefined : decodeHead(stored)
-    return current?.createRevision !== createRevision || this.hides(current.lease)
+    if (current?.createRevision === createRevision) return this.hides(current.lease)
+    const deletion = this.#readsDeletions ? reader.deletionAfter(key, createRevision, revision) : undefined
+    if (deletion?.superseded === undefined) return true
+    // Deletions from before cluster version 5 lack the flag. Their lease outlives them, and shows until its deadline that they were early.
+    return (deletion.flags & EventFlag.unexpired) === 0 && this.hides(decodeHead(deletion.superseded).lease)
   }
 
   /** Whether this is the lease of an expiring key, and it expires between now and `laterMs`. */

@@ -4,14 +4,14 @@
  *     event    varint revision - the block's revision | varint place in the revision | u8 flags | varint length, key |
  *              [varint length, superseded record]
  *     flags    1 deletion, 2 the superseded record follows, 4 indexed in `past`, 8 indexed in `chains`,
- *              16 the superseded record was compacted
+ *              16 the superseded record was compacted, 32 the deleted key had a TTL that had not run out (from cluster version 5)
  */
 import { invariant } from '@balsa/raft'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { revisionOf } from './table-keys.js'
 
-export const EventFlag = { deletion: 1, superseding: 2, inPast: 4, inChains: 8, forgotten: 16 } as const
-export const KNOWN_FLAGS = 31
+export const EventFlag = { deletion: 1, superseding: 2, inPast: 4, inChains: 8, forgotten: 16, unexpired: 32 } as const
+export const KNOWN_FLAGS = 63
 
 /** A cursor over the events of one block. Its fields describe the event that `next` has reached. */
 export class HistoryBlock {

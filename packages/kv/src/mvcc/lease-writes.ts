@@ -35,11 +35,12 @@ import { type ByteString, keyToString } from '../backend/byte-string.js'
 import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
 import { type ClusterState, downtimeOf, isKeyClockSet } from './cluster-state.js'
 import { decodeHead } from './record.js'
+import { Expiry } from './expiry.js'
 
 /** After downtime, one `clock` command adjusts at most this many lease deadlines, and expires at most this many, as other writes wait. */
 const LEASES_PER_CLOCK_COMMAND = 65_536
 
-const grantedTtlMs = (ttlMs: number): number => Math.min(MAX_LEASE_TTL_MS, Math.max(MIN_LEASE_TTL_MS, ttlMs))
+const grantedTtlMs = (ttlMs: number, minMs = MIN_LEASE_TTL_MS): number => Math.min(MAX_LEASE_TTL_MS, Math.max(minMs, ttlMs))
 
 function leaseOfKey(tables: TableReader, key: ByteString): bigint {
   const stored = tables.get('current', key)
@@ -138,7 +139,7 @@ export class LeaseWrites {
 
   /** Returns the lease for a put of `key` with a TTL. It renews the key's own lease if the TTL is the same and no other key uses it. */
   forKey(key: ByteString, wantedTtlMs: number, timeMs: number): bigint {
-    const ttlMs = grantedTtlMs(wantedTtlMs)
+    const ttlMs = grantedTtlMs(wantedTtlMs, hasRule(this.#counters.cluster.version, 'shortKeyTtls') ? 1 : MIN_LEASE_TTL_MS)
     const present = this.#versions.leaseOf(key)
     const lease = isKeyLease(present) ? leaseOf(this.#batch, present) : undefined
     if (lease?.ttlMs === ttlMs && keysOfLease(this.#batch, present, '', 2).length === 1)
@@ -208,7 +209,7 @@ export class LeaseWrites {
   *revoke(id: bigint, timeMs: number, stepKeys: number): Steps<CommandResult> {
     const lease = leaseOf(this.#batch, id)
     if (lease === undefined) return { type: 'refused', code: 'LEASE_NOT_FOUND' }
-    const { keys } = yield* this.#end(lease, timeMs, stepKeys)
+    const { keys } = yield* this.#end(lease, timeMs, stepKeys, Expiry.inCommand(this.#batch, this.#counters.cluster, timeMs))
     return { type: 'leaseRevoked', revision: this.#counters.revision, deleted: keys }
   }
 
@@ -245,9 +246,9 @@ export class LeaseWrites {
     return setLease(this.#batch, id, ttlMs, shiftMs + deadlineMs - ttlMs, before)
   }
 
-  *#end(lease: Lease, timeMs: number, stepKeys: number): Steps<Deleted> {
+  *#end(lease: Lease, timeMs: number, stepKeys: number, expiry: Expiry | null = null): Steps<Deleted> {
     const deleted = hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry')
-      ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys)
+      ? yield* endWholeLease(this.#batch, this.#versions, lease, timeMs, stepKeys, expiry)
       : endLease(this.#batch, this.#versions, lease, timeMs)
     // A lease with more keys than one command may delete is stored again with a new deadline, so the cached earliest deadline is invalid.
     if (isEnough(deleted)) this.#clock.changed()

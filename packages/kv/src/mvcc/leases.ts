@@ -240,7 +240,14 @@ export const fillsRevision = ({ keys, bytes }: Deleted): boolean => keys >= MAX_
  * Ends a lease and deletes all its keys, in steps of `stepKeys`. The caller finishes the revision. An expiry cannot be refused, so keys
  * beyond what any revision may delete are left to the following commands.
  */
-export function* endWholeLease(batch: WriteBatch, versions: VersionWriter, lease: Lease, timeMs: number, stepKeys: number): Steps<Deleted> {
+export function* endWholeLease(
+  batch: WriteBatch,
+  versions: VersionWriter,
+  lease: Lease,
+  timeMs: number,
+  stepKeys: number,
+  expiry: Parameters<VersionWriter['remove']>[2],
+): Steps<Deleted> {
   const deleted = { keys: 0, bytes: 0 }
   let from = ''
   let keys = keysOfLease(batch, lease.id, from, stepKeys, PAGE_BYTES)
@@ -248,7 +255,7 @@ export function* endWholeLease(batch: WriteBatch, versions: VersionWriter, lease
     const start = from
     for (const key of keys) {
       if (fillsRevision(deleted)) break
-      deleted.bytes += key.length + (versions.remove(key)?.previous.valueBytes ?? 0)
+      deleted.bytes += key.length + (versions.remove(key, false, expiry)?.previous.valueBytes ?? 0)
       deleted.keys += 1
       from = `${key}\0`
       if (versions.reader.endsStep()) yield

@@ -41,6 +41,7 @@ import { LeaseWrites } from './lease-writes.js'
 import { isKeyLease, queueKey } from '../model/lease-ids.js'
 import { withReading } from './key-clock.js'
 import { behindPrefix } from './table-keys.js'
+import { Expiry } from './expiry.js'
 
 /** The commands that a CORRUPT alarm blocks. Leases can still be renewed, and still expire. */
 const CHANGING: ReadonlySet<string> = new Set([...ADDING, 'delete', 'txn', 'compact', 'leaseRevoke'])
@@ -310,7 +311,7 @@ export class StoreWrites {
       case 'append':
         return this.#append(keyToString(command.key), command.value)
       case 'delete':
-        return this.#delete(keyToString(command.key))
+        return this.#delete(keyToString(command.key), timeMs)
       case 'compareAndPut':
         return this.#compareAndPut(command)
       case 'txn':
@@ -373,8 +374,8 @@ export class StoreWrites {
     return written(this.#versions.append(key, more))
   }
 
-  #delete(key: ByteString): CommandResult {
-    const removed = this.#versions.remove(key)
+  #delete(key: ByteString, timeMs: number): CommandResult {
+    const removed = this.#versions.remove(key, false, Expiry.inCommand(this.#batch, this.cluster, timeMs))
     return { type: 'deleted', revision: this.#versions.finish(), previous: metadataOf(removed?.previous) }
   }
 

@@ -75,7 +75,7 @@ export class RangeScan {
     this.#maxHeldBytes = maxHeldBytes
     const walk = this.#walkOf(reader, revision, hasFixedPages)
     const showsAll = expiry === null || isHistoryCheck(reader, request)
-    this.#walk = showsAll ? walk : new UnexpiredWalk(walk, expiry, revision !== null, reader.timer)
+    this.#walk = showsAll ? walk : new UnexpiredWalk(walk, expiry, revision, reader)
     if (request.countOnly) this.#countRest(0)
   }
 

@@ -5,7 +5,7 @@ import { PAGE_BYTES } from '../backend/page.js'
 import { type StepTimer, UNTIMED } from '../scheduling/step-timer.js'
 import { EventFinder } from './history.js'
 import type { HistoryBlock } from './history-block.js'
-import { decodeRecord, type StoredRecord } from './record.js'
+import { decodeHead, decodeRecord, type StoredRecord } from './record.js'
 import type { KeyRecord } from '../model/key-record.js'
 import { HISTORY_KEY_BYTES, pastEnd, pastFrom, pastKey, placeOf, revisionOf, u32At, versionOf } from './table-keys.js'
 
@@ -96,6 +96,23 @@ export class VersionReader {
       invariant(record.modRevision < at, 'a version is newer than the one that it superseded', { at })
       at = record.modRevision
       place = record.place
+    }
+    return undefined
+  }
+
+  /**
+   * Returns the first deletion of a key that existed at `revision`, as a cursor like `event`. `past` also lists some of a key's versions,
+   * which can be very many, so the search is binary.
+   */
+  deletionAfter(key: ByteString, createRevision: number, revision: number): HistoryBlock | undefined {
+    let [low, high] = [revision + 1, Number.POSITIVE_INFINITY]
+    while (low <= high) {
+      const from = high === Number.POSITIVE_INFINITY ? low + (low - revision - 1) : low + Math.floor((high - low) / 2)
+      const [named] = this.tables.page('past', { from: pastKey(key, Math.min(from, Number.MAX_SAFE_INTEGER)), to: pastEnd(key) }, 1)
+      const event = named && this.#events.find(versionOf(named.key).revision, u32At(keyToString(named.value), 0))
+      if (event?.superseded === undefined || decodeHead(event.superseded).createRevision !== createRevision) high = from - 1
+      else if (event.isDeletion) return event
+      else low = event.revision + 1
     }
     return undefined
   }

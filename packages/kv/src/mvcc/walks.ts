@@ -3,7 +3,6 @@ import type { TableEntry, TableRange } from '../backend/backend.js'
 import type { ByteString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
 import { isKeyLease } from '../model/lease-ids.js'
-import type { StepTimer } from '../scheduling/step-timer.js'
 import { DeletedKeys } from './deleted-keys.js'
 import type { Expiry } from './expiry.js'
 import type { VersionReader } from './reader.js'
@@ -186,16 +185,17 @@ export class UnexpiredWalk implements Walk {
   dependsOnTime = false
   readonly #walk: Walk
   readonly #expiry: Expiry
-  readonly #isPast: boolean
-  readonly #timer: StepTimer
+  /** Null for the current keys. */
+  readonly #revision: number | null
+  readonly #reader: VersionReader
   /** The entries of the last page that were not checked for expiry before the step ran out of time. */
   #unchecked: readonly KeyEntry[] | null = null
 
-  constructor(walk: Walk, expiry: Expiry, isPast: boolean, timer: StepTimer) {
+  constructor(walk: Walk, expiry: Expiry, revision: number | null, reader: VersionReader) {
     this.#walk = walk
     this.#expiry = expiry
-    this.#isPast = isPast
-    this.#timer = timer
+    this.#revision = revision
+    this.#reader = reader
   }
 
   next(): readonly KeyEntry[] | null {
@@ -203,11 +203,13 @@ export class UnexpiredWalk implements Walk {
     this.#unchecked = null
     if (entries === null || !entries.some(({ lease }) => isKeyLease(lease))) return entries
     this.dependsOnTime = true
-    if (!this.#isPast && entries.length > 1 && !this.#expiry.hasBacklog) return entries
+    if (this.#revision === null && entries.length > 1 && !this.#expiry.hasBacklog) return entries
     const shown: KeyEntry[] = []
     for (const [at, entry] of entries.entries()) {
-      if (!(this.#isPast ? this.#expiry.hidesVersion(entry) : this.#expiry.hides(entry.lease))) shown.push(entry)
-      if (at + 1 === entries.length || !this.#timer.isUp()) continue
+      const isHidden =
+        this.#revision === null ? this.#expiry.hides(entry.lease) : this.#expiry.hidesVersion(entry, this.#revision, this.#reader)
+      if (!isHidden) shown.push(entry)
+      if (at + 1 === entries.length || !this.#reader.timer.isUp()) continue
       this.#unchecked = entries.slice(at + 1)
       break
     }
@@ -215,7 +217,7 @@ export class UnexpiredWalk implements Walk {
   }
 
   count(limit: number): number | null {
-    if (this.#isPast || this.#unchecked !== null || this.#expiry.hasBacklog) return this.next()?.length ?? null
+    if (this.#revision !== null || this.#unchecked !== null || this.#expiry.hasBacklog) return this.next()?.length ?? null
     this.dependsOnTime ||= this.#expiry.hasExpiringKeys
     return this.#walk.count(limit)
   }

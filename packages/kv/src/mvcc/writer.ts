@@ -1,4 +1,5 @@
 import { invariant } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import type { WriteBatch } from '../backend/backend.js'
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
 import { isSharing, SHARED_HEAD_BYTES } from '../backend/sharing-batch.js'
@@ -9,6 +10,7 @@ import { VersionReader } from './reader.js'
 import { decodeHead, decodeRecord, encodePrefix, encodeRecord, type RecordHead, type StoredHead } from './record.js'
 import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
 import { type ChangedKeys, EventJournal } from './event-journal.js'
+import { isKeyLease } from '../model/lease-ids.js'
 
 const EMPTY = new Uint8Array(0)
 /** One in this many versions of a key gets an entry in the `past` table. That bounds the search for an old version. */
@@ -102,15 +104,26 @@ export class VersionWriter {
     return { record: head, valueBytes, previous, stored: undefined }
   }
 
-  /** Returns the deleted version, or undefined if the key did not exist. */
-  remove(key: ByteString, withStored = false): Removed | undefined {
-    const old = this.#lookUp(key, withStored)
+  /** Returns the deleted version, or undefined if the key did not exist. Pass `expiry` unless the key is deleted because it has expired. */
+  remove(key: ByteString, withStored = false, expiry: { hides(lease: bigint): boolean } | null = null): Removed | undefined {
+    let old = this.#lookUp(key, withStored)
+    let cause = 0
+    if (
+      old !== undefined &&
+      expiry !== null &&
+      isKeyLease(old.previous.lease) &&
+      hasRule(this.#counters.cluster.version, 'unexpiredDeletions')
+    ) {
+      if (!expiry.hides(old.previous.lease)) cause = EventFlag.unexpired
+      // Reading the lease has invalidated the bytes from `peek`.
+      old = this.#lookUp(key, withStored)
+    }
     if (old === undefined) return undefined
     const { previous, stored, length } = old
     const revision = this.#counters.revision + 1
     invariant(previous.modRevision < revision, 'no key changes twice in a revision')
     this.#journal?.record(revision, key, null, stored)
-    const flags = EventFlag.deletion | EventFlag.inPast | this.#endRun(key, revision, previous)
+    const flags = EventFlag.deletion | EventFlag.inPast | cause | this.#endRun(key, revision, previous)
     this.#event(key, revision, flags, stored, length)
     this.#batch.delete('current', key)
     if (previous.lease !== 0n) this.#batch.delete('leaseKeys', leaseKey(previous.lease) + key)

@@ -65,6 +65,12 @@ export const RULE_VERSIONS = {
   hiddenExpiredKeys: 4,
   /** Native protocol: every member reports a watch's position on request. */
   watchProgressRequests: 4,
+  /** The history records that a key was deleted before its TTL ran out, and reads in a writing transaction show its old versions. */
+  unexpiredDeletions: 5,
+  /** The TTL of a key is not rounded up to a second. */
+  shortKeyTtls: 5,
+  /** Native protocol: the query `leaseTimes`. */
+  leaseTimesQuery: 5,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

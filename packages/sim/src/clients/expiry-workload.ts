@@ -1,5 +1,7 @@
 import type { Client } from '@balsa/client'
+import type { OperationResult } from '@balsa/kv'
 import type { SeededRandom } from '@balsa/raft'
+import { hasRule } from '@balsa/raft/internal'
 import { violate } from '../invariants/violate.js'
 import { sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
@@ -38,12 +40,19 @@ const READ_SHAPES: Readonly<Record<string, Read>> = {
   },
 }
 
+const keysOf = (result: OperationResult): string[] => ('entries' in result ? result.entries.map((entry) => entry.keyText()) : [])
+
+const LONG_TTL_MS = 86_400_000
+/** What happens to a key after the revision that is read: a put with another TTL or with none, and perhaps a deletion. */
+const FATES = [TTL_MS, 200, LONG_TTL_MS, undefined].flatMap((ttlMs) => [true, false].map((isDeleted) => ({ ttlMs, isDeleted })))
+
 /**
  * Puts keys that expire together, and reads them in every way around their deadline. It checks:
  *
  * - expiry-together: a read, even a stale one, finds all of the keys or none, however many are already deleted.
  * - expiry-final: once a read has found none, no later read finds any.
  * - expiry-late: no read that starts after the TTL finds any. An election may shift the deadline, so it suspends this check.
+ * - expiry-past: a read at an earlier revision shows every key that has not expired, whatever has happened to its TTL since, and no other.
  */
 export class ExpiryWorkload {
   readonly #world: World
@@ -63,6 +72,7 @@ export class ExpiryWorkload {
   async run(writer: Client): Promise<void> {
     const [world, random] = [this.#world, this.#random]
     const prefix = `${ROOT}${this.#groups++}/`
+    if (random.bool(0.4)) return this.#readPast(writer, prefix)
     const keys = Array.from({ length: KEYS }, (_, at) => `${prefix}${10 + at}`)
     const elections = world.coverage.count('elections won')
     const success = keys.map((key) => ({ type: 'put', key, value: '', ttlMs: TTL_MS }) as const)
@@ -84,6 +94,29 @@ export class ExpiryWorkload {
       isGone = found === 0
       world.coverage.hit(isGone ? 'read after a common deadline' : 'read before a common deadline')
     }
+  }
+
+  async #readPast(writer: Client, prefix: string): Promise<void> {
+    const [world, random] = [this.#world, this.#random]
+    if (!hasRule((await writer.status(OPTIONS)).clusterVersion ?? 1, 'unexpiredDeletions')) return
+    const fates = FATES.map((fate, at) => ({ ...fate, key: `${prefix}${at}` }))
+    const put = (key: string, ttlMs?: number) => ({ type: 'put', key, value: '', ...(ttlMs === undefined ? {} : { ttlMs }) }) as const
+    const { revision } = await writer.transaction({ success: fates.map(({ key }) => put(key, TTL_MS)) }, OPTIONS)
+    const compare = fates.map(({ key }) => ({ key, modRevision: revision }))
+    if (!(await writer.transaction({ compare, success: fates.map(({ key, ttlMs }) => put(key, ttlMs)) }, OPTIONS)).succeeded) return
+    const deletes = fates.filter(({ isDeleted }) => isDeleted).map(({ key }) => ({ type: 'delete', key, previous: true }) as const)
+    const deleted = (await writer.transaction({ success: deletes }, OPTIONS)).results.flatMap(keysOf)
+    for (const delayMs of [0, random.int(2 * TTL_MS)]) {
+      await sleep(world, delayMs)
+      // One transaction reads both revisions, so the same keys have expired for both.
+      const range = { type: 'range', key: { prefix } } as const
+      const write = random.bool() ? [{ type: 'delete', key: `${ROOT}absent` } as const] : []
+      const { results } = await random.pick(this.#clients).transaction({ success: [{ ...range, revision }, range, ...write] }, OPTIONS)
+      const [past = [], present = []] = results.map(keysOf)
+      const expected = [...deleted, ...present].sort()
+      if (past.join() !== expected.join()) violate(world, 'expiry-past', `revision ${revision} shows ${past} instead of ${expected}`)
+    }
+    await writer.delete({ prefix }, OPTIONS)
   }
 
   async #readStale(client: Client, prefix: string): Promise<void> {

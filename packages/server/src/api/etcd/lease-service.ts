@@ -102,7 +102,7 @@ export class LeaseService {
     const renew = async ({ ID }: LeaseKeepAliveRequest): Promise<LeaseKeepAliveResponseInit> => {
       // Retry the renewal, so that a keep-alive stream on a follower survives a leader change, as in etcd.
       const { ttlMs, revision } = await this.#member.repeat({ type: 'leaseKeepAlive', stamp: null, lease: ID }, 'leaseKept')
-      return { header: this.#member.header(revision), ID, TTL: wholeSeconds(ttlMs) }
+      return { header: this.#member.header(revision), ID, TTL: grantedSeconds(ttlMs) }
     }
     const answered = answerInOrder(requests, MAX_RENEWALS, renew, async (answer) => {
       if (!sink.send(answer)) await sink.writable()
@@ -118,7 +118,7 @@ export class LeaseService {
       const header = this.#member.header(revision)
       if (lease === null) return { header, ID, TTL: -1 }
       const keys = lease.keys.map((key) => keyBytes(key))
-      const times = { TTL: wholeSeconds(lease.remainingMs), grantedTTL: wholeSeconds(lease.ttlMs) }
+      const times = { TTL: wholeSeconds(lease.remainingMs), grantedTTL: grantedSeconds(lease.ttlMs) }
       if (!lease.more) return joined(LeaseTimeToLiveResponseType, { header, ID, ...times }, pages, { keys })
       const page = LeaseTimeToLiveResponseType.encode({ keys })
       pages.push(page)
@@ -151,4 +151,6 @@ export class LeaseService {
   }
 }
 
+/** A key's TTL can be under a second, but etcd's clients take 0 for a lease that is gone. */
+const grantedSeconds = (ms: number): number => Math.max(Math.sign(ms), wholeSeconds(ms))
 const wholeSeconds = (ms: number): number => Math.floor(ms / 1000)
