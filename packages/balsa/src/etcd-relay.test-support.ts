@@ -18,7 +18,7 @@ import {
 const FRAME_HEADER_BYTES = 5
 
 function inRange(request: RangeRequest, response: RangeResponse): RangeResponse {
-  if (request.keysOnly) for (const pair of response.kvs) pair.lease = 0n
+  if (request.keysOnly) for (const pair of response.kvs) Object.assign(pair, { lease: 0n })
   return response
 }
 

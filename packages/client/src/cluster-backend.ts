@@ -186,7 +186,7 @@ export class ClusterBackend implements StoreBackend {
     this.#learnedMs = this.#options.clock.now()
   }
 
-  /** Refreshes the member list if it is due. Only a response triggers this, so idle clients do not poll. */
+  /** Refreshes the member list if it is due. Only a response or a watch event triggers this, so idle clients do not poll. */
   #refresh(connection: ServerConnection): void {
     const nowMs = this.#options.clock.now()
     if (this.#closed || nowMs - this.#learnedMs < REFRESH_MEMBERS_MS) return
@@ -205,6 +205,7 @@ export class ClusterBackend implements StoreBackend {
         heardMs = clock.now()
         guard.recordEvents(request, watched)
         handlers.onEvents(watched)
+        if (guard.isVerified) this.#refresh(connection)
       },
       onError: (error) => handlers.onError(error, this.#retryAfterMs(member, error, false, false)),
     })
@@ -254,7 +255,10 @@ export class ClusterBackend implements StoreBackend {
       onVerified: () => this.#detector.verified(endpoint),
       onForeign: (error) => this.#foreign(endpoint, memberId, error),
     })
-    const pinger = new MemberPinger(connection, clock, this.#options.attemptTimeoutMs)
+    const pinger = new MemberPinger(connection, clock, this.#options.attemptTimeoutMs, (status) => {
+      // A member without a leader may have been removed, and its list may be outdated.
+      if (guard.isVerified && status.leaderId !== null) this.#learn({ type: 'status', status })
+    })
     return {
       connection,
       guard,

@@ -18,12 +18,14 @@ export class MemberPinger {
   readonly #connection: ServerConnection
   readonly #clock: Clock
   readonly #attemptTimeoutMs: number
+  readonly #onStatus: (status: MemberStatus) => void
   #writeTimer: Timer | null = null
   #watchTimer: Timer | null = null
   #respondedMs = -Infinity
   #status: MemberStatus | null = null
 
-  constructor(connection: ServerConnection, clock: Clock, attemptTimeoutMs: number) {
+  constructor(connection: ServerConnection, clock: Clock, attemptTimeoutMs: number, onStatus: (status: MemberStatus) => void) {
+    this.#onStatus = onStatus
     this.#connection = connection
     this.#clock = clock
     this.#attemptTimeoutMs = attemptTimeoutMs
@@ -78,6 +80,7 @@ export class MemberPinger {
     return this.#connection.ping((status) => {
       this.#respondedMs = this.#clock.now()
       this.#status = status
+      if (status !== null) this.#onStatus(status)
     })
   }
 }

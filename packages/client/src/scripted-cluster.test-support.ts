@@ -64,6 +64,8 @@ export class ScriptedMember {
   readonly watches = new Map<Connection, WatchStreams>()
   connectionsSeen = 0
   pieces = 0
+  /** The leader in status responses. */
+  leaderId: number | null = null
   script: (request: DecodedRequest) => Reaction = () => 'serve'
   hint: () => string = () => this.cluster.leader ?? ''
   welcome: Partial<Welcome> = {}
@@ -218,7 +220,15 @@ export class ScriptedMember {
   #status(): MemberStatus {
     const stats = this.cluster.machine.query({ type: 'stats' })
     const none = { firstIndex: 1, snapshotIndex: 0, logBytes: 0, members: this.#advertised(), stateHashIndex: stats.appliedIndex }
-    const here = { clusterId: 77, memberId: 1, name: this.endpoint, version: '0', role: 'follower' as const, term: 1, leaderId: null }
+    const here = {
+      clusterId: 77,
+      memberId: 1,
+      name: this.endpoint,
+      version: '0',
+      role: 'follower' as const,
+      term: 1,
+      leaderId: this.leaderId,
+    }
     const indexes = { commitIndex: stats.appliedIndex, appliedIndex: stats.appliedIndex, lastIndex: stats.appliedIndex }
     const { revision, keys, dataBytes, sessions, stateHash } = stats
     return { ...here, leaderAddress: this.hint(), ...indexes, ...none, revision, keys, dataBytes, sessions, stateHash }

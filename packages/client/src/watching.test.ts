@@ -95,3 +95,29 @@ describe('a watch over reconnects', () => {
     expect(cluster.member('a:1').watches.size).toBe(0)
   })
 })
+
+it.each([
+  ['quiet', 3],
+  ['busy', 31],
+])('a client that only has a %s watch learns of new members within %i s', async (kind, seconds) => {
+  const cluster = new ScriptedCluster()
+  const first = cluster.member('a:1')
+  first.leaderId = 1
+  const [client, writer] = [cluster.client({ endpoints: ['a:1'] }), cluster.client()]
+  const watching = (async () => {
+    for await (const event of client.watch('k')) if (event.type === 'delete') return 'deleted'
+    return 'ended'
+  })()
+  await cluster.settle(writer.put('k', ''))
+  cluster.advertised = ['a:1', 'b:1']
+  for (let round = 0; round < 2 * seconds; round++) {
+    if (kind === 'busy') await cluster.settle(writer.put('k', ''))
+    await cluster.clock.advanceAsync(500)
+  }
+  expect(client.endpoints).toEqual(['a:1', 'b:1'])
+  cluster.leader = 'b:1'
+  first.isSilent = true
+  first.breakConnections()
+  await cluster.settle(writer.delete('k'))
+  expect(await cluster.settle(watching)).toBe('deleted')
+})

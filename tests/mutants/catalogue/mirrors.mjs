@@ -56,7 +56,7 @@ export const mirrors = [
   {
     key: 'MI6',
     title: 'a mirror shows an expired key until its deletion arrives',
-    patches: [[CONTENTS, 'ttl === null || this.#clock.now() < ttl.latestMs', 'true']],
+    patches: [[CONTENTS, 'ttl === null || (nowMs ?? this.#clock.now()) < ttl.latestMs', 'true']],
     swarm: ['store'],
   },
   {

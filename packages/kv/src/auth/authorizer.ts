@@ -238,6 +238,7 @@ function mayQuery(rights: Rights, query: KvQuery, tables: TableReader | null): b
     case 'leases':
       return tables === null || pageOfLeases(tables, query.from).leases.every(leaseCoverage(rights.read, tables))
     case 'lease':
+    case 'leaseTimes':
     case 'stats':
       return true
   }

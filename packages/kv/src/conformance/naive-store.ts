@@ -164,7 +164,7 @@ export class NaiveStore {
   }
 
   /** Whether this version is hidden as expired: its lease is gone, and so is that of the key's last version. */
-  #hasExpired({ key, lease, createRevision }: NaiveRecord, isCommand: boolean): boolean {
+  #hasExpired({ key, lease, createRevision }: NaiveRecord, isCommand = false): boolean {
     const isOver = (id: bigint): boolean => this.epoch !== null && isKeyLease(id) && this.living(id) === undefined
     const current = this.records[key.join()]
     if (current?.createRevision === createRevision) return isOver(lease) && isOver(current.lease)

@@ -343,6 +343,10 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
         return { type: 'txn', answer: markHandled(this.#reads.txn(query, this.timeMs)) }
       case 'lease':
         return this.#reads.lease(query, this.timeMs, (this.#clock?.now() ?? 0) - this.#timeSeenAtMs)
+      case 'leaseTimes': {
+        const timeOf = (lease: bigint) => this.query({ type: 'lease', lease, withKeys: false, keysFrom: '' }).lease?.remainingMs ?? null
+        return { type: 'leaseTimes', revision: this.#store.revision, remainingMs: query.leases.map(timeOf) }
+      }
       case 'leases':
         return { type: 'leases', revision: this.#store.revision, ...pageOfLeases(this.#backend, query.from) }
       case 'stats':

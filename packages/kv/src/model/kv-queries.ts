@@ -82,6 +82,19 @@ export interface LeasesQuery {
   readonly from: bigint
 }
 
+/** Reads the remaining time of up to {@link MAX_TIMED_LEASES} leases. */
+export interface LeaseTimesQuery {
+  readonly type: 'leaseTimes'
+  readonly leases: readonly bigint[]
+}
+
+export interface LeaseTimesAnswer {
+  readonly type: 'leaseTimes'
+  readonly revision: number
+  /** For each lease of the query, the time as in {@link LeaseAnswer}, or null if the lease does not exist. */
+  readonly remainingMs: readonly (number | null)[]
+}
+
 export interface RangeAnswer {
   readonly type: 'range'
   /** The store's revision at the time of the read, even if the request named an older one. */
@@ -161,6 +174,6 @@ export interface KvStats {
   readonly stateHash: string
 }
 
-export type KvQuery = GetQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery
-export type KvAnswer = GetAnswer | KvStats | RangeAnswer | ScanAnswer | TxnAnswer | LeaseAnswer | LeasesAnswer
+export type KvQuery = GetQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery | LeaseTimesQuery
+export type KvAnswer = GetAnswer | KvStats | RangeAnswer | ScanAnswer | TxnAnswer | LeaseAnswer | LeasesAnswer | LeaseTimesAnswer
 export type AnswerOf<Query extends KvQuery> = Extract<KvAnswer, { readonly type: Query['type'] }>

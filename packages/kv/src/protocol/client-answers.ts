@@ -15,6 +15,7 @@ export async function clientAnswer(answer: KvAnswer): Promise<ClientQueryAnswer>
     case 'range':
     case 'lease':
     case 'leases':
+    case 'leaseTimes':
       return answer
     case 'scan':
       return answer.answer

@@ -5,10 +5,12 @@
  *              u8 2 lease  | 8 bytes lease | u8 with keys | bytes keys from
  *              u8 3 leases | 8 bytes from
  *              u8 4 txn    | read-only transaction (txn-codec.ts)
+ *              u8 5 leaseTimes | varint count, 8 bytes each (from cluster version 5)
  *     answer   u8 1 range  | varint revision | u8 refusal (0 none, else its number + 1) | when none: range result (txn-codec.ts)
  *              u8 2 lease  | varint revision | u8 present | when present: varint ttlMs | varint remainingMs | varint count, keys as bytes | u8 more
  *              u8 3 leases | varint revision | varint count, 8 bytes each | u8 more
  *              u8 4 txn    | varint revision | u8 refusal | when none: outcome (txn-codec.ts)
+ *              u8 5 leaseTimes | varint revision | varint count, each varint (0 for a missing lease, else remainingMs + 1)
  */
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
@@ -17,6 +19,8 @@ import type {
   LeaseQuery,
   LeasesAnswer,
   LeasesQuery,
+  LeaseTimesAnswer,
+  LeaseTimesQuery,
   RangeAnswer,
   RangeQuery,
   TxnQuery,
@@ -36,13 +40,14 @@ import {
 } from '../model/txn-codec.js'
 import { canWrite, type Txn } from '../model/txn.js'
 import { REFUSAL_CODES, type RefusalCode } from '../model/result.js'
+import { MAX_TIMED_LEASES } from '../model/limits.js'
 
-export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery
+export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery | LeaseTimesQuery
 /** The result of a read-only transaction. The store owns the values. */
 export type TxnQueryAnswer = { readonly type: 'txn' } & TxnReading
-export type ClientQueryAnswer = RangeAnswer | LeaseAnswer | LeasesAnswer | TxnQueryAnswer
+export type ClientQueryAnswer = RangeAnswer | LeaseAnswer | LeasesAnswer | TxnQueryAnswer | LeaseTimesAnswer
 
-const Kind = { range: 1, lease: 2, leases: 3, txn: 4 } as const
+const Kind = { range: 1, lease: 2, leases: 3, txn: 4, leaseTimes: 5 } as const
 
 export function writeQuery(writer: ByteWriter, query: ClientQuery): void {
   writer.u8(Kind[query.type])
@@ -56,6 +61,10 @@ export function writeQuery(writer: ByteWriter, query: ClientQuery): void {
       return writer.bytes(keyFromString(query.keysFrom))
     case 'leases':
       return writeLease(writer, query.from)
+    case 'leaseTimes':
+      writer.varint(query.leases.length)
+      for (const lease of query.leases) writeLease(writer, lease)
+      return
     case 'txn':
       return writeTxn(writer, query.txn)
   }
@@ -75,6 +84,11 @@ export function readQuery(reader: ByteReader): ClientQuery {
       }
     case Kind.leases:
       return { type: 'leases', from: readLease(reader) }
+    case Kind.leaseTimes: {
+      const length = reader.count('leases', 8)
+      if (length > MAX_TIMED_LEASES) reader.fail('leases', `${length} are more than ${MAX_TIMED_LEASES}`)
+      return { type: 'leaseTimes', leases: Array.from({ length }, () => readLease(reader)) }
+    }
     case Kind.txn:
       return { type: 'txn', txn: readReadingTxn(reader) }
     default:
@@ -108,6 +122,10 @@ export function writeQueryAnswer(writer: ByteWriter, answer: ClientQueryAnswer):
       writer.varint(answer.leases.length)
       for (const lease of answer.leases) writeLease(writer, lease)
       return writer.boolean(answer.more)
+    case 'leaseTimes':
+      writer.varint(answer.remainingMs.length)
+      for (const ms of answer.remainingMs) writer.varint(ms === null ? 0 : ms + 1)
+      return
     case 'txn':
       writer.u8(refusalNumber(answer.refusal))
       if (answer.refusal === null) writeOutcome(writer, answer.outcome ?? NO_OUTCOME)
@@ -133,6 +151,10 @@ export function readQueryAnswer(reader: ByteReader): ClientQueryAnswer {
       const leases: bigint[] = []
       for (let left = reader.count('leases', 8); left > 0; left--) leases.push(readLease(reader))
       return { type: 'leases', revision, leases, more: reader.boolean('more') }
+    }
+    case Kind.leaseTimes: {
+      const times = Array.from({ length: reader.count('leases') }, () => reader.varint('remainingMs'))
+      return { type: 'leaseTimes', revision, remainingMs: times.map((ms) => (ms === 0 ? null : ms - 1)) }
     }
     case Kind.txn: {
       const refusal = readRefusal(reader)

@@ -75,6 +75,9 @@ it("lists and reports only the application's values", () =>
     const events = store.namespace('events/')
     const view = events.json()
     const { revision } = await view.put('42', { seats: 9 })
+    const mirror = await view.mirror()
+    const changed: string[] = []
+    mirror.onChange((changes) => changed.push(changes.map(({ key }) => key).join()))
     const held = await events.lock('42')
     await events.lock('43', { value: '1234' })
     await events.queue('mail').add({})
@@ -87,6 +90,7 @@ it("lists and reports only the application's values", () =>
     expect(await keysOf(view.entries())).toEqual(keys)
     expect(await keysOf(view.entries({ prefix: '' }, { limit: 2 }))).toEqual(keys.slice(0, 2))
     expect(await keysOf(view.entries({ prefix: '' }, { limit: 2, order: 'descending' }))).toEqual([keys[2], keys[1]])
+    expect([mirror.size, mirror.entries().map(([key]) => key), changed]).toEqual([3, keys, keys.slice(1)])
     const watched = []
     for await (const { key } of view.watch({ prefix: '' }, { fromRevision: revision })) if (watched.push(key) === 3) break
     expect(watched).toEqual(keys)

@@ -94,6 +94,7 @@ import type { SessionStoreOptions } from '../api/calls/store-options.js'
 import { WatchCall } from '../api/calls/watch-call.js'
 import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
 import type { IfJsonChanges } from '../model/json.js'
+import { Suspensions } from '../scheduling/suspensions.js'
 
 export type { SessionStoreOptions }
 
@@ -141,13 +142,26 @@ export class SessionStore implements Store {
     }
     this.#convenience = { ...this.#environment, store: this, commands, random: options.random }
     this.#updates = new Updates(this.#convenience)
-    const { mirrorClock = options.clock } = options
-    this.#mirrors = new Mirrors({ ...this.#convenience, backend, mirrorClock, watch: (selection, given) => this.#watch(selection, given) })
+    const suspensions = new Suspensions(options.mirrorClock ?? options.clock)
+    this.#mirrors = new Mirrors({
+      ...this.#convenience,
+      backend,
+      suspensions,
+      mirrorClock: suspensions.countingClock(),
+      query: (query, given) =>
+        this.#query(
+          'range',
+          given,
+          () => query,
+          (answer) => answer,
+        ),
+      watch: (selection, given) => this.#watch(selection, given),
+    })
     this.#jobs = new JobService(this.#convenience, options.jobs)
     const jobs = this.#jobs.in(null)
     this.queue = jobs.queue.bind(jobs)
     this.cron = jobs.cron.bind(jobs)
-    this.#coordinator = new Coordinator(this.#convenience)
+    this.#coordinator = new Coordinator({ ...this.#convenience, suspensions })
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 

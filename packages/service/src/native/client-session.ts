@@ -96,7 +96,7 @@ function requestKind(request: MemberRequest): RequestKind {
   if (request.type === 'get') return request.consistency === 'stale' ? 'getStale' : 'get'
   if (request.type === 'status' || request.type === 'admin') return request.type
   if (request.type === 'history') return 'status'
-  if (request.type === 'query') return request.query.type
+  if (request.type === 'query') return request.query.type === 'leaseTimes' ? 'lease' : request.query.type
   const { type } = request.parsed
   return type === 'openSession' || type === 'closeSession' || type === 'keepAlive' ? 'session' : 'write'
 }

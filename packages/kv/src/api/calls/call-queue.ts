@@ -24,6 +24,32 @@ type Read = { readonly request: StoreRequest; readonly bytes: number }
 export type Resolve = (answer: StoreAnswer) => void
 export type Reject = (error: BalsaError) => void
 
+/** Requests outside the session, which share one limit on requests in flight. */
+class Lane {
+  readonly waiting = new CallMap<Call, Read>()
+  readonly #inFlight = new CallMap<Call, Read>()
+
+  get size(): number {
+    return this.waiting.size + this.#inFlight.size
+  }
+
+  get calls(): Call[] {
+    return [...this.waiting.keys(), ...this.#inFlight.keys()]
+  }
+
+  pump(maxInFlight: number): void {
+    for (let next = this.waiting.first; next !== null && this.#inFlight.size < maxInFlight; next = this.waiting.first) {
+      this.waiting.remove(next.key)
+      this.#inFlight.add(next.key, next.value)
+      next.key.begin(next.value.request)
+    }
+  }
+
+  remove(call: Call): Read | undefined {
+    return this.#inFlight.remove(call) ?? this.waiting.remove(call)
+  }
+}
+
 /** Admits a store's calls up to its limits, starts them as slots become free, and owns the session that the writes use. */
 export class CallQueue {
   readonly #environment: CallEnvironment
@@ -33,8 +59,9 @@ export class CallQueue {
   readonly #maxInFlight: number
   readonly #maxCalls: number
   readonly #maxCallBytes: number
-  readonly #waitingReads = new CallMap<Call, Read>()
-  readonly #reads = new CallMap<Call, Read>()
+  readonly #reads = new Lane()
+  /** Lease renewals have limits of their own, so that a backlog of other calls costs no lock. */
+  readonly #renewals = new Lane()
   readonly #writes: WriteQueue
   #bytes = 0
   #onFinished = (): void => undefined
@@ -63,7 +90,7 @@ export class CallQueue {
 
   /** Every call that is waiting or in flight. */
   get all(): Call[] {
-    return [...this.#waitingReads.keys(), ...this.#reads.keys(), ...this.#writes.calls]
+    return [...this.#renewals.calls, ...this.#reads.calls, ...this.#writes.calls]
   }
 
   /** Validates the call and queues it. An error thrown by `prepare` rejects the call. */
@@ -81,10 +108,11 @@ export class CallQueue {
       if (options.signal?.aborted === true)
         throw new BalsaError('ABORTED', 'the signal was aborted before the call', { cause: options.signal.reason })
       const { work, answered } = prepare(resolve, reject)
-      this.#admit(work)
+      const lane = name === 'keepLeaseAlive' ? this.#renewals : this.#reads
+      this.#admit(work, lane === this.#renewals ? lane.size : this.#size)
       const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
       if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
-      else this.#waitingReads.add(call, work)
+      else lane.waiting.add(call, work)
       this.#pump()
     })
   }
@@ -121,11 +149,10 @@ export class CallQueue {
   }
 
   get #size(): number {
-    return this.#waitingReads.size + this.#reads.size + this.#writes.size
+    return this.#renewals.size + this.#reads.size + this.#writes.size
   }
 
-  #admit(work: Work): void {
-    const calls = this.#size
+  #admit(work: Work, calls: number): void {
     if (calls >= this.#maxCalls || this.#bytes + work.bytes > this.#maxCallBytes) {
       throw new BalsaError('OVERLOADED', `${calls} calls with ${this.#bytes} bytes are waiting already`, {
         hint: 'Await earlier calls before making more.',
@@ -136,17 +163,14 @@ export class CallQueue {
 
   /** Starts as many waiting calls as the limits allow. */
   #pump(hasWritten = false): void {
-    for (let next = this.#waitingReads.first; next !== null && this.#reads.size < this.#maxInFlight; next = this.#waitingReads.first) {
-      this.#waitingReads.remove(next.key)
-      this.#reads.add(next.key, next.value)
-      next.key.begin(next.value.request)
-    }
+    this.#renewals.pump(this.#maxInFlight)
+    this.#reads.pump(this.#maxInFlight)
     this.#writes.pump(hasWritten)
   }
 
   #finished(call: Call, unanswered: boolean): void {
     const writeBytes = this.#writes.remove(call)
-    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#waitingReads.remove(call))?.bytes ?? 0
+    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#renewals.remove(call))?.bytes ?? 0
     if (unanswered) this.#environment.clock.defer(() => this.#pump())
     else this.#pump(writeBytes !== null)
     this.#onFinished()

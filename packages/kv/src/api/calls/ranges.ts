@@ -2,7 +2,7 @@ import { BalsaError } from '@balsa/raft'
 import type { EntriesOptions, KeyValue, RangePage, RangeSelection, Selection } from '../store-types.js'
 import type { RangeQuery } from '../../model/kv-queries.js'
 import { MAX_PAGE_BYTES } from '../../model/limits.js'
-import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
+import type { ClientQueryAnswer } from '../../protocol/queries.js'
 import { checkCall } from './call-options.js'
 import { refusalError } from '../../model/refusal-error.js'
 import { cutOf, restOf, toKeyRange, toNumber, toRangeRequest } from './selection.js'
@@ -38,7 +38,7 @@ export function pageOf(answer: ClientQueryAnswer, ageMs: number | null): RangePa
 export async function* entriesOf(
   selection: Selection,
   options: EntriesOptions,
-  runQuery: (query: ClientQuery) => Promise<RangePage>,
+  runQuery: (query: RangeQuery) => Promise<RangePage>,
 ): AsyncGenerator<KeyValue, void, undefined> {
   checkCall('entries', options)
   const cut = cutOf(options)

@@ -17,8 +17,8 @@ export class Coordinator implements Coordination {
   readonly #environment: CoordinationEnvironment
 
   constructor(environment: Omit<CoordinationEnvironment, 'leases' | 'isClosing'>) {
-    const { store, commands, clock, random } = environment
-    this.#environment = { store, commands, clock, random, leases: new Set(), isClosing: false }
+    const { store, commands, clock, random, suspensions } = environment
+    this.#environment = { store, commands, clock, random, suspensions, leases: new Set(), isClosing: false }
   }
 
   /** Releases all leases and locks of a closing store. `idle` resolves when no write is in flight. */
@@ -75,11 +75,11 @@ export class Coordinator implements Coordination {
       waiting.endWith(leadership.signal)
       try {
         const result = await body(leadOf(leadership, waiting.signal))
-        if (leadership.isHeld || signal?.aborted === true || environment.isClosing) return result
+        if (signal?.aborted === true || environment.isClosing || (await leadership.hasLasted())) return result
       } catch (error) {
         // FENCED may mean that our key was deleted before the watch noticed, or may concern another lock. Read the key to find out.
         if (error instanceof BalsaError && error.code === 'FENCED') await leadership.checkKey(waiting.signal).catch(() => undefined)
-        if (leadership.isHeld && !isAbort(error, waiting.signal)) throw error
+        if (!isAbort(error, waiting.signal) && (await leadership.hasLasted())) throw error
         // The body was aborted, or it failed after the leadership was lost: ignore the error.
       } finally {
         waiting.close()
@@ -131,6 +131,8 @@ class HeldPlace implements Leadership {
   readonly fence: Fence
   readonly #environment: CoordinationEnvironment
   readonly #lease: KeptLease
+  /** What `isHeld` last returned. */
+  #wasHeld = true
 
   constructor(environment: CoordinationEnvironment, { key, createRevision, lease }: Place) {
     this.#environment = environment
@@ -146,7 +148,13 @@ class HeldPlace implements Leadership {
   }
 
   get isHeld(): boolean {
-    return this.#lease.remainingMs > 0
+    this.#wasHeld = this.#lease.remainingMs > 0
+    return this.#wasHeld
+  }
+
+  /** Whether the place is held, and its holder cannot have stopped its work because `isHeld` was false after a suspension. */
+  async hasLasted(): Promise<boolean> {
+    return this.#wasHeld && this.#lease.confirm()
   }
 
   release(): Promise<void> {

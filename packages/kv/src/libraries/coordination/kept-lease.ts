@@ -24,6 +24,17 @@ const FINAL: ReadonlySet<string> = new Set(['LEASE_NOT_FOUND', 'STOPPED', 'INVAL
 /** Transient errors: the same call may succeed a little later. */
 export const TRANSIENT: ReadonlySet<string> = new Set(['DEADLINE', 'OVERLOADED'])
 
+/** A reading of the monotonic clock, and of the time that it has missed. */
+interface Moment {
+  readonly nowMs: number
+  readonly suspendedMs: number
+}
+
+export const momentOf = ({ clock, suspensions }: CoordinationEnvironment): Moment => ({
+  suspendedMs: suspensions?.totalMs ?? 0,
+  nowMs: clock.now(),
+})
+
 /** See {@link Lease}. */
 export class KeptLease implements Lease {
   readonly id: bigint
@@ -40,13 +51,23 @@ export class KeptLease implements Lease {
   readonly #isLock: boolean
   /** The lease cannot expire before this time, although it can be revoked. */
   #certainUntilMs: number
+  /** `Suspensions.totalMs` when the last successful request was sent. `#certainUntilMs` does not count later suspensions. */
+  #suspendedMs: number
+  readonly #suspensions: CoordinationEnvironment['suspensions']
+  readonly #stopListening: (() => void) | undefined
+  /** Called when a renewal succeeds or the lease ends. */
+  #onDecided = (): void => undefined
   #expiryTimer: Timer | null = null
   #renewalTimer: Timer | null = null
   #releasing: Promise<void> | null = null
   #onRelease = (): void => undefined
 
-  /** `sentMs` is when the grant request was sent. Counting the TTL from then is safe, because the cluster starts counting later. */
-  constructor({ store, clock, leases }: CoordinationEnvironment, id: bigint, ttlMs: number, sentMs: number, isLock: boolean) {
+  /** `sent` is when the grant request was sent. Counting the TTL from then is safe, because the cluster starts counting later. */
+  constructor({ store, clock, leases, suspensions }: CoordinationEnvironment, id: bigint, ttlMs: number, sent: Moment, isLock: boolean) {
+    const sentMs = sent.nowMs
+    this.#suspendedMs = sent.suspendedMs
+    this.#suspensions = suspensions
+    this.#stopListening = suspensions?.onResume(() => this.renewNow())
     this.#store = store
     this.#clock = clock
     this.#leases = leases
@@ -56,13 +77,13 @@ export class KeptLease implements Lease {
     this.ttlMs = ttlMs
     this.#certainUntilMs = this.#certainAfter(sentMs)
     this.#expireLater()
-    this.#renewAt(sentMs + ttlMs * RENEW_SHARE)
+    this.#renewAfter(sentMs)
   }
 
   static async grant(environment: CoordinationEnvironment, ttlMs: number, options: GrantOptions, isLock = false): Promise<KeptLease> {
-    const sentMs = environment.clock.now()
+    const sent = momentOf(environment)
     const granted = await environment.store.grantLease(ttlMs, options)
-    return new KeptLease(environment, granted.id, granted.ttlMs, sentMs, isLock)
+    return new KeptLease(environment, granted.id, granted.ttlMs, sent, isLock)
   }
 
   get signal(): AbortSignal {
@@ -77,6 +98,21 @@ export class KeptLease implements Lease {
   }
 
   get remainingMs(): number {
+    return Math.max(0, this.#untilExpiryMs() - this.#missedMs)
+  }
+
+  /** Resolves to whether the lease is held. After a suspension, that waits for a renewal. One caller may wait at a time. */
+  async confirm(): Promise<boolean> {
+    while (this.remainingMs === 0 && this.#reason === null) await new Promise<void>((resolve) => (this.#onDecided = resolve))
+    return this.#reason === null
+  }
+
+  get #missedMs(): number {
+    return (this.#suspensions?.totalMs ?? 0) - this.#suspendedMs
+  }
+
+  /** Returns the time left on the monotonic clock, and ends the lease if there is none. */
+  #untilExpiryMs(): number {
     if (this.#reason !== null) return 0
     const remainingMs = this.#certainUntilMs - this.#clock.now()
     if (remainingMs > 0) return remainingMs
@@ -115,6 +151,8 @@ export class KeptLease implements Lease {
     this.#expiryTimer?.cancel()
     this.#renewalTimer?.cancel()
     this.#leases.delete(this)
+    this.#stopListening?.()
+    this.#onDecided()
     this.#controller?.abort(reason())
   }
 
@@ -180,6 +218,10 @@ export class KeptLease implements Lease {
     })
   }
 
+  #renewAfter(sentMs: number): void {
+    this.#renewAt(sentMs + this.ttlMs * RENEW_SHARE - this.#missedMs)
+  }
+
   #renewAt(timeMs: number): void {
     this.#renewalTimer?.cancel()
     this.#renewalTimer = this.#clock.setTimer(Math.max(0, timeMs - this.#clock.now()), () => this.#renew())
@@ -188,17 +230,20 @@ export class KeptLease implements Lease {
   #renew(): void {
     this.#renewalTimer = null
     // Check for expiry first: after a process pause, the renewal timer may run before the expiry timer.
-    const { remainingMs } = this
+    const remainingMs = this.#untilExpiryMs()
     if (remainingMs === 0) return
+    const suspendedMs = this.#suspensions?.totalMs ?? 0
     const sentMs = this.#clock.now()
     const deadlineMs = Math.min(remainingMs, this.ttlMs * TIMEOUT_SHARE)
     this.#store.keepLeaseAlive(this.id, { deadlineMs, signal: this.signal }).then(
       () => {
         if (this.signal.aborted) return
         this.#certainUntilMs = this.#certainAfter(sentMs)
-        if (this.remainingMs === 0) return
+        this.#suspendedMs = suspendedMs
+        if (this.#untilExpiryMs() === 0) return
         this.#expireLater()
-        this.#renewAt(sentMs + this.ttlMs * RENEW_SHARE)
+        this.#renewAfter(sentMs)
+        this.#onDecided()
       },
       (error: unknown) => {
         if (this.signal.aborted) return

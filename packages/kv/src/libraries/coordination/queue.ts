@@ -7,7 +7,7 @@ import { bytesEqual, keyToString } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../../api/calls/selection.js'
 import type { BytesLike, CallOptions, KeyValue, ReadOptions } from '../../api/store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
-import { KeptLease } from './kept-lease.js'
+import { KeptLease, momentOf } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
 import { drawLockLease, queueKey } from '../../model/lease-ids.js'
 import { MIN_LEASE_TTL_MS } from '../../model/limits.js'
@@ -91,6 +91,8 @@ async function tryOnce(
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
     const place = { lease, key, createRevision }
     if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
+    if (lease.remainingMs === 0 && !waiting.isOver)
+      await Promise.race([lease.confirm(), new Promise<void>((resolve) => waiting.signal.addEventListener('abort', resolve))])
     if (environment.isClosing) throw new BalsaError('STOPPED', 'the store is closed')
     if (!waiting.isOver && lease.remainingMs > 0) return place
   } catch (error) {
@@ -122,8 +124,8 @@ async function enterWithOneCommand(
   const { commands, clock, random } = environment
   if (commands?.mayHave('lockCommand') !== true) return null
   const id = drawLockLease(random)
-  const sentMs = clock.now()
-  const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sentMs, true)
+  const sent = momentOf(environment)
+  const keep = (): KeptLease => new KeptLease(environment, id, Math.max(MIN_LEASE_TTL_MS, ttlMs), sent, true)
   try {
     const draft = { type: 'acquire', stamp: null, key: prefix, value, ttlMs, lease: id } as const
     const { createRevision, isFirst } = await commands.write('lock', call, acquireResult, () => draft)

@@ -13,7 +13,8 @@ export interface Lease extends AsyncDisposable {
   readonly signal: AbortSignal
   /**
    * How long the lease is certain to last without a renewal; 0 if it is lost. It reads the clock, so it is correct right after a pause
-   * of the process, even before the signal has fired.
+   * of the process, even before the signal has fired. If the wall clock shows that the machine may have been suspended for longer, it
+   * is 0 until the cluster has renewed the lease.
    */
   readonly remainingMs: number
   /**

@@ -4,6 +4,7 @@ import { keyToString } from '../../backend/byte-string.js'
 import type { KeyValue } from '../../api/store-types.js'
 import type { KeyTtl, KeyTtls } from './key-ttls.js'
 import type { MirrorChange } from './types.js'
+import { isInternal } from '../../api/convenience/internal-keys.js'
 
 /** The approximate heap overhead of one entry, excluding its key and value. */
 const ENTRY_BYTES = 500
@@ -40,10 +41,18 @@ interface Slot extends Version {
   readonly order: string
   /** Whether the last change reported to listeners showed the key as existing. */
   isListed: boolean
+  readonly isInternal: boolean
 }
 
+/** The changes of one transaction: to all keys, and to those that JSON views list. */
+export type Changes = Record<Scope, MirrorChange[]>
+export type Scope = 'all' | 'values'
+
+const isIn = (scope: Scope, key: { readonly isInternal: boolean }): boolean => scope === 'all' || !key.isInternal
+const SCOPES: readonly Scope[] = ['all', 'values']
+
 export class Contents {
-  readonly listeners = new Set<(changes: readonly MirrorChange[]) => void>()
+  readonly listeners = new Set<(changes: Changes) => void>()
   readonly #clock: Clock
   readonly #ttls: KeyTtls
   readonly #maxBytes: number
@@ -52,6 +61,7 @@ export class Contents {
   /** The slots in key order; null after a change. */
   #sorted: readonly Slot[] | null = null
   #bytes = 0
+  #internalCount = 0
   #revision = 0
 
   constructor(clock: Clock, ttls: KeyTtls, maxBytes: number) {
@@ -70,14 +80,19 @@ export class Contents {
     return this.#slots.size
   }
 
+  size(scope: Scope): number {
+    return this.#slots.size - (scope === 'all' ? 0 : this.#internalCount) - this.#ttls.hidden.filter((ttl) => isIn(scope, ttl)).length
+  }
+
   get(name: string): KeyValue | null {
     const slot = this.#slots.get(name)
     return slot !== undefined && this.#isVisible(slot) ? slot.entry : null
   }
 
-  entries(): KeyValue[] {
+  entries(scope: Scope): KeyValue[] {
     this.#sorted ??= [...this.#slots.values()].sort((a, b) => (a.order < b.order ? -1 : 1))
-    return this.#sorted.filter((slot) => this.#isVisible(slot)).map(({ entry }) => entry)
+    const nowMs = this.#clock.now()
+    return this.#sorted.filter((slot) => isIn(scope, slot) && this.#isVisible(slot, nowMs)).map(({ entry }) => entry)
   }
 
   hasLease(lease: bigint): boolean {
@@ -88,12 +103,16 @@ export class Contents {
   apply(revision: number, writes: readonly Write[]): void {
     invariant(revision >= this.#revision, 'a mirror never goes back', { revision, current: this.#revision })
     this.#revision = revision
-    const changes: MirrorChange[] = []
+    const changes: Changes = { all: [], values: [] }
     for (const { key, version } of writes) {
       const name = nameOf(key)
-      const wasListed = this.#remove(name)
-      if (version !== null && this.#add(name, version)) changes.push({ type: 'put', key, entry: version.entry, revision })
-      else if (wasListed) changes.push({ type: 'delete', key, revision })
+      const before = this.#remove(name)
+      const after = version === null ? undefined : this.#add(name, version)
+      for (const scope of SCOPES) {
+        const wasListed = before?.isListed === true && isIn(scope, before)
+        if (after?.isListed === true && isIn(scope, after)) changes[scope].push({ type: 'put', key, entry: after.entry, revision })
+        else if (wasListed) changes[scope].push({ type: 'delete', key, revision })
+      }
     }
     if (this.#bytes > this.#maxBytes) throw tooLarge(this.#maxBytes)
     this.#notify(changes)
@@ -118,30 +137,38 @@ export class Contents {
     for (const name of this.#slots.keys()) this.#remove(name)
   }
 
-  #isVisible({ ttl }: Version): boolean {
-    return ttl === null || this.#clock.now() < ttl.latestMs
+  #isVisible({ ttl }: Version, nowMs?: number): boolean {
+    return ttl === null || (nowMs ?? this.#clock.now()) < ttl.latestMs
   }
 
-  /** Stores a version of a key, and returns whether it is visible (not expired). */
-  #add(name: string, { entry, ttl }: Version): boolean {
-    const slot: Slot = { entry, ttl, order: keyToString(entry.key), isListed: this.#isVisible({ entry, ttl }) }
+  #add(name: string, { entry, ttl }: Version): Slot {
+    const slot: Slot = {
+      entry,
+      ttl,
+      order: keyToString(entry.key),
+      isListed: this.#isVisible({ entry, ttl }),
+      isInternal: isInternal(entry),
+    }
     this.#slots.set(name, slot)
-    this.#count(entry, 1)
-    if (ttl !== null) this.#ttls.track(ttl, () => this.#reportExpiry(slot))
-    return slot.isListed
+    this.#count(slot, 1)
+    if (ttl === null) return slot
+    ttl.isInternal = slot.isInternal
+    this.#ttls.track(ttl, () => this.#reportExpiry(slot))
+    return slot
   }
 
-  /** Removes a key, and returns whether listeners last saw it as existing. */
-  #remove(name: string): boolean {
+  #remove(name: string): Slot | undefined {
     const slot = this.#slots.get(name)
-    if (slot === undefined) return false
+    if (slot === undefined) return undefined
     this.#slots.delete(name)
-    this.#count(slot.entry, -1)
+    this.#count(slot, -1)
     if (slot.ttl !== null) this.#ttls.untrack(slot.ttl)
-    return slot.isListed
+    return slot
   }
 
-  #count(entry: KeyValue, sign: 1 | -1): void {
+  #count(slot: Slot, sign: 1 | -1): void {
+    const { entry } = slot
+    if (slot.isInternal) this.#internalCount += sign
     this.#sorted = null
     this.#bytes += sign * bytesOf(entry)
     const keys = (this.#leases.get(entry.lease) ?? 0) + sign
@@ -154,11 +181,12 @@ export class Contents {
     slot.isListed = !slot.isListed
     const { entry } = slot
     const change = { key: entry.key, revision: this.#revision }
-    this.#notify([slot.isListed ? { type: 'put', entry, ...change } : { type: 'delete', ...change }])
+    const all: MirrorChange[] = [slot.isListed ? { type: 'put', entry, ...change } : { type: 'delete', ...change }]
+    this.#notify({ all, values: slot.isInternal ? [] : all })
   }
 
-  #notify(changes: readonly MirrorChange[]): void {
-    if (changes.length === 0) return
+  #notify(changes: Changes): void {
+    if (changes.all.length === 0) return
     for (const listener of [...this.listeners]) {
       try {
         if (this.listeners.has(listener)) listener(changes)

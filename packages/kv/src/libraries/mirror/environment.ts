@@ -1,13 +1,17 @@
 import type { Clock } from '@balsa/raft'
 import type { WatchCall } from '../../api/calls/watch-call.js'
 import type { ConvenienceEnvironment } from '../../api/convenience/budget.js'
-import type { Selection, WatchOptions } from '../../api/store-types.js'
+import type { CallOptions, Selection, WatchOptions } from '../../api/store-types.js'
+import type { ClientQuery, ClientQueryAnswer } from '../../protocol/queries.js'
+import type { Suspensions } from '../../scheduling/suspensions.js'
 
 /** What mirrors need from their store. */
 export interface MirrorEnvironment extends ConvenienceEnvironment {
-  /** The clock for ages, TTLs and background timers. The deadlines of calls use `clock` instead. */
+  /** The clock for ages, TTLs and background timers. It counts suspensions. The deadlines of calls use `clock` instead. */
   readonly mirrorClock: Clock
+  readonly suspensions: Suspensions
   /** The cluster version, if known. etcd counts as version 1. */
   readonly backend: { readonly clusterVersion?: number | undefined }
+  query(query: ClientQuery, options: CallOptions): Promise<ClientQueryAnswer>
   watch(selection: Selection, options: WatchOptions): WatchCall
 }

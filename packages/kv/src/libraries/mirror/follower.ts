@@ -12,13 +12,17 @@ import { CatchUp } from './catch-up.js'
 import { bytesOf, Contents, tooLarge, type Version, type Write } from './contents.js'
 import type { MirrorEnvironment } from './environment.js'
 import { KeyTtl, KeyTtls } from './key-ttls.js'
+import { entriesOf, pageOf } from '../../api/calls/ranges.js'
 
 const HEARTBEAT_MS = 1000
 /** The minimum number of heartbeats per `maxStaleMs`, so that one slow heartbeat does not cause TOO_STALE. */
 const HEARTBEATS_PER_STALE_LIMIT = 4
 const RETRY_MS = 200
 /** The maximum number of events in a batch. The leases of a batch's events are looked up together. */
-const MAX_BATCH_EVENTS = 1024
+const MAX_BATCH_EVENTS = 8192
+const MIN_PAGE_BYTES = 64 * 1024
+/** How long one page of a load should occupy the connection. The store's other responses, such as lease renewals, wait behind it. */
+const PAGE_TRANSFER_MS = 200
 const FINAL_CODES = ['STOPPED', 'CLUSTER_MISMATCH', 'PERMISSION_DENIED', 'UNAUTHENTICATED', 'INVALID', 'TOO_LARGE'] as const
 
 export interface FollowerSettings {
@@ -67,6 +71,12 @@ export class Follower {
     const requestProgress = (): void => this.#watch?.requestProgress()
     this.#catchUp = new CatchUp(environment, { selection: settings.selection, contents: this.contents, signal, requestProgress })
     this.closed = new Promise((resolve) => (this.#onClosed = resolve))
+    const stopListening = environment.suspensions.onResume(() => {
+      this.ttls.resume()
+      // Ignore a failure: the next heartbeat follows, and reports permanent errors.
+      this.#confirm().catch(() => undefined)
+    })
+    signal.addEventListener('abort', stopListening)
   }
 
   /** Starts following the store, and resolves after the first load. */
@@ -154,6 +164,10 @@ export class Follower {
 
   async #heartbeat(): Promise<void> {
     await this.#pause(Math.max(1, this.#untilHeartbeatMs))
+    await this.#confirm()
+  }
+
+  async #confirm(): Promise<void> {
     const startMs = this.#environment.mirrorClock.now()
     await this.reach(await this.#storeRevision(this.#noDeadline), 'sync', this.#noDeadline)
     this.currentAtMs = Math.max(this.currentAtMs, startMs)
@@ -165,13 +179,13 @@ export class Follower {
   }
 
   async #load(): Promise<void> {
-    const { store, mirrorClock } = this.#environment
-    const { selection, maxBytes } = this.settings
+    const { mirrorClock } = this.#environment
+    const { maxBytes } = this.settings
     const startMs = mirrorClock.now()
     const revision = await this.#storeRevision(this.#noDeadline)
     const versions: Version[] = []
     let bytes = 0
-    for await (const entry of store.entries(selection, { ...this.#noDeadline, revision })) {
+    for await (const entry of this.#entriesAt(revision, mirrorClock.now() - startMs)) {
       const version = this.#versionOf(entry)
       bytes += bytesOf(version.entry)
       if (bytes > maxBytes) throw tooLarge(maxBytes)
@@ -186,6 +200,21 @@ export class Follower {
         versions.map((version) => this.#hiddenIfRevoked(version)),
       )
     this.#advanced()
+  }
+
+  /** Reads the selection in pages whose size follows the speed of the link. */
+  #entriesAt(revision: number, firstRoundTripMs: number): AsyncIterable<KeyValue> {
+    const clock = this.#environment.mirrorClock
+    let [maxBytes, roundTripMs] = [MIN_PAGE_BYTES, firstRoundTripMs]
+    return entriesOf(this.settings.selection, { revision }, async (query) => {
+      const sentMs = clock.now()
+      const answer = await this.#environment.query({ ...query, maxBytes }, this.#noDeadline)
+      const tookMs = clock.now() - sentMs
+      roundTripMs = Math.min(roundTripMs, tookMs)
+      const factor = Math.min(4, PAGE_TRANSFER_MS / (tookMs - roundTripMs))
+      maxBytes = Math.min(query.maxBytes, Math.max(MIN_PAGE_BYTES, Math.floor(maxBytes * factor)))
+      return pageOf(answer, 0)
+    })
   }
 
   /** Applies watch events to the contents. It never returns normally: it ends by throwing. */

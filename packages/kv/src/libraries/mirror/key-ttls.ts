@@ -3,21 +3,16 @@
  * the key, so the mirror hides expired keys itself. Only key leases are tracked: other leases are renewed without any event.
  */
 import type { Timer } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
-import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
-import { hasCode } from '../../api/convenience/budget.js'
+import { DueSet } from './due-set.js'
 import type { MirrorEnvironment } from './environment.js'
+import { LeaseTimes } from './lease-times.js'
 
-/** The maximum concurrent lease lookups, so that they do not use up the store's limit on pending calls. */
-const MAX_LOOKUPS_IN_FLIGHT = 64
 /** How long before a key's expected expiry its lease is looked up again. The lease may have been renewed, which sends no event. */
 const RECHECK_BEFORE_MS = 300
 /** How often the lease of a hidden key is looked up until the key's deletion arrives. */
 const RECHECK_HIDDEN_MS = 1000
 /** How long a key stays visible after its lease is found missing. The key may have been replaced, and that event needs time to arrive. */
 const SUCCESSOR_MS = 1000
-/** etcd rounds the remaining time down to seconds. */
-const ETCD_ROUNDING_MS = 1000
 
 /** The expiry time of one version of a key. It lies between `earliestMs` and `latestMs`. */
 export class KeyTtl {
@@ -27,6 +22,8 @@ export class KeyTtl {
   latestMs = Number.POSITIVE_INFINITY
   /** Whether the last lookup found that the lease no longer exists. */
   isMissing = false
+  /** Whether JSON views leave the key out. */
+  isInternal = false
   timer: Timer | null = null
   /** Set while the version is in the mirror. Called when the key may have become hidden or visible. */
   onChange: (() => void) | null = null
@@ -38,15 +35,13 @@ export class KeyTtl {
 
 export class KeyTtls {
   readonly #environment: MirrorEnvironment
-  readonly #signal: AbortSignal
-  readonly #tracked = new Set<KeyTtl>()
-  /** Lookups that are queued behind the concurrency limit, oldest first. */
-  readonly #waiting = new Set<() => void>()
-  #inFlight = 0
+  readonly #times: LeaseTimes
+  /** Each is due from the first time at which it may have expired. */
+  readonly #tracked = new DueSet<KeyTtl>()
 
   constructor(environment: MirrorEnvironment, signal: AbortSignal) {
     this.#environment = environment
-    this.#signal = signal
+    this.#times = new LeaseTimes(environment, signal)
   }
 
   /** Looks up the expiry times of new key versions. Called before the mirror shows them. */
@@ -57,27 +52,35 @@ export class KeyTtls {
   /** Looks up the lease of every key that may have expired, and returns the entries whose lease is gone. */
   async confirm(): Promise<KeyTtl[]> {
     const nowMs = this.#environment.mirrorClock.now()
-    const possiblyExpired = [...this.#tracked].filter(({ earliestMs }) => earliestMs <= nowMs)
+    const possiblyExpired = [...this.#tracked.dueAt(nowMs)].filter(({ earliestMs }) => earliestMs <= nowMs)
     await Promise.all(possiblyExpired.map((ttl) => this.#refresh(ttl)))
     return possiblyExpired.filter(({ isMissing }) => isMissing)
   }
 
+  /** Corrects the timers after a suspension, and looks up the keys that it hides, as it may have been only a step of the wall clock. */
+  resume(): void {
+    const nowMs = this.#environment.mirrorClock.now()
+    for (const ttl of this.#tracked.all) {
+      this.#schedule(ttl)
+      // Keys that are still shown are looked up before their end anyway.
+      if (ttl.latestMs - nowMs <= RECHECK_BEFORE_MS) this.#recheck(ttl)
+    }
+  }
+
   hide(ttl: KeyTtl): void {
     ttl.latestMs = Number.NEGATIVE_INFINITY
+    if (ttl.onChange !== null) this.#tracked.set(ttl, ttl.latestMs)
     ttl.onChange?.()
   }
 
-  /** The number of keys that reads currently hide because they have expired. */
-  get hiddenCount(): number {
+  /** The keys that reads currently hide because they have expired. */
+  get hidden(): KeyTtl[] {
     const nowMs = this.#environment.mirrorClock.now()
-    let count = 0
-    for (const { latestMs } of this.#tracked) if (latestMs <= nowMs) count += 1
-    return count
+    return [...this.#tracked.dueAt(nowMs)].filter(({ latestMs }) => latestMs <= nowMs)
   }
 
   track(ttl: KeyTtl, onChange: () => void): void {
     ttl.onChange = onChange
-    this.#tracked.add(ttl)
     this.#schedule(ttl)
   }
 
@@ -91,18 +94,27 @@ export class KeyTtls {
     const clock = this.#environment.mirrorClock
     const leftMs = ttl.latestMs - clock.now()
     ttl.timer?.cancel()
-    if (ttl.onChange === null || leftMs === Number.POSITIVE_INFINITY) return
-    // Ignore a failed lookup: the next timer retries it, and the Follower reports permanent errors.
-    const recheck = (): void => void this.#refresh(ttl).catch(() => this.#schedule(ttl))
-    if (leftMs <= 0) ttl.timer = clock.setTimer(RECHECK_HIDDEN_MS, recheck)
-    else {
+    if (ttl.onChange === null) return
+    this.#tracked.set(ttl, Math.min(ttl.earliestMs, ttl.latestMs))
+    if (leftMs === Number.POSITIVE_INFINITY) return
+    if (leftMs <= 0) {
+      ttl.timer = clock.setTimer(RECHECK_HIDDEN_MS, () => {
+        this.#recheck(ttl)
+        ttl.onChange?.()
+      })
+    } else {
       const isLast = leftMs <= RECHECK_BEFORE_MS
       ttl.timer = clock.setTimer(isLast ? leftMs : leftMs - RECHECK_BEFORE_MS, () => {
         this.#schedule(ttl)
-        if (!isLast && ttl.latestMs - clock.now() <= RECHECK_BEFORE_MS) recheck()
+        if (!isLast && ttl.latestMs - clock.now() <= RECHECK_BEFORE_MS) this.#recheck(ttl)
         ttl.onChange?.()
       })
     }
+  }
+
+  /** Ignores a failed lookup: the next timer retries it, and the Follower reports permanent errors. */
+  #recheck(ttl: KeyTtl): void {
+    this.#refresh(ttl).catch(() => this.#schedule(ttl))
   }
 
   async #refresh(ttl: KeyTtl): Promise<void> {
@@ -112,33 +124,16 @@ export class KeyTtls {
   }
 
   async #lookUp(ttl: KeyTtl): Promise<void> {
-    const { store, backend, mirrorClock: clock } = this.#environment
-    if (this.#inFlight < MAX_LOOKUPS_IN_FLIGHT) this.#inFlight += 1
-    else await new Promise<void>((resolve) => this.#waiting.add(resolve))
-    try {
-      const sentMs = clock.now()
-      const info = await store.leaseInfo(ttl.lease, { signal: this.#signal, deadlineMs: Number.POSITIVE_INFINITY })
-      ttl.isMissing = info === null
-      if (info === null) {
-        ttl.latestMs = Math.min(ttl.latestMs, clock.now() + SUCCESSOR_MS)
-        return
-      }
-      // etcd rounds the remaining time down, so add a margin. etcd counts as cluster version 1, so every cluster at that version gets it.
-      const roundingMs = hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, 'epochs') ? 0 : ETCD_ROUNDING_MS
-      const latestMs = clock.now() + info.remainingMs + roundingMs
-      ttl.earliestMs = sentMs + info.remainingMs
-      const isRenewed = info.remainingMs > 0 && ttl.earliestMs > ttl.latestMs
-      ttl.latestMs = isRenewed ? latestMs : Math.min(ttl.latestMs, latestMs)
-    } catch (error) {
-      // The lookup is denied if the user may not read another key on this lease. Ignore that; the key shows until its deletion arrives.
-      if (!hasCode(error, 'PERMISSION_DENIED')) throw error
-    } finally {
-      const [next] = this.#waiting
-      if (next === undefined) this.#inFlight -= 1
-      else {
-        this.#waiting.delete(next)
-        next()
-      }
+    const time = await this.#times.read(ttl.lease)
+    // Without the permission, the key shows until its deletion arrives.
+    if (time === 'denied') return
+    ttl.isMissing = time === 'missing'
+    if (time === 'missing') {
+      ttl.latestMs = Math.min(ttl.latestMs, this.#environment.mirrorClock.now() + SUCCESSOR_MS)
+      return
     }
+    ttl.earliestMs = time.earliestMs
+    const isRenewed = !time.isOverdue && time.earliestMs > ttl.latestMs
+    ttl.latestMs = isRenewed ? time.latestMs : Math.min(ttl.latestMs, time.latestMs)
   }
 }

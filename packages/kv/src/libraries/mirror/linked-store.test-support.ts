@@ -1,7 +1,7 @@
 import { MAX_CLUSTER_VERSION } from '../../model/cluster-version.js'
 import { encodeCommand } from '../../model/command.js'
-import type { StoreBackend, WatchHandlers } from '../../api/calls/backend.js'
-import { SessionStore } from '../../store/session-store.js'
+import type { StoreAnswer, StoreBackend, WatchHandlers } from '../../api/calls/backend.js'
+import { SessionStore, type SessionStoreOptions } from '../../store/session-store.js'
 import { OneLog, Process } from '../coordination/contenders.test-support.js'
 import { DirectChannel } from '../../store/embedded-store.js'
 import { LocalBackend } from '../../store/local-backend.js'
@@ -39,22 +39,49 @@ export function currentLog(): OneLog {
 
 /** A store whose responses and watch events can be held back. Each event arrives in a delivery of its own. */
 export class LinkedStore extends SessionStore {
-  readonly link: { readonly responses: Gate; readonly events: Gate; readonly opening: Gate; scans: number; breakWatches(): void }
+  readonly link: {
+    roundTripMs: number
+    bytesPerMs: number
+    requests: number
+    readonly responses: Gate
+    readonly events: Gate
+    readonly opening: Gate
+    scans: number
+    breakWatches(): void
+  }
 
   /** If `clusterVersion` is below 4, the fake member ignores progress requests. */
-  constructor(log: OneLog, clusterVersion: number = MAX_CLUSTER_VERSION) {
-    const ports = { clock: log.clock, random: log.random.fork() }
+  constructor(log: OneLog, clusterVersion: number = MAX_CLUSTER_VERSION, options: Partial<SessionStoreOptions> = {}) {
+    const ports = { clock: log.clock, random: log.random.fork(), ...options }
     const local = new LocalBackend({ connect: () => channel, close: async () => undefined }, ports)
     const channel = new DirectChannel(new Process(log), log.clock)
     const breakers: (() => void)[] = []
     const breakWatches = (): void => breakers.splice(0).forEach((each) => each())
-    const link = { responses: new Gate(), events: new Gate(), opening: new Gate(), scans: 0, breakWatches }
+    const link = {
+      responses: new Gate(),
+      events: new Gate(),
+      opening: new Gate(),
+      scans: 0,
+      breakWatches,
+      roundTripMs: 0,
+      bytesPerMs: Infinity,
+      requests: 0,
+    }
+    let busyUntilMs = 0
+    /** Responses share one connection, so each waits for the bytes of those before it. */
+    const transfer = (answer: StoreAnswer, deliver: () => void): void => {
+      if (link.roundTripMs === 0) return deliver()
+      const entries = (answer.type === 'answer' && answer.answer.type === 'range' && answer.answer.result?.entries) || []
+      busyUntilMs = Math.max(busyUntilMs, log.clock.now()) + entries.reduce((sum, { value }) => sum + value.length, 0) / link.bytesPerMs
+      log.clock.setTimer(busyUntilMs - log.clock.now() + link.roundTripMs, deliver)
+    }
     const backend: StoreBackend = {
       clusterVersion,
       attempt(request, handlers) {
         if (request.type === 'query' && request.query.type === 'range' && request.query.request.sortTarget !== 'key') link.scans += 1
+        link.requests += 1
         return local.attempt(request, {
-          onAnswer: (answer) => link.responses.pass(() => handlers.onAnswer(answer)),
+          onAnswer: (answer) => transfer(answer, () => link.responses.pass(() => handlers.onAnswer(answer))),
           onError: (error, retryAfterMs) => link.responses.pass(() => handlers.onError(error, retryAfterMs)),
         })
       },

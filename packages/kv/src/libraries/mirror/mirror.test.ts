@@ -12,7 +12,7 @@ const put = (key: string, value: string) => ({ type: 'put', key, value }) as con
 const code = (expected: string): unknown => expect.objectContaining({ code: expected })
 
 /** Opens a mirror of `m/` on `store`. `other` is a second client. `changes` records one string per listener call. */
-async function mirrored(version = 4, options: MirrorOptions = {}, selection: Selection = { prefix: 'm/' }) {
+async function mirrored(version = 5, options: MirrorOptions = {}, selection: Selection = { prefix: 'm/' }) {
   const log = currentLog()
   const [store, other] = [new LinkedStore(log, version), new LinkedStore(log)]
   await log.run(other.transaction({ success: [put('m/a', '1'), put('m/b', '1'), put('n', '1')] }))

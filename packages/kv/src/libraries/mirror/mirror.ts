@@ -5,7 +5,7 @@ import { type Bounds, boundsOf, isIn } from '../../model/key-range.js'
 import { checkCall } from '../../api/calls/call-options.js'
 import { invalid, toKey } from '../../api/calls/selection.js'
 import { type BytesLike, type CallOptions, type JsonEvent, keyText, type KeyValue } from '../../api/store-types.js'
-import { nameOf } from './contents.js'
+import { type Changes, nameOf, type Scope } from './contents.js'
 import type { Follower } from './follower.js'
 import type { JsonMirror, Mirror, MirrorBase, MirrorChange } from './types.js'
 import type { IfJsonChanges, JsonOf } from '../../model/json.js'
@@ -15,6 +15,7 @@ const STALE_HINT = 'Check that a majority of the members is running and reachabl
 abstract class MirrorView<Change> implements MirrorBase<Change> {
   protected readonly follower: Follower
   protected readonly clock: Clock
+  protected abstract readonly scope: Scope
   readonly #bounds: Bounds
 
   constructor(follower: Follower, clock: Clock) {
@@ -25,7 +26,7 @@ abstract class MirrorView<Change> implements MirrorBase<Change> {
 
   get size(): number {
     this.#requireCurrent()
-    return this.follower.contents.storedCount - this.follower.ttls.hiddenCount
+    return this.follower.contents.size(this.scope)
   }
 
   get revision(): number {
@@ -49,7 +50,9 @@ abstract class MirrorView<Change> implements MirrorBase<Change> {
     if (typeof listener !== 'function') throw invalid(`onChange: the listener must be a function, not ${typeof listener}`)
     if (this.follower.error !== null) throw this.follower.error
     const { listeners } = this.follower.contents
-    const mapped = (changes: readonly MirrorChange[]): void => listener(changes.map((change) => this.changeOf(change)))
+    const mapped = ({ [this.scope]: changes }: Changes): void => {
+      if (changes.length > 0) listener(changes.map((change) => this.changeOf(change)))
+    }
     listeners.add(mapped)
     return () => void listeners.delete(mapped)
   }
@@ -76,7 +79,7 @@ abstract class MirrorView<Change> implements MirrorBase<Change> {
 
   protected all(): KeyValue[] {
     this.#requireCurrent()
-    return this.follower.contents.entries()
+    return this.follower.contents.entries(this.scope)
   }
 
   #requireCurrent(): void {
@@ -92,6 +95,8 @@ abstract class MirrorView<Change> implements MirrorBase<Change> {
 }
 
 export class ByteMirror extends MirrorView<MirrorChange> implements Mirror {
+  protected readonly scope = 'all'
+
   get(key: BytesLike): KeyValue | null {
     return this.find(key)
   }
@@ -112,6 +117,7 @@ export class ByteMirror extends MirrorView<MirrorChange> implements Mirror {
 }
 
 class ParsedMirror<T> extends MirrorView<JsonEvent<T>> implements JsonMirror<T> {
+  protected readonly scope = 'values'
   readonly #parse: (value: unknown) => T
   readonly #values = new WeakMap<KeyValue, { readonly value: T }>()
 
