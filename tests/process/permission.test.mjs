@@ -48,7 +48,7 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
     assert.equal(existsSync(dataDir), false)
     const granted = [...NETWORK, `--allow-fs-write=${dataDir}/*`]
     const first = await run([...granted, '--allow-worker'])
-    if (NETWORK.length > 0 && NO_FSYNC.test(first)) return assert.equal(existsSync(dataDir), false)
+    if (Number.parseInt(process.versions.node, 10) >= 24 && NO_FSYNC.test(first)) return assert.equal(existsSync(dataDir), false)
     assert.match(first, /^result 1$/m)
     assert.match(await run(granted), /^result 2$/m)
   })

@@ -7,7 +7,7 @@ import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { BalsaError, messageOf, shellWord } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
-import { denialError, isDenial, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
+import { denialError, isDenial, isPermitted, isRestricted, notPermitted, requireNetwork } from '../runtime/permissions.js'
 import { isClaim } from './lock-claim.js'
 import { NodeFileSystem } from './node-file-system.js'
 
@@ -32,9 +32,7 @@ const unusable = (directory: string, reason: string, hint: string): BalsaError =
 
 /** Checks in advance for anything that Node's permission model would deny later. @throws CONFIG */
 async function requirePermissions(path: string): Promise<void> {
-  const missing = ['read', 'write'].filter(
-    (access) => ![path, join(path, 'tables')].every((each) => process.permission.has(`fs.${access}`, each)),
-  )
+  const missing = ['read', 'write'].filter((access) => ![path, join(path, 'tables')].every((each) => isPermitted(`fs.${access}`, each)))
   if (missing.length > 0) {
     // Suggest `path/*`, because a plain path grants a directory's contents only if the directory exists when Node.js starts.
     throw notPermitted(
@@ -43,7 +41,7 @@ async function requirePermissions(path: string): Promise<void> {
     )
   }
   const exists = (await fs.stat(path).catch(() => null)) !== null
-  if (!exists && process.platform !== 'win32' && !process.permission.has('fs.read', dirname(path)))
+  if (!exists && process.platform !== 'win32' && !isPermitted('fs.read', dirname(path)))
     throw notPermitted(
       `fsync the parent of the new data directory ${path}`,
       `--allow-fs-read=${shellWord(dirname(path))}, or create the directory first`,

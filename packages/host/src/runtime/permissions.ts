@@ -11,13 +11,18 @@ const FLAGS: Readonly<Record<string, string>> = {
 
 export const isRestricted = (): boolean => (process.permission as unknown) !== undefined
 
+/** Whether the model only reports what it would deny. Node.js then still disables some calls, so `isRestricted` stays true. */
+const isAudit = (): boolean =>
+  [...process.execArgv, ...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/)].some((flag) => /^--permission[-_]audit$/.test(flag))
+
+export const isPermitted = (scope: string, path?: string): boolean => !isRestricted() || isAudit() || process.permission.has(scope, path)
+
 export const isDenial = (error: unknown): boolean => codeOf(error) === 'ERR_ACCESS_DENIED'
 
 /** Whether this process may use the network. Versions before Node.js 25 do not restrict it. */
-export const mayUseNetwork = (): boolean =>
-  !isRestricted() || !process.allowedNodeEnvironmentFlags.has('--allow-net') || process.permission.has('net')
+export const mayUseNetwork = (): boolean => !process.allowedNodeEnvironmentFlags.has('--allow-net') || isPermitted('net')
 
-export const mayStartWorkers = (): boolean => !isRestricted() || process.permission.has('worker')
+export const mayStartWorkers = (): boolean => isPermitted('worker')
 
 /** Returns the CONFIG error "--permission does not allow Balsa to <action>: add <flags>". */
 export const notPermitted = (action: string, flags: string, cause?: unknown): BalsaError =>
