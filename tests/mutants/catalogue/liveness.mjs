@@ -3,6 +3,24 @@
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const liveness = [
   {
+    key: 'LN1',
+    title: 'a leader with a broken link keeps its leadership',
+    patches: [['raft/replica/reach', 'return better ?? null;', 'return null;']],
+    swarm: ['sites'],
+  },
+  {
+    key: 'LN2',
+    title: 'a learner must catch up faster than its round trip allows',
+    patches: [['raft/core/progress', 'options.electionTimeoutMs + roundTrip.ms', 'options.electionTimeoutMs']],
+    swarm: ['sites'],
+  },
+  {
+    key: 'LN3',
+    title: 'a nearby witness gets ahead of the distant site',
+    patches: [['raft/core/witness', 'Math.max(spread, state.commitIndex)', 'Infinity']],
+    swarm: ['sites'],
+  },
+  {
     key: 'L1',
     title: 'a write of unknown outcome never settles',
     patches: [
@@ -48,7 +66,11 @@ export const liveness = [
     key: 'L7',
     title: 'a leadership transfer is never abandoned',
     patches: [
-      ['raft/core/transfer', 'const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs);', 'const deadlineMs = Infinity;'],
+      [
+        'raft/core/transfer',
+        'const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs) + 2 * progress.roundTrip.ms;',
+        'const deadlineMs = Infinity;',
+      ],
     ],
     swarm: ['drills'],
   },

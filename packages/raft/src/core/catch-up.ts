@@ -5,7 +5,7 @@ export class CatchUp {
   rounds = 0
   /** Until this time, compaction keeps the entries that the follower lacks. It is set by a snapshot transfer. */
   keepLogUntilMs = -Infinity
-  #lastRoundMs = Infinity
+  #lastRoundMs = 0
   /** The index that ends the current round, or 0 between rounds. */
   #target = 0
   #startMs = 0
@@ -24,8 +24,8 @@ export class CatchUp {
     this.#lastRoundMs = nowMs - this.#startMs
   }
 
-  /** Whether the last round, and the current one so far, took at most `limitMs`. */
-  isWithin(limitMs: number, nowMs: number): boolean {
-    return this.#lastRoundMs <= limitMs && (this.#target === 0 || nowMs - this.#startMs <= limitMs)
+  /** Whether the last round, or the current one so far, took more than `limitMs`. */
+  isOverdue(limitMs: number, nowMs: number): boolean {
+    return this.#lastRoundMs > limitMs || (this.#target > 0 && nowMs - this.#startMs > limitMs)
   }
 }

@@ -4,6 +4,7 @@ import { becomeFollower } from './election.js'
 import { appendConfiguration, sendHeartbeats } from './leader.js'
 import { isJoint } from './membership.js'
 import { type ChangeRefusal, type NextConfiguration, nextConfiguration } from './membership-change.js'
+import { allowanceMs, isReachable } from './progress.js'
 import { isVoter } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 import { bestSuccessor, sendTimeoutNow } from './transfer.js'
@@ -63,13 +64,12 @@ function checkAvailability(state: CoreState, leadership: Leadership, next: NextC
   }
 }
 
-/** Whether the member has responded within the last election timeout, and can catch up with the log within one election timeout. */
+/** Whether the member responds, and can catch up with the log within one election timeout plus its round trip. */
 function keepsUp(state: CoreState, leadership: Leadership, id: MemberId): boolean {
   if (id === state.id) return true
   const progress = leadership.progress.get(id)
-  const { electionTimeoutMs } = state.options
-  if (progress === undefined || state.nowMs - progress.lastContactMs >= electionTimeoutMs) return false
-  return progress.keepsUp(state.log.lastIndex, state.nowMs, electionTimeoutMs)
+  if (progress === undefined || !isReachable(state, progress)) return false
+  return progress.keepsUp(state.log.lastIndex, state.nowMs, allowanceMs(state, progress))
 }
 
 /**
@@ -107,12 +107,13 @@ export function abandonChange(state: CoreState, leadership: Leadership): void {
 }
 
 /**
- * A leader that is not in the committed configuration steps down (thesis, section 4.2.2). It first waits up to one election timeout to
- * commit its entries and choose a successor. Meanwhile it refuses proposals and does not count itself in quorums.
+ * A leader that is not in the committed configuration steps down (thesis, section 4.2.2). It first waits up to one election timeout and
+ * a round trip to commit its entries and choose a successor. Meanwhile it refuses proposals and does not count itself in quorums.
  */
 export function retire(state: CoreState, leadership: Leadership): void {
   if (leadership.retiresAtMs === null) {
-    leadership.retiresAtMs = state.nowMs + state.options.electionTimeoutMs
+    const roundTripMs = Math.max(0, ...leadership.peers.map(({ roundTrip }) => roundTrip.ms))
+    leadership.retiresAtMs = state.nowMs + state.options.electionTimeoutMs + roundTripMs
     // Send the commit index, from which the followers learn that the leader was removed.
     sendHeartbeats(state, leadership)
   }

@@ -185,6 +185,11 @@ export class RaftCore {
     return this.#state.isWitness
   }
 
+  /** The silent voters without which this member cannot be elected, because a witness refuses it. */
+  get awaitedVoters(): readonly MemberId[] {
+    return this.#state.awaitedVoters
+  }
+
   get uncommittedBytes(): number {
     return this.#state.leadership?.uncommittedBytes ?? 0
   }

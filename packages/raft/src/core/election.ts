@@ -9,6 +9,7 @@ import { nextRetryMs } from './retry.js'
 import { isVoter, voteResult } from './quorum.js'
 import type { CoreState } from './state.js'
 import { resolveTransfer } from './transfer.js'
+import { awaitedVoters } from './witness.js'
 
 /** Roles, terms and votes: paper, section 5.2 and 5.4.1; pre-vote and stickiness: thesis, sections 9.6 and 4.2.3. */
 
@@ -64,6 +65,7 @@ export function becomeFollower(state: CoreState, term: Term, leaderId: MemberId 
 }
 
 function changeRole(state: CoreState, role: Role, leaderId: MemberId | null, reason: string): void {
+  if (leaderId !== null) state.awaitedVoters = []
   const wasLeader = state.role === 'leader'
   if (leaderId !== state.leaderId || role === 'leader') refuseForwardedReads(state)
   state.role = role
@@ -94,6 +96,7 @@ export function campaign(state: CoreState, reason: string): void {
  * again in the same term. A new term would need new fsyncs, which would again be too late.
  */
 export function handleCandidateTimeout(state: CoreState): void {
+  state.awaitedVoters = awaitedVoters(state)
   const isOpen = state.role === 'candidate' && state.options.preVote && [...state.votes.values()].every((granted) => granted)
   if (!isOpen) {
     campaign(state, 'the election did not end in time')

@@ -1,13 +1,11 @@
 /** How a leader reacts to full disks. It only refuses proposals and starts ordinary leadership transfers, so safety is not affected. */
-import type { Progress } from './progress.js'
+import { isReachable, type Progress } from './progress.js'
 import { isVoter, quorumValue } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 import { mayLead, startTransfer } from './transfer.js'
 
 /** The `ref` of a transfer that no caller waits for. Callers' refs start at 1. */
 export const NO_CALLER = 0
-
-export const isReachable = (state: CoreState, peer: Progress): boolean => state.nowMs - peer.lastContactMs < state.options.electionTimeoutMs
 
 /** Whether the peer can become leader. A peer with a full disk reports itself as slow, so if all are full, the leader stays. */
 export const canTakeOver = (state: CoreState, peer: Progress): boolean =>

@@ -249,6 +249,7 @@ export function sendHeartbeat(state: CoreState, progress: Progress): void {
   startRetryTimer(state, progress)
   progress.pacing.sentCommit = asIndex(Math.max(progress.pacing.sentCommit, commit))
   const { currentRound: round } = state.reads
+  progress.roundTrip.sent(round, state.nowMs)
   state.send({
     type: 'heartbeat',
     from: state.id,

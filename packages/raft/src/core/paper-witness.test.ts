@@ -8,6 +8,7 @@ import {
   appendFrom,
   chunkFrom,
   command,
+  heartbeatAnswer,
   IsolatedCore,
   refusalFrom,
   snapshotOf,
@@ -55,6 +56,8 @@ describe('a leader with a witness', () => {
   it('a leader sends a witness commands without payload, and only once they are durable on a voter with data', () => {
     const node = settled(withWitness(3))
     node.diskHeld = true
+    // Member 2 falls silent, so that the leader does not wait for it.
+    node.tick(250)
     node.propose('secret')
     const sentTo = (id: number): readonly Entry[] =>
       node.sent.flatMap((message) => (message.type === 'appendEntries' && message.to === id ? message.entries : []))
@@ -62,6 +65,22 @@ describe('a leader with a witness', () => {
     expect(sentTo(3)).toEqual([])
     node.flush()
     expect(sentTo(3).map(({ type, payload }) => [type, payload.length])).toEqual([[EntryType.stripped, 0]])
+  })
+
+  it.each(['acknowledges', 'has a hung disk'])('a leader withholds an entry from a witness until the other site %s', (other) => {
+    const node = settled(withWitness(5, [1, 2, 3, 4, 5]))
+    const pass = (ms: number): boolean => {
+      node.tick(ms)
+      for (const id of [2, 3, 4, 5]) node.receive(heartbeatAnswer(id, 1, 0))
+      node.tick(5)
+      return node.sent.some((message) => message.type === 'appendEntries' && message.to === 5 && message.entries.length > 0)
+    }
+    node.propose('a')
+    node.tick(5)
+    node.receive(ackFrom(2, 1, 2))
+    expect(pass(200)).toBe(false)
+    if (other === 'acknowledges') node.receive(ackFrom(3, 1, 2))
+    expect(pass(other === 'acknowledges' ? 0 : 100)).toBe(true)
   })
 
   it('a leader sends a witness a snapshot without state, even if other peers get a state transfer', () => {

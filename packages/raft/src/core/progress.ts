@@ -5,6 +5,8 @@ import { AppendWindow } from './append-window.js'
 import { CatchUp } from './catch-up.js'
 import type { Freshness, Health } from './messages.js'
 import { Pacing } from './pacing.js'
+import { RoundTrip } from './round-trip.js'
+import type { CoreState } from './state.js'
 
 export type PeerState = 'probe' | 'replicate' | 'snapshot'
 /** A peer's place in the configuration. A witness is reported as such even before it votes. */
@@ -93,6 +95,7 @@ export class Progress {
   readonly pacing: Pacing
   readonly retry: RetryState = { atMs: Infinity, count: 0 }
   readonly catchUp: CatchUp = new CatchUp()
+  readonly roundTrip: RoundTrip = new RoundTrip()
   readonly reads: ReadState = { confirmedRound: 0, stamp: 0, fresh: null }
 
   constructor(id: MemberId, nextIndex: LogIndex, nowMs: number) {
@@ -153,6 +156,11 @@ export class Progress {
 
   /** Whether the follower can catch up with `lastIndex` within `limitMs`. */
   keepsUp(lastIndex: LogIndex, nowMs: number, limitMs: number): boolean {
-    return this.matchIndex === lastIndex || this.catchUp.isWithin(limitMs, nowMs)
+    return this.matchIndex === lastIndex || (this.catchUp.rounds > 0 && !this.catchUp.isOverdue(limitMs, nowMs))
   }
 }
+
+/** How long a follower may take to respond or to catch up: one election timeout more than its distance requires. */
+export const allowanceMs = ({ options }: CoreState, { roundTrip }: Progress): number => options.electionTimeoutMs + roundTrip.ms
+
+export const isReachable = (state: CoreState, peer: Progress): boolean => state.nowMs - peer.lastContactMs < allowanceMs(state, peer)

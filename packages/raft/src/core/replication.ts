@@ -4,7 +4,7 @@ import type { AppendEntriesResponse, AppendRejection, HeartbeatResponse } from '
 import { transferIfFull } from './full-disk.js'
 import { startRoundIfDue } from './lease.js'
 import { delayIfSpare, mustWait } from './pacing.js'
-import type { Progress } from './progress.js'
+import { isReachable, type Progress } from './progress.js'
 import { confirmRound } from './read-index.js'
 import { advanceCommit, lacksCommit, notifyCommit } from './leader.js'
 import { recordResponse, startRetryTimer } from './retry.js'
@@ -25,11 +25,11 @@ const SETTLED_CACHE_BYTES = 256 * 1024
  */
 export function evictApplied(state: CoreState): void {
   const { log, appliedIndex, leadership } = state
-  const { logCacheBytes, electionTimeoutMs } = state.options
+  const { logCacheBytes } = state.options
   let settled: number = appliedIndex
-  for (const { lastContactMs, matchIndex, sending } of leadership?.peers ?? []) {
+  for (const peer of leadership?.peers ?? []) {
     // Keep nothing for a follower that is receiving a snapshot: the cache would evict those entries anyway before the transfer ends.
-    if (sending === null && state.nowMs - lastContactMs < electionTimeoutMs) settled = Math.min(settled, matchIndex)
+    if (peer.sending === null && isReachable(state, peer)) settled = Math.min(settled, peer.matchIndex)
   }
   log.evict(asIndex(settled), Math.min(SETTLED_CACHE_BYTES, logCacheBytes))
   log.evict(appliedIndex, logCacheBytes)
@@ -96,8 +96,9 @@ function sendAppend(state: CoreState, progress: Progress, prevLogIndex: LogIndex
   // An append replaces the next heartbeat only if no earlier append is in flight. On a slow link it might wait behind earlier ones.
   if (progress.inflight.count === 0) progress.pacing.nextHeartbeatMs = state.nowMs + state.options.heartbeatIntervalMs
   progress.pacing.lastAppendMs = state.nowMs
-  progress.pacing.isBehind = lastSent < lastIndexFor(state, progress)
-  progress.catchUp.startRound(state.log.lastIndex, state.nowMs)
+  const last = lastIndexFor(state, progress)
+  progress.pacing.isBehind = lastSent < last
+  if (last > progress.matchIndex) progress.catchUp.startRound(last, state.nowMs)
   progress.pacing.appendAtMs = Infinity
   progress.pacing.notifyAtMs = Infinity
   progress.pacing.sentCommit = asIndex(Math.max(progress.pacing.sentCommit, Math.min(state.commitIndex, lastSent)))
@@ -204,6 +205,7 @@ function backUpNextIndex(state: CoreState, progress: Progress, rejection: Append
 export function handleHeartbeatResponse(state: CoreState, leadership: Leadership, progress: Progress, message: HeartbeatResponse): void {
   recordResponse(state, progress)
   confirmRound(state, leadership, progress, message)
+  progress.roundTrip.responded(message.round, state.nowMs, leadership.timeout.maxMs)
   progress.health = message.health
   progress.isDiskFull = message.diskFull === true
   transferIfFull(state, leadership, progress)

@@ -1,6 +1,6 @@
 /** How a leader reacts when its disk stops responding. It only starts an ordinary leadership transfer, so safety is not affected. */
-import { canTakeOver, isReachable, NO_CALLER } from './full-disk.js'
-import type { Progress } from './progress.js'
+import { canTakeOver, NO_CALLER } from './full-disk.js'
+import { isReachable, type Progress } from './progress.js'
 import { quorumValue } from './quorum.js'
 import type { CoreState, Leadership } from './state.js'
 import { startTransfer } from './transfer.js'

@@ -132,6 +132,8 @@ export class CoreState {
   readonly voteFloor: Term
   /** The first entry whose command was stripped for a witness, or null. */
   strippedFrom: LogIndex | null
+  /** Explains why the last campaign timed out: see `awaitedVoters` in witness.ts. */
+  awaitedVoters: readonly MemberId[] = []
   /**
    * The cluster time of the last entry. Truncation moves it back: an uncommitted entry's time may be far ahead of the committed log, and a
    * leader that continued from there would expire leases early.

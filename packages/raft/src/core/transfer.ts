@@ -5,7 +5,7 @@ import { becomeCandidate, permitsTransfer } from './election.js'
 import type { Input } from './effects.js'
 import { sendEntries } from './replication.js'
 import type { TimeoutNow } from './messages.js'
-import type { Progress } from './progress.js'
+import { isReachable, type Progress } from './progress.js'
 import type { CoreState, Leadership } from './state.js'
 import { isWitness } from './witness.js'
 
@@ -28,7 +28,8 @@ export function startTransfer(state: CoreState, leadership: Leadership, input: E
     state.effects.transferOutcome({ ref: input.ref, refused: 'INVALID' })
     return
   }
-  const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs)
+  // Add one round trip for the last entries, and one from TimeoutNow to the target's vote request.
+  const deadlineMs = state.nowMs + leadership.timeout.ms(state.nowMs) + 2 * progress.roundTrip.ms
   leadership.transfer = { ref: input.ref, target, deadlineMs, untilRound: state.reads.currentRound + ROUNDS_OF_TRANSFER }
   sendEntries(state, progress, false)
   advanceTransfer(state, leadership)
@@ -38,7 +39,7 @@ export function startTransfer(state: CoreState, leadership: Leadership, input: E
 export function bestSuccessor(state: CoreState, leadership: Leadership): MemberId | null {
   let best: Progress | null = null
   for (const progress of leadership.progress.values()) {
-    const alive = state.nowMs - progress.lastContactMs < state.options.electionTimeoutMs
+    const alive = isReachable(state, progress)
     if (alive && mayLead(state, progress.id) && (best === null || isBetter(progress, best))) best = progress
   }
   return best?.id ?? null
@@ -86,7 +87,8 @@ export function expireTransfer(state: CoreState): void {
 export function keepTransferPending(state: CoreState, leadership: Leadership): void {
   if (leadership.transfer === null) return
   invariant(state.pendingTransfer === null, 'one transfer at a time')
-  state.pendingTransfer = { ...leadership.transfer, deadlineMs: state.nowMs + 2 * leadership.timeout.ms(state.nowMs) }
+  const roundTripMs = leadership.progress.get(leadership.transfer.target)?.roundTrip.ms ?? 0
+  state.pendingTransfer = { ...leadership.transfer, deadlineMs: state.nowMs + 2 * leadership.timeout.ms(state.nowMs) + roundTripMs }
 }
 
 export function resolveTransfer(state: CoreState): void {

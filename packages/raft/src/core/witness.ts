@@ -1,7 +1,7 @@
 import { BalsaError } from '../base/errors.js'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex, EntryType } from '../base/types.js'
-import type { Progress } from './progress.js'
+import { allowanceMs, isReachable, type Progress } from './progress.js'
 import type { CoreState } from './state.js'
 
 /**
@@ -32,7 +32,32 @@ export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
     if (isWitness(configuration, id)) continue
     held = Math.max(held, id === state.id ? log.stableIndex : (state.leadership?.progress.get(id)?.matchIndex ?? 0))
   }
-  return asIndex(Math.min(held, log.lastIndex))
+  const spread = Math.min(spreadIndex(state, configuration.voters), spreadIndex(state, configuration.votersOutgoing))
+  return asIndex(Math.min(held, Math.max(spread, state.commitIndex), log.lastIndex))
+}
+
+/**
+ * The last index that a majority of these voters with data has, or all that keep up if they are fewer. A witness that got further, because
+ * it is nearer to the leader, would refuse the other site's candidates once the leader's site has failed.
+ */
+function spreadIndex(state: CoreState, voters: readonly MemberId[]): number {
+  const withData = voters.filter((id) => !isWitness(state.configuration, id))
+  const indexes = withData.includes(state.id) ? [state.log.lastIndex] : []
+  for (const peer of state.leadership?.peers ?? [])
+    if (withData.includes(peer.id) && isWorthWaitingFor(state, peer)) indexes.push(peer.matchIndex)
+  return indexes.sort((a, b) => b - a)[Math.min(withData.length >> 1, indexes.length - 1)] ?? Infinity
+}
+
+const isWorthWaitingFor = (state: CoreState, peer: Progress): boolean =>
+  isReachable(state, peer) &&
+  peer.state !== 'snapshot' &&
+  !peer.isDiskFull &&
+  !peer.catchUp.isOverdue(allowanceMs(state, peer), state.nowMs)
+
+/** The voters with data that did not respond to this member's campaign, if a witness refused it. One of them has what the witness has. */
+export function awaitedVoters({ configuration, votes }: CoreState): readonly MemberId[] {
+  if (configuration.witnesses.every((id) => votes.get(id) !== false)) return []
+  return configuration.voters.filter((id) => !votes.has(id) && !isWitness(configuration, id))
 }
 
 export function snapshotTo(state: CoreState, progress: Progress, meta: SnapshotMeta): SnapshotMeta {

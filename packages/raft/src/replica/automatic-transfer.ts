@@ -3,6 +3,7 @@ import type { Clock } from '../ports/clock.js'
 import type { MemberId } from '../base/types.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { EventHub } from './events.js'
+import type { Reach } from './reach.js'
 import { type SlownessPolicy, SlownessMeter, TransferDecider } from './slowness.js'
 import type { TransferTable } from './transfers.js'
 
@@ -11,11 +12,12 @@ export interface AutomaticTransferParts {
   readonly clock: Clock
   readonly events: EventHub
   readonly transfers: TransferTable
+  readonly reach: Reach
   /** Passes the transfer to the core. */
   readonly request: (ref: number, target: MemberId) => void
 }
 
-/** Reports this member's health (slowness.ts) to the core, and transfers leadership from a slow leader to a healthy follower. */
+/** Reports this member's health (slowness.ts) to the core, and transfers leadership if it is slow or badly connected (reach.ts). */
 export class AutomaticTransfer {
   /** Why this member should not lead regardless of its speed, or null. */
   unfit: string | null = null
@@ -44,7 +46,9 @@ export class AutomaticTransfer {
 
   /** Called after each iteration of the driver. */
   update(nowMs: number): void {
-    const { core } = this.#parts
+    const { core, reach } = this.#parts
+    const better = core.role === 'leader' ? reach.betterLeader(nowMs) : null
+    if (better !== null) this.#transferTo(better, 'a member that this leader cannot reach is connected to the target')
     if (!this.#meter.advance(nowMs)) return
     const health = this.unfit === null ? this.#meter.health : 'slow'
     core.reportHealth(health)
@@ -57,12 +61,11 @@ export class AutomaticTransfer {
       eligible: role === 'voter' && state === 'replicate',
     }))
     const target = this.#decider.decide(health, core.term, candidates, nowMs)
-    if (target !== null) this.#transferTo(target)
+    if (target !== null) this.#transferTo(target, this.unfit ?? this.#meter.reason)
   }
 
-  #transferTo(target: MemberId): void {
+  #transferTo(target: MemberId, reason: string): void {
     const { events, transfers, request } = this.#parts
-    const reason = this.unfit ?? this.#meter.reason
     events.emit({ type: 'automaticTransfer', target, reason, outcome: 'begun' })
     transfers
       .add({}, (ref) => request(ref, target))

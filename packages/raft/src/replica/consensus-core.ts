@@ -40,6 +40,8 @@ export interface ConsensusCore {
   readonly configuration: Configuration
   /** Whether this member stores the log without commands. A witness applies nothing and serves no reads. */
   readonly isWitness: boolean
+  /** The silent voters without which this member cannot be elected, because a witness refuses it. */
+  readonly awaitedVoters?: readonly MemberId[]
   /** The active configuration just after the entry at `index`. */
   configurationAt(index: LogIndex): Configuration
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | null

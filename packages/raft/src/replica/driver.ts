@@ -23,6 +23,7 @@ import type { LogSpace } from '../space/log-space.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
 import { PeerList } from './peer-list.js'
+import { Reach } from './reach.js'
 import { forPeer } from './peer-versions.js'
 import { type DescribeMember, ProposalTable } from './proposals.js'
 import { ReadTable } from './reads.js'
@@ -31,6 +32,7 @@ import { SnapshotTaker } from './snapshot-taking.js'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
 import { StallMonitor } from './stall-monitor.js'
 import { StateSharing } from './state-sharing.js'
+import { explainNoLeader } from './status.js'
 import { TransferTable } from './transfers.js'
 import { WorkInFlight } from './work-in-flight.js'
 import { BusyPolling } from './busy-polling.js'
@@ -176,7 +178,7 @@ export class Driver<Result> {
     this.#source = new StateSource(shared, this)
     this.#receiver = new SnapshotReceiver(storage, hooks, state)
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })
-    const parts = { core, clock, events: this.events, transfers: this.transfers, request }
+    const parts = { core, clock, events: this.events, transfers: this.transfers, request, reach: new Reach(core, this.calls, options.core) }
     this.#automatic = slowness === null ? null : new AutomaticTransfer(parts, slowness)
     this.#timers = new DriverTimers(clock, core, { schedule: shared.schedule, fired: (lateMs) => this.#automatic?.timerFired(lateMs) })
     this.#peers = new PeerList(core, ports.transport)
@@ -233,6 +235,7 @@ export class Driver<Result> {
   }
 
   readonly describe: DescribeMember = (id) => {
+    if (id === null) return explainNoLeader(this.core)
     const member = this.core.configuration.members.find((each) => each.id === id)
     return member === undefined ? {} : { name: member.name, address: this.#options.addressOf(member) }
   }

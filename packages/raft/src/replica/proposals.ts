@@ -335,17 +335,22 @@ const superseded = (index: LogIndex): BalsaError =>
 export const overloaded = (why: string): BalsaError =>
   new BalsaError('OVERLOADED', `the member is overloaded: ${why}`, { hint: 'Retry with backoff.' })
 
-/** Looks up a member's name and address, for NOT_LEADER errors. */
-export type DescribeMember = (id: MemberId) => { readonly name?: string; readonly address?: string }
+/** Looks up a member's name and address, for NOT_LEADER errors. For null, explains why there is no leader. */
+export type DescribeMember = (id: MemberId | null) => {
+  readonly name?: string
+  readonly address?: string
+  readonly noLeaderReason?: string
+}
 
 /** Turns a refusal of the core into an error that names the leader, if one is known. */
 export function refusalError(code: ErrorCode, leaderId: MemberId | null, describe: DescribeMember): BalsaError {
   switch (code) {
     case 'NOT_LEADER':
     case 'NO_LEADER': {
+      const { name = '', address = '', noLeaderReason } = describe(leaderId)
+      if (noLeaderReason !== undefined) return new BalsaError('NO_LEADER', `no leader is known: ${noLeaderReason}`)
       if (leaderId === null)
         return new BalsaError('NO_LEADER', 'no leader is known', { hint: 'An election may be in progress. Retry shortly.' })
-      const { name = '', address = '' } = describe(leaderId)
       return new BalsaError('NOT_LEADER', `this member is not the leader: ${name || formatId(leaderId)}${address && ` at ${address}`} is`, {
         leaderId,
         leaderName: name || undefined,

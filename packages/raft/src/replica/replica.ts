@@ -28,7 +28,7 @@ import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
 import { APPLIED_RECORD, DURING_RECOVERY, notRecovered, planRecovery, RECOVERY, Recovery, type RecoveryPlan } from './recovery.js'
-import type { ReplicaStatus } from './status.js'
+import { explainNoLeader, type ReplicaStatus } from './status.js'
 import { SessionProposer } from './session-proposer.js'
 import type { Stall } from './stall-monitor.js'
 import { startMachine } from './start-machine.js'
@@ -431,6 +431,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       pendingProposals: this.pendingProposals,
       pendingReads: reads.pending,
       droppedMessages,
+      ...explainNoLeader(core),
       ...(stalls.current === null ? {} : { stalled: true }),
     }
   }

@@ -1,6 +1,6 @@
 import type { Role } from '../core/effects.js'
 import type { Configuration, LogIndex, MemberId, Term } from '../base/types.js'
-import type { PeerProgress } from './consensus-core.js'
+import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 
 /** The leader's view of replication to one peer. */
 export interface PeerReplication extends PeerProgress {
@@ -44,6 +44,14 @@ export interface ReplicaStatus {
   readonly pendingReads: number
   /** The number of malformed or misaddressed peer messages since startup. */
   readonly droppedMessages: number
+  /** Present if this member knows which members an election is waiting for: their names, and why. */
+  readonly noLeaderReason?: string
   /** Present while this member's disk is stalled. */
   readonly stalled?: true
+}
+
+export function explainNoLeader({ awaitedVoters = [], configuration }: ConsensusCore): Pick<ReplicaStatus, 'noLeaderReason'> {
+  const names = configuration.members.filter(({ id }) => awaitedVoters.includes(id)).map(({ name, address }) => `${name} (${address})`)
+  const why = 'a witness has entries that this member lacks, or still follows a leader there'
+  return names.length === 0 ? {} : { noLeaderReason: `waiting for ${names.join(' or ')}, because ${why}` }
 }

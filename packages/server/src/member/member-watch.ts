@@ -9,7 +9,7 @@ import type { LateHeartbeats } from '../base/metrics/late-heartbeats.js'
 import { MeteredFileSystem, MeteredTransport } from '../base/metrics/metered-ports.js'
 
 const TRANSFER_TEXTS = {
-  begun: 'transferring leadership because this leader is slow or unhealthy',
+  begun: 'transferring leadership because this leader is slow, unhealthy or badly connected',
   done: 'leadership transferred',
   failed: 'leadership transfer failed; retrying later',
 } as const

@@ -1,6 +1,6 @@
 import type { FaultRates, Plan, Profile } from './plan.js'
 
-const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'replicated', 'model']
+const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'replicated', 'model', 'sites']
 
 /** Adjusts profiles with a final drill or an exclusive workload, which need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
@@ -25,6 +25,19 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     chaosMs: 3000,
     rates: { ...noFaults, crash: 0.3, transfer: 0.3 },
     workload: { ...plan.workload, clients: 3, parallel: 1, thinkMs: 100, valueBytes: 20 },
+  }
+  if (profile === 'sites') {
+    // Use the default windows and a long log, because tiny ones cannot carry steady writes over a long link.
+    const core = { heartbeatIntervalMs: 30, electionTimeoutMs: 150, leaseReads: plan.core.leaseReads ?? null }
+    const limits = { ...plan.limits, maxPendingProposals: 10_000 }
+    return {
+      ...drill,
+      size: 3,
+      core,
+      limits,
+      rates: { ...plan.rates, bridge: 0.3 },
+      snapshots: { maxLogBytes: 100_000, trailingEntries: 100 },
+    }
   }
   // Keep a long log, or a diverged leader could send its state to a follower before the divergence is detected.
   if (profile === 'diverged') return { ...drill, snapshots: { ...plan.snapshots, trailingEntries: 50 } }

@@ -25,6 +25,7 @@ import { checkLiveness } from '../invariants/liveness.js'
 import { Authorization, GUEST } from '../invariants/authorization.js'
 import { checkMembersServe } from '../invariants/members-serve.js'
 import { checkDivergence, checkStateLoss } from '../invariants/repair-drills.js'
+import { checkSites, setDistances } from '../invariants/site-drills.js'
 import { checkTouchedFiles } from '../invariants/touched-files.js'
 import { VersionGate } from '../invariants/version-gate.js'
 import { violate } from '../invariants/violate.js'
@@ -265,8 +266,10 @@ class Run {
     workload.start()
     const activities = this.#activities()
     for (const activity of activities) activity.start()
+    if (plan.profile === 'sites') setDistances(world, () => nemesis.random.next() ** 2 * plan.core.electionTimeoutMs)
     nemesis.start()
     await world.run(plan.chaosMs)
+    if (plan.profile === 'sites') setDistances(world, () => 0)
     workload.stop()
     for (const activity of activities) activity.stop()
     this.readers.stop()
@@ -281,6 +284,7 @@ class Run {
     await checkMembersServe(world, this.members)
     if (plan.profile === 'diverged') return checkDivergence(world, this.members, nemesis.random)
     if (plan.profile === 'touched') return checkTouchedFiles(world, this.members, nemesis.random)
+    if (plan.profile === 'sites') return checkSites(world, plan, nemesis.random)
     if (plan.profile === 'refetch') return checkStateLoss(world, this.members, nemesis.random)
     const recreation = plan.service?.recreation ?? null
     if (recreation === null || world.members.some(({ lost }) => lost))

@@ -204,6 +204,10 @@ export class ObservedCore implements ConsensusCore {
     return this.inner.snapshotMeta
   }
 
+  get awaitedVoters(): readonly MemberId[] {
+    return this.inner.awaitedVoters
+  }
+
   get isWitness(): boolean {
     return this.inner.isWitness
   }

@@ -1,0 +1,84 @@
+/**
+ * Finds a better leader when a link is broken. An embedded application has only its own member, which must therefore reach the leader.
+ *
+ * While a peer is silent, the leader has every possible successor, and itself, ping all members. It hands over only to one that reaches
+ * every member that it reaches itself, and a silent one too. Each transfer thus connects more members, so leadership cannot circle.
+ * Members of earlier releases answer neither call, and the leader then stays.
+ *
+ *   balsa.raft.ping    empty request, empty response
+ *   balsa.raft.reach   empty request; the response is a count, then the ids of the members that answered a ping, all as varints
+ */
+import { ByteReader, ByteWriter } from '../base/bytes.js'
+import type { MemberId } from '../base/types.js'
+import type { ConsensusCore, PeerProgress } from './consensus-core.js'
+import type { PeerCalls } from './peer-calls.js'
+
+const PING = 'balsa.raft.ping'
+const REACH = 'balsa.raft.reach'
+const EMPTY = new Uint8Array(0)
+/** After this many election timeouts a peer is silent, and a ping has failed. It is the longest round trip that elections allow for. */
+const SILENT_TIMEOUTS = 4
+/** The length of a survey. A peer that has only just started has connected to the leader by its end. */
+const SURVEY_TIMEOUTS = 6
+
+const maySucceed = ({ role, state, health }: PeerProgress): boolean => role === 'voter' && state === 'replicate' && health !== 'slow'
+
+export class Reach {
+  readonly #core: ConsensusCore
+  readonly #calls: PeerCalls
+  readonly #timeoutMs: number
+  /** The members that each surveyed member has reached. */
+  #reports = new Map<MemberId, readonly number[]>()
+  #term = 0
+  #dueMs = -Infinity
+
+  constructor(core: ConsensusCore, calls: PeerCalls, { electionTimeoutMs }: { readonly electionTimeoutMs: number }) {
+    this.#core = core
+    this.#calls = calls
+    this.#timeoutMs = electionTimeoutMs
+    calls.handle(PING, () => EMPTY)
+    calls.handle(REACH, () => this.#pingAll())
+  }
+
+  /** Called after each iteration of a leader. Returns the member that should lead instead, or null. */
+  betterLeader(nowMs: number): MemberId | null {
+    if (nowMs < this.#dueMs) return null
+    const { id, term } = this.#core
+    const peers = this.#core.peers()
+    const heard = peers.filter(({ lastContactMs }) => nowMs - lastContactMs < SILENT_TIMEOUTS * this.#timeoutMs)
+    const candidates = heard.length < peers.length ? heard.filter(maySucceed).map((peer) => peer.id) : []
+    const better = term === this.#term ? candidates.find((candidate) => this.#reachesMore(candidate, heard)) : undefined
+    const surveys = better === undefined && candidates.length > 0
+    this.#term = term
+    this.#reports = new Map()
+    this.#dueMs = nowMs + (surveys ? SURVEY_TIMEOUTS : 1) * this.#timeoutMs
+    // A member that fails to report is no candidate.
+    if (surveys) for (const member of [id, ...candidates]) this.#ask(member, this.#reports).catch(() => undefined)
+    return better ?? null
+  }
+
+  #reachesMore(candidate: MemberId, heard: readonly PeerProgress[]): boolean {
+    const [pinged, theirs] = [this.#reports.get(this.#core.id), this.#reports.get(candidate)]
+    if (pinged === undefined || theirs === undefined) return false
+    const ours = [...pinged, ...heard.map(({ id }) => id)]
+    return ours.every((id) => theirs.includes(id)) && this.#core.peers().some(({ id }) => theirs.includes(id) && !ours.includes(id))
+  }
+
+  async #ask(member: MemberId, reports: Map<MemberId, readonly number[]>): Promise<void> {
+    const reader = new ByteReader(await this.#calls.call(member, REACH, EMPTY, { timeoutMs: SURVEY_TIMEOUTS * this.#timeoutMs }), REACH)
+    const reached: number[] = []
+    for (let left = reader.varint('count'); left > 0; left--) reached.push(reader.varint('id'))
+    reports.set(member, reached)
+  }
+
+  async #pingAll(): Promise<Uint8Array> {
+    const { members } = this.#core.configuration
+    const options = { timeoutMs: SILENT_TIMEOUTS * this.#timeoutMs }
+    const pings = await Promise.allSettled(members.map(({ id }) => this.#calls.call(id, PING, EMPTY, options)))
+    const reached = members.filter((_, at) => pings[at]?.status === 'fulfilled')
+    const writer = new ByteWriter()
+    writer.varint(reached.length)
+    for (const { id } of reached) writer.varint(id)
+    return writer.take()
+  }
+}
