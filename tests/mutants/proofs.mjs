@@ -107,6 +107,9 @@ export const PROOFS = {
   'leader-steps-down': 'A18',
   'deposed-calls-end': 'G9',
   'failover-in-time': 'L9',
+  'broken-link-is-bypassed': 'LN1',
+  'distant-member-votes': 'LN2',
+  'either-site-may-fail': 'LN3',
   'minority-is-harmless': 'L8',
   'transfer-ends': 'L7',
 }
