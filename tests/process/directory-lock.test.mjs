@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { until } from '../support/local-cluster.mjs'
+import { appDirectory } from './apps.mjs'
 import { contend, deleteClaims, newDirectory, skip, untilClaimed } from './lock-holder.mjs'
 
 const OPTIONS = { timeout: 120_000, skip }
@@ -77,6 +78,36 @@ test("a directory opens under the user's own flock, and still keeps others out",
   await owner.exit()
   assert.equal(owner.outcome, 'held')
   assert.match(second.outcome, /^LOCKED /)
+})
+
+test('without flock, no acknowledged write is lost if a second process gets in while the owner is paused', OPTIONS, async (context) => {
+  const { directory, write, start } = await appDirectory(context)
+  write(
+    'app.js',
+    `import childProcess from 'node:child_process'
+    import { syncBuiltinESMExports } from 'node:module'
+    const { spawn } = childProcess
+    childProcess.spawn = (_, ...rest) => spawn('/missing', ...rest)
+    syncBuiltinESMExports()
+    const store = await (await import('balsa')).openStore({ dataDir: 'data' })
+    const add = () => store.increment('n').then((n) => console.log('count', String(n)), async () => console.log((await store.stopped).code))
+    await add()
+    process.stdin.on('data', add).on('end', () => store.close())`,
+  )
+  const owner = start(['app.js'])
+  await owner.prints(/count 1/)
+  owner.child.kill('SIGSTOP')
+  deleteClaims(join(directory, 'data'))
+  const second = start(['app.js'])
+  await second.prints(/count 2/)
+  owner.child.stdin.write('\n')
+  owner.child.kill('SIGCONT')
+  await owner.prints(/^LOCKED/m)
+  owner.child.stdin.end()
+  await owner.exited
+  second.child.kill('SIGKILL')
+  await second.exited
+  await start(['app.js']).prints(/count 3/)
 })
 
 test('of five processes that start at once, exactly one gets the directory', OPTIONS, async (context) => {

@@ -150,7 +150,7 @@ test('a second balsad on the same data directory exits with 1 and one line, and 
   assert.equal(await third.exited, 0)
 })
 
-test('balsad exits with 2 and one line for a wrong flag or a port in use', async (context) => {
+test('balsad exits with one line, and with 2 for a wrong flag but 1 for a port in use', async (context) => {
   const { flags } = await memberFlags('wrong')
   const taken = createServer()
   const port = await pickPort()
@@ -164,7 +164,7 @@ test('balsad exits with 2 and one line for a wrong flag or a port in use', async
   ]
   for (const args of wrong) {
     const { code, out, err } = await finish('balsad', args)
-    assert.equal(code, 2, err)
+    assert.equal(code, args === wrong.at(-1) ? 1 : 2, err)
     assert.equal(out, '')
     assert.match(err, /^balsad: CONFIG: [^\n]+\n$/)
   }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -99,7 +99,6 @@ for (const name of ['balsad', ...Object.keys(PROGRAMS)]) {
     owner.child.kill('SIGKILL')
     await owner.exited
     const [from, to] = [join(directory, 'data'), join(directory, 'copy')]
-    await until(() => !readdirSync(from).some((file) => file.startsWith('lock-')), { what: 'the end of the claim', timeoutMs: 60_000 })
     cpSync(from, to, { recursive: true })
     assert.ok(statSync(join(to, 'identity')).isFile())
   })

@@ -31,7 +31,7 @@ const EXIT = { ok: 0, fatal: 1, configuration: 2 } as const
 const PASSING_CAUSES = new Set<unknown>(['EADDRINUSE', 'EADDRNOTAVAIL', 'EAI_AGAIN', 'ENOTFOUND'])
 
 /** Supervisors do not restart after `EXIT.configuration`, so it is only for errors that a restart cannot cure. */
-export const exitCodeOf = (error: unknown): number =>
+const exitCodeOf = (error: unknown): number =>
   error instanceof BalsaError && error.code === 'CONFIG' && !PASSING_CAUSES.has(codeOf(error.cause)) ? EXIT.configuration : EXIT.fatal
 
 /** A signal within this time of the first is a duplicate: the terminal and a wrapper such as npm or timeout both deliver one Ctrl-C. */
