@@ -3,6 +3,7 @@ import { crc32, dialerFor, formatAddress, NodeClock, NodeRandom, parseAddress, r
 import { requireNetwork } from '@balsa/host/internal'
 import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
+import { openGuarded } from './context-boundary.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 
@@ -56,7 +57,11 @@ export function connect(options: ConnectOptions & { readonly protocol: 'etcd' })
  */
 export function connect(options: ConnectOptions & { readonly protocol?: 'balsa' }): Promise<Client>
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore>
-export async function connect(options: ConnectOptions): Promise<Client | EtcdStore> {
+export function connect(options: ConnectOptions): Promise<Client | EtcdStore> {
+  return openGuarded(() => openClient(options))
+}
+
+async function openClient(options: ConnectOptions): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
   const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
   if (tls !== undefined) checkOptions('tls', tls, TLS)

@@ -1,3 +1,4 @@
+import { bindContext, boundLogger, outsideContext } from '@balsa/host/internal'
 import {
   checkOptions,
   type MemberId,
@@ -8,6 +9,7 @@ import {
 } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError, readClusterOptions } from './cluster-options.js'
+import { guardMethods } from './context-boundary.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from './replica/operating-options.js'
 import { valueCodec } from './replicate/values.js'
 
@@ -77,31 +79,34 @@ export const Replica = {
     checkOptions(call, options, OPTIONS, 'CONFIG')
     const cluster = readClusterOptions(options)
     const { stateMachine, exactlyOnce = false, busyPolling = true, forwarding, core = {}, snapshots = {}, limits = {} } = options
-    const create = typeof stateMachine === 'function' ? stateMachine : () => stateMachine
+    const create = typeof stateMachine === 'function' ? bindContext(stateMachine) : () => stateMachine
     const first = create()
     requireGiven(first)
     checkOperatingOptions(call, options)
     const unused = [first]
     const { openNodeMember } = await import('./replica/node-member.js')
-    const { replica } = await openNodeMember<Result, Query, Answer>({
-      ...options,
-      call,
-      cluster,
-      kind: isStoreMachine(first) ? 'store' : 'replica',
-      // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
-      reopens: typeof stateMachine === 'function' && (first.durable ?? null) === null,
-      deadlineMs: MEMBERSHIP_DEADLINE_MS,
-      settings: () => ({
-        stateMachine: unused.pop() ?? create(),
-        exactlyOnce: exactlyOnce === true ? valueCodec() : exactlyOnce,
-        ...(forwarding === undefined ? {} : { forwarding }),
-        ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
-        busyPolling,
-        core,
-        snapshots,
-        limits,
+    const bound = { ...options, ...boundLogger(options) }
+    const { replica } = await outsideContext(() =>
+      openNodeMember<Result, Query, Answer>({
+        ...bound,
+        call,
+        cluster,
+        kind: isStoreMachine(first) ? 'store' : 'replica',
+        // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
+        reopens: typeof stateMachine === 'function' && (first.durable ?? null) === null,
+        deadlineMs: MEMBERSHIP_DEADLINE_MS,
+        settings: () => ({
+          stateMachine: unused.pop() ?? create(),
+          exactlyOnce: exactlyOnce === true ? valueCodec() : exactlyOnce,
+          ...(forwarding === undefined ? {} : { forwarding }),
+          ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),
+          busyPolling,
+          core,
+          snapshots,
+          limits,
+        }),
       }),
-    })
-    return replica as Replica<Result, Query, Answer> & OperatingCalls
+    )
+    return guardMethods(replica, { query: { staysInContext: true } }) as Replica<Result, Query, Answer> & OperatingCalls
   },
 }

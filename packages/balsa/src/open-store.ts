@@ -1,4 +1,6 @@
+import { boundLogger } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
+import { openGuarded } from './context-boundary.js'
 import { ManagedStore, type MemberHandle } from './embedded/managed-store.js'
 import type { OpenContext } from './embedded/opening.js'
 import { type OpenStoreOptions, readStoreOptions, type StoreSettings } from './embedded/store-options.js'
@@ -25,17 +27,20 @@ export type { OpenStoreOptions }
  */
 export async function openStore(options: OpenStoreOptions): Promise<ManagedStore> {
   const settings = readStoreOptions(options)
-  const { signal = new AbortController().signal, logger, worker = true } = options
+  const { signal = new AbortController().signal, worker = true } = options
+  const { logger } = boundLogger(options)
   if (signal.aborted) throw new BalsaError('ABORTED', 'openStore was aborted before it began', { cause: signal.reason })
   const warn = (message: string): void => (logger === undefined ? process.emitWarning(message, 'BalsaWarning') : logger.warn({}, message))
   if (settings.dataDir === ':memory:') warn('openStore: ":memory:" names a directory on disk. For a store in memory, call testStore().')
-  const member = await openMember(settings, { signal, logger, warn }, worker)
-  try {
-    return new ManagedStore(member, options)
-  } catch (error) {
-    await member.close()
-    throw error
-  }
+  return openGuarded(async () => {
+    const member = await openMember(settings, { signal, logger, warn }, worker)
+    try {
+      return new ManagedStore(member, options)
+    } catch (error) {
+      await member.close()
+      throw error
+    }
+  })
 }
 
 /** Starts the member. The server's code is imported here, on first use, and only into the thread that runs it. */

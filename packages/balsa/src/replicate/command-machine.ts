@@ -7,6 +7,7 @@
  *
  *   snapshot  session header (raft/replica/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
  */
+import { outsideContext } from '@balsa/host/internal'
 import { type AppliedCommand, BalsaError, invariant, type SessionOutcome, type StateMachine } from '@balsa/raft'
 import {
   decodeSessionCommand,
@@ -370,7 +371,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     for (const member of this.#data.members.values()) {
       if (!member.commands.includes(name)) return () => unavailable(name, `member ${member.name}`)
     }
-    return Object.hasOwn(commands, name) ? (state) => commands[name]?.(state, ...(args as never[])) : null
+    return Object.hasOwn(commands, name) ? (state) => outsideContext(() => commands[name]?.(state, ...(args as never[]))) : null
   }
 
   #applyCall(call: SessionCommand, entry: AppliedCommand): number {

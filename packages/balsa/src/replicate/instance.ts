@@ -1,3 +1,4 @@
+import { outsideContext } from '@balsa/host/internal'
 import {
   BalsaError,
   type CallOptions,
@@ -133,7 +134,7 @@ export class Instance {
     let entry = encodeWith(['call', name, args] satisfies LogEntry, { check: requirePassable, keepsBuffers })
     const limited = this.#waiting === null ? options : await this.#untilReady(this.#waiting, options)
     if (keepsBuffers && this.machine.data.schema === undefined) entry = encodeValue(decodeValue(entry))
-    const { result } = await this.#proposer.propose(entry, { ...limited, forward: true })
+    const { result } = await outsideContext(() => this.#proposer.propose(entry, { ...limited, forward: true }))
     const value = settle(result)
     if (result.value.length > LARGE_COLLECTION_BYTES) this.#warnOfResult(name, value, result.value.length)
     return value

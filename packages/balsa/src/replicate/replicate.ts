@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { NodeClock, NodeRandom } from '@balsa/host'
+import { boundLogger, outsideContext } from '@balsa/host/internal'
 import {
   BalsaError,
   type CallOptions,
@@ -11,6 +12,7 @@ import {
   type ReplicaStatus,
 } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
+import { guardMethods } from '../context-boundary.js'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest } from '../embedded/membership-calls.js'
 import { clusterOrSingle } from '../embedded/store-options.js'
@@ -122,12 +124,19 @@ export async function replicate<State extends object, Defined extends Commands<S
   options: SingleOrClustered<State, Defined>,
 ): Promise<Replicated<State, Defined>> {
   checkOptions('replicate', options, OPTIONS, 'CONFIG')
+  checkOperatingOptions('replicate', options)
+  const bound = { ...options, ...boundLogger(options) }
+  return guardMethods(await outsideContext(() => open<State, Defined>(bound)))
+}
+
+async function open<State extends object, Defined extends Commands<State>>(
+  options: SingleOrClustered<State, Defined>,
+): Promise<Replicated<State, Defined>> {
   const { dataDir, timeoutMs = DEFAULT_TIMEOUT_MS, core = {}, limits = {} } = options
   if (timeoutMs <= 0) throw configError(`timeoutMs must be greater than 0, not ${timeoutMs}`)
   const program = readProgram(options, options.limits?.maxCommandBytes)
   const { maxClusterVersion } = program
   const cluster = clusterOrSingle(options)
-  checkOperatingOptions('replicate', options)
   const snapshots = { maxLogBytes: MAX_LOG_BYTES, ...options.snapshots }
   const { openNodeMember } = await import('../replica/node-member.js')
   const { errorsAsWarnings } = await import('../embedded/opening.js')

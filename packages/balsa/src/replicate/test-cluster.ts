@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
+import { outsideContext } from '@balsa/host/internal'
 import { BalsaError, type CallOptions } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
+import { bindOptions, guardMethods } from '../context-boundary.js'
 import { type Assembly, assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
 import { watchCommands } from './legacy/determinism.js'
 import type { InstanceReplica } from './member-context.js'
@@ -53,7 +55,10 @@ export function testCluster<Result, Query, Answer>(
 export function testCluster(
   options: ReplicatedTestOptions<object, Commands<object>> | TestClusterOptions<unknown, unknown, unknown>,
 ): Promise<unknown> {
-  return isObject(options) && 'commands' in options ? openReplicated(options) : TestCluster.open(options)
+  const bound = bindOptions(options) as typeof options
+  return outsideContext(async () =>
+    guardMethods(await (isObject(bound) && 'commands' in bound ? openReplicated(bound) : TestCluster.open(bound))),
+  )
 }
 
 const ignore = (): void => undefined
@@ -65,7 +70,7 @@ async function openReplicated({
   migrations,
   maxClusterVersion,
   ...rest
-}: ReplicatedTestOptions<object, Commands<object>>): Promise<unknown> {
+}: ReplicatedTestOptions<object, Commands<object>>): Promise<object> {
   if ('machine' in rest) throw new BalsaError('INVALID', 'testCluster: pass either machine, or initial and commands')
   const given = readProgram({ initial, commands, migrations, maxClusterVersion }, rest.limits?.maxCommandBytes)
   let violation: string | undefined

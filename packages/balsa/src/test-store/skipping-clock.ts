@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks'
 import timers from 'node:timers'
+import { outsideContext } from '@balsa/host/internal'
 import type { Clock, Timer } from '@balsa/raft'
 
 // Captured at load time, because a test may install fake timers later.
@@ -57,10 +58,11 @@ export class SkippingClock implements Clock {
 
   defer(callback: () => void): void {
     this.#deferred += 1
-    setImmediate(() => {
+    const run = (): void => {
       this.#deferred -= 1
       callback()
-    })
+    }
+    outsideContext(() => setImmediate(run))
   }
 
   skip(ms: number): void {
@@ -76,7 +78,7 @@ export class SkippingClock implements Clock {
     clearTimeout(timer.timeout)
     if (leftMs <= 0) return this.defer(fire)
     if (!this.#isRunning) return
-    timer.timeout = setTimeout(fire, Math.min(Math.ceil(leftMs), MAX_DELAY_MS))
+    timer.timeout = outsideContext(() => setTimeout(fire, Math.min(Math.ceil(leftMs), MAX_DELAY_MS)))
     if (leftMs > LONGEST_AWAITED_MS) timer.timeout.unref()
   }
 

@@ -1,5 +1,6 @@
 import { DEFAULT_TXN_OPERATIONS, MAX_LEASE_TTL_MS, MAX_SESSION_TTL_MS } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
+import { openGuarded } from '../context-boundary.js'
 import { ManagedStore } from '../embedded/managed-store.js'
 import { type OpenStoreOptions, requirePositiveLimits } from '../embedded/store-options.js'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
@@ -43,7 +44,11 @@ export interface TestStore extends ManagedStore {
  * console.log(await store.get('code')) // null
  * await store.close()
  */
-export async function testStore(options: TestStoreOptions = {}): Promise<TestStore> {
+export function testStore(options: TestStoreOptions = {}): Promise<TestStore> {
+  return openGuarded(() => openTestStore(options))
+}
+
+async function openTestStore(options: TestStoreOptions): Promise<TestStore> {
   checkOptions('testStore', options, { deadlineMs: 'number', maxTxnOperations: 'number', now: 'any' })
   const { now = Date.now() } = options
   const startMs = typeof now === 'number' ? now : typeof now?.getTime === 'function' ? now.getTime() : Number.NaN

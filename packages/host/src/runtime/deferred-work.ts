@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers'
+import { outsideContext } from './async-context.js'
 
 /**
  * The time that deferred work may take per event-loop iteration, about enough for one batch of commands. A single task may take longer, and
@@ -47,7 +48,7 @@ export class DeferredWork {
  */
 const work = new DeferredWork(
   () => performance.now(),
-  (callback) => setImmediate(callback),
+  (callback) => outsideContext(() => setImmediate(callback)),
 )
 
 /** Runs the callback in a later event-loop iteration. */

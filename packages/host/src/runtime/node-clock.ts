@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers'
 import type { Clock, Timer } from '@balsa/raft'
+import { outsideContext } from './async-context.js'
 import { defer } from './deferred-work.js'
 
 /** The longest delay that setTimeout supports. A longer one would fire at once. */
@@ -9,7 +10,7 @@ const MAX_DELAY_MS = 0x7fff_ffff
 /** Fractional delays of at least this many ms are rounded up. Node.js can fire a timer 2 ms early, which would cost a second wake-up. */
 const ROUND_UP_FROM_MS = 20
 
-/** Monotonic time and timers of the process. Timers keep the process alive until they are cancelled. */
+/** Monotonic time and timers of the process. Timers keep the process alive until they are cancelled, and hold no async context. */
 export class NodeClock implements Clock {
   #awakeUntilMs = -Infinity
   #isAwake = false
@@ -25,7 +26,7 @@ export class NodeClock implements Clock {
   setTimer(delayMs: number, callback: () => void): Timer {
     // Round up only fractional delays, which were computed from a deadline.
     const wholeMs = delayMs < ROUND_UP_FROM_MS || Number.isInteger(delayMs) ? delayMs : Math.ceil(delayMs) + 1
-    const timeout = setTimeout(callback, Math.min(Math.max(0, wholeMs), MAX_DELAY_MS))
+    const timeout = outsideContext(() => setTimeout(callback, Math.min(Math.max(0, wholeMs), MAX_DELAY_MS)))
     return { cancel: () => clearTimeout(timeout) }
   }
 

@@ -1,3 +1,4 @@
+import { boundLogger, outsideContext } from '@balsa/host/internal'
 import type { Credentials, MemberStatus } from '@balsa/kv'
 import type { BalsaError, MemberId } from '@balsa/raft'
 import type { Divergence, KvReplica, MemberService, MemberStore, Readiness } from '@balsa/service'
@@ -42,7 +43,8 @@ export class Member implements AsyncDisposable {
   static async start(options: MemberOptions & StartOptions): Promise<Member> {
     // Loaded on first use, so that importing this class costs an application almost nothing.
     const { startMember } = await import('./member-parts.js')
-    return new Member(await startMember(options))
+    const bound = { ...options, ...boundLogger(options) }
+    return new Member(await outsideContext(() => startMember(bound)))
   }
 
   get #running(): RunningMember {

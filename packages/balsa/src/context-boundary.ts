@@ -1,0 +1,85 @@
+/**
+ * Applies the rule of host/runtime/async-context.ts to the objects that an application holds, so that the deterministic packages need not
+ * know of contexts. A guarded method runs in an empty context, and its function arguments are bound to the caller's.
+ */
+import { types } from 'node:util'
+import { bindContext, outsideContext } from '@balsa/host/internal'
+
+interface Rule {
+  /** Runs the method in the caller's context, because it calls the `toJSON` and getters of the caller's values. */
+  readonly staysInContext?: true
+  /** Also binds the functions in the method's options. */
+  readonly bindsOptions?: true
+  /** How to guard the method's result. */
+  readonly returns?: () => Rules
+}
+
+type Rules = Readonly<Record<string | symbol, Rule>>
+type Methods = Record<string | symbol, unknown>
+
+const ITERATOR: Rules = { next: {}, return: {} }
+const ITERABLE: Rule = { returns: () => ({ [Symbol.asyncIterator]: { returns: () => ITERATOR } }) }
+const MIRROR: Rules = { onChange: {}, sync: {}, json: { returns: () => MIRROR } }
+const JSON_VIEW: Rules = { update: { staysInContext: true }, mirror: { returns: () => MIRROR } }
+const WORKER: Rule = { bindsOptions: true }
+const QUEUE: Rules = { work: WORKER }
+
+/** A namespace's other methods call those of its store. */
+const NAMESPACE: Rules = {
+  namespace: { returns: () => NAMESPACE },
+  json: { returns: () => JSON_VIEW },
+  mirror: { returns: () => MIRROR },
+  queue: { bindsOptions: true, returns: () => QUEUE },
+  cron: WORKER,
+}
+
+const STORE: Rules = { ...NAMESPACE, watch: ITERABLE, entries: ITERABLE, election: { returns: () => ({ campaign: {} }) } }
+
+const isObject = (value: unknown): value is Methods => typeof value === 'object' && value !== null
+
+/** Binds a function, or returns a copy of an options object whose functions are bound. */
+export function bindOptions(options: unknown): unknown {
+  if (!isObject(options)) return bindContext(options)
+  const names = methodsOf(options)
+  if (names.length === 0) return options
+  const bound = names.map((name) => [name, { value: bindContext(options[name]), enumerable: Object.hasOwn(options, name) }] as const)
+  const properties = { ...Object.getOwnPropertyDescriptors(options), ...Object.fromEntries(bound) }
+  return Object.create(Reflect.getPrototypeOf(options), properties)
+}
+
+/** Lists own and inherited methods, except those of `Object`. Calls no getter. */
+function methodsOf(object: object): (string | symbol)[] {
+  const own = Reflect.ownKeys(object).filter(
+    (name) => !(name in Object.prototype) && typeof Object.getOwnPropertyDescriptor(object, name)?.value === 'function',
+  )
+  const prototype = Reflect.getPrototypeOf(object)
+  return prototype === null || prototype === Object.prototype ? own : [...own, ...methodsOf(prototype)]
+}
+
+/** Replaces methods on the object itself, which keeps its class. Balsa's libraries call a store through the same methods. */
+function guard<Value>(object: Value, rules: Rules): Value {
+  if (!isObject(object)) return object
+  if (types.isPromise(object)) return object.then((value: unknown) => guard(value, rules)) as Value
+  for (const name of Reflect.ownKeys(rules)) {
+    if (typeof object[name] !== 'function') continue
+    const { staysInContext, bindsOptions, returns } = rules[name] as Rule
+    // Look up an inherited method at each call, so that a test's spy on the prototype works.
+    const holder = (Object.hasOwn(object, name) ? { [name]: object[name] } : Reflect.getPrototypeOf(object)) as Methods
+    const value = (...given: unknown[]): unknown => {
+      const args = given.map(bindsOptions ? bindOptions : bindContext)
+      const call = (): unknown => Reflect.apply(holder[name] as () => unknown, object, args)
+      const result = staysInContext ? call() : outsideContext(call)
+      return returns === undefined ? result : guard(result, returns())
+    }
+    Object.defineProperty(object, name, { value, writable: true, configurable: true })
+  }
+  return object
+}
+
+/** Guards every method of the object. */
+export const guardMethods = <Value extends object>(object: Value, rules: Rules = {}): Value =>
+  guard(object, { ...Object.fromEntries(methodsOf(object).map((name) => [name, {}])), ...rules })
+
+/** Opens a store in an empty context, and guards it and all that it returns. */
+export const openGuarded = <Store extends object>(open: () => Promise<Store>): Promise<Store> =>
+  outsideContext(async () => guardMethods(await open(), STORE))

@@ -1,0 +1,41 @@
+/**
+ * Keeps the `AsyncLocalStorage` contexts of an application's requests apart. Balsa serves many callers from shared queues, so its own work
+ * runs in an empty context, and an application's function runs in the context of the call that passed it.
+ */
+import { AsyncResource } from 'node:async_hooks'
+
+const TYPE = 'Balsa'
+/** The symbols under which a resource holds its context: up to Node.js 22, and from 24. */
+const CONTEXT_KEYS: readonly unknown[] = ['kResourceStore', 'context_frame']
+
+// A resource inherits the current context, and this module may be loaded during a request. Node.js has no call that leaves all contexts.
+const EMPTY = new AsyncResource(TYPE)
+for (const key of Object.getOwnPropertySymbols(EMPTY)) if (CONTEXT_KEYS.includes(key.description)) Reflect.set(EMPTY, key, undefined)
+
+type Callable = (...args: never[]) => unknown
+
+/** Each call gets a resource of its own, or its `enterWith` would change the context of later calls. */
+const runIn = <Value>(context: AsyncResource, run: () => Value): Value =>
+  context.runInAsyncScope(() => new AsyncResource(TYPE).runInAsyncScope(run))
+
+/** Calls `run` in an empty context, which the timers, sockets and promises that it creates inherit. */
+export const outsideContext = <Value>(run: () => Value): Value => runIn(EMPTY, run)
+
+/** Binds a function to the current context. Returns any other value as it is, so that the usual validation sees it. */
+export function bindContext<Value>(value: Value): Value {
+  if (typeof value !== 'function') return value
+  const context = new AsyncResource(TYPE)
+  return new Proxy(value as Value & Callable, {
+    apply: (target, self, args) => runIn(context, (): unknown => Reflect.apply(target, self, args)),
+  })
+}
+
+type Level = 'debug' | 'info' | 'warn' | 'error'
+type Log = Record<Level, (fields: object, message: string) => void>
+
+/** Returns the option `logger`, bound to the current context. Methods are looked up at each call, as pino replaces them with its level. */
+export function boundLogger({ logger }: { readonly logger?: Log | undefined }): { readonly logger?: Log } {
+  if (logger === undefined) return {}
+  const at = (level: Level) => bindContext((fields: object, message: string) => logger[level](fields, message))
+  return { logger: { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') } }
+}

@@ -1,0 +1,244 @@
+/** Tests in which `AsyncLocalStorage` context each callback of the public API runs, and that Balsa keeps no context alive. */
+import assert from 'node:assert/strict'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { until } from '../support/local-cluster.mjs'
+import { appDirectory } from './apps.mjs'
+
+const LIMIT = { timeout: 120_000 }
+const USERS = ['ann', 'bob', 'eve']
+const storage = new AsyncLocalStorage()
+const user = () => storage.getStore()?.name
+const as = (name, run) => storage.run({ name }, run)
+const eventually = (what, holds) => until(async () => (await holds()) || undefined, { what, timeoutMs: 30_000 })
+// Frameworks load modules during the first request that needs them.
+const { connect, openStore, Replica, replicate, testCluster, testStore } = as('loader', () => createRequire(import.meta.url)('balsa'))
+
+/** Runs `use` for all users at once. Each passes `spy` to Balsa, and must see only its own context there. */
+async function checkCallback(what, use) {
+  const seen = USERS.map(() => new Set())
+  const spyOf = (at) => () => {
+    seen[at].add(user())
+    storage.enterWith({ name: 'an earlier callback' })
+  }
+  await Promise.all(USERS.map((name, at) => as(name, () => use(spyOf(at), `${name}${what.length}`))))
+  await eventually(what, () => seen.every(({ size }) => size > 0))
+  assert.deepEqual(
+    seen,
+    USERS.map((name) => new Set([name])),
+    what,
+  )
+}
+
+const other = (run) => as('other', run)
+const fail = () => assert.fail('expected')
+const addTwo = (queue) => other(() => Promise.all([queue.add(1), queue.add(2)]))
+const work = (queue, ...args) => queue.work(...args) && addTwo(queue)
+
+/** Each key lists the declarations that its function tests. */
+const STORE_CALLBACKS = {
+  'Store.update.updater SessionStore.update.updater': (store, spy) => store.update('shared', () => spy() ?? '1'),
+  'JsonStore.update.updater ConvertingJsonStore.update.updater': (store, spy) => store.json().update('shared', () => spy() ?? 1),
+  'Store.json.parse SessionStore.json.parse': (store, spy) => {
+    const view = store.json(spy)
+    return other(() => view.get('shared'))
+  },
+  'Coordination.lead.body SessionStore.lead.body': (store, spy) => store.lead('leader', async () => spy()),
+  'Mirror.json.parse': async (store, spy) => {
+    const view = (await other(() => store.mirror('shared'))).json(spy)
+    other(() => view.get('shared'))
+  },
+  'MirrorBase.onChange.listener': async (store, spy, key) => {
+    const [bytes, json] = await other(() => Promise.all([store.mirror(key), store.json().mirror(key)]))
+    for (const mirror of [bytes, bytes.json(), json]) mirror.onChange(spy)
+    for (const value of '12') await other(() => store.put(key, value))
+  },
+  'Queue.work.handler': (store, spy, name) => work(store.queue(name), spy),
+  'WorkOptions.onError': (store, spy, name) => work(store.queue(name, { attempts: 1 }), fail, { onError: spy }),
+  'QueueOptions.backoffMs': (store, spy, name) => {
+    const queue = store.queue(name, { attempts: 2, backoffMs: () => spy() ?? 60_000 })
+    return other(() => work(queue, fail, { onError() {} }))
+  },
+  'Jobs.cron.handler': (store, spy, name) => store.cron(name, '* * * * * *', spy) && other(() => store.advance?.(2000)),
+}
+
+const REPLICATE_CALLBACKS = {
+  'Replicated.read.reader': (app, spy) => Promise.all([app.read(spy), app.read(spy, { consistency: 'stale' })]),
+  'Replicated.subscribe.select': (app, spy) => app.subscribe(spy, () => {}) && other(app.commands.add),
+  'Replicated.subscribe.listener': (app, spy) => app.subscribe(({ n }) => n, spy) && other(app.commands.add),
+  'Replica.on.listener': (app, spy) => app.on('commit', spy) && other(app.commands.add),
+}
+
+const REPLICA_CALLBACKS = {
+  'Replica.on.listener': ([a], spy) => a.on('commit', spy) && other(() => a.propose(Uint8Array.of(1))),
+  'Replica.handlePeerCalls.handler': ([a, b], spy, name) =>
+    a.handlePeerCalls(name, async (bytes) => spy() ?? bytes) && other(() => b.callPeer(a.id, name, Uint8Array.of(1))),
+}
+
+const TEST_CLUSTER_CALLBACKS = {
+  'ReplicatedTestCluster.read.reader': (cluster, spy) => cluster.read(spy),
+  'ReplicatedTestCluster.query.reader': (cluster, spy) => cluster.query(1, spy),
+  'TestCluster.call.begin': (cluster, spy) => cluster.call({}, 'UNAVAILABLE', async () => spy()),
+  'TestCluster.until.condition': (cluster, spy) => {
+    const untilMs = cluster.nowMs + 50
+    return cluster.until(() => spy() ?? cluster.nowMs > untilMs)
+  },
+}
+
+/** Callbacks outside the tables. */
+const OTHERS = [
+  // The tests below check these options.
+  /^(Logger|Definition\.(commands|migrations)|WithFactory\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
+  // The parts of a state machine, which only the member's own loops call.
+  /^(StateMachine|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
+  // Needs a disk that hangs. It is guarded like every method of a replica.
+  /^Replica\.onStall\.listener$/,
+]
+
+/** Ports, and the internals that a few objects expose. They are not application code, and get no context of their own. */
+const PORTS = [
+  ...['QueryCaller.working', 'ReadTime.onUndecided', 'TxnQuery.found', 'TableRange.isTimeUp'],
+  ...['Member.service', 'Member.metrics', 'Member.replica', 'Member.store', 'EtcdClient.channel', 'CoreOptions.disk'],
+  ...['AbortSignalLike.addEventListener', 'AbortSignalLike.removeEventListener', 'TestClusterOptions.opened.ports'],
+  ...[
+    'MemberOptions.fileSystem',
+    'MemberOptions.stateMachine',
+    'JwtTokens.read',
+    'JwtTokens.sign',
+    'TlsSource.onChange',
+    'RpcMethod.request',
+    'RpcMethod.response',
+  ],
+]
+
+test('this file lists every callback of the public API', async () => {
+  const { publicCallbacks } = await import('./public-callbacks.mjs')
+  const tables = { ...STORE_CALLBACKS, ...REPLICATE_CALLBACKS, ...REPLICA_CALLBACKS, ...TEST_CLUSTER_CALLBACKS }
+  const listed = Object.keys(tables).flatMap((names) => names.split(' '))
+  assert.deepEqual(
+    publicCallbacks(PORTS).filter((name) => !OTHERS.some((pattern) => pattern.test(name))),
+    listed.sort(),
+  )
+})
+
+async function checkAll(callbacks, target) {
+  for (const [what, use] of Object.entries(callbacks)) await checkCallback(what, (spy, name) => use(target, spy, name))
+}
+
+setFlagsFromString('--expose-gc')
+const collectGarbage = runInNewContext('gc')
+
+/** Runs `use` as a request, and waits until that request's context has been collected. */
+async function released(what, use) {
+  const context = new WeakRef({ name: what })
+  const result = await storage.run(context.deref(), use)
+  await eventually(`the release of the context of ${what}`, () => collectGarbage() ?? context.deref() === undefined)
+  return result
+}
+
+const loggerTo = (seen) => Object.fromEntries(['debug', 'info', 'warn', 'error'].map((level) => [level, () => seen.add(user())]))
+
+/** Returns a directory and addresses, and `keep`, which closes a store or member before the directory is removed. */
+async function site(context) {
+  const opened = []
+  context.after(async () => {
+    for (const each of opened) await each.close()
+  })
+  return { ...(await appDirectory(context)), keep: (each) => opened.unshift(each) && each }
+}
+
+const clientOf =
+  (protocol) =>
+  async ({ directory, members, keep }) => {
+    keep(await openStore({ dataDir: join(directory, 'a'), clientAddress: members.a }))
+    return connect({ endpoints: [members.a], protocol })
+  }
+
+const STORES = {
+  testStore: () => testStore(),
+  'a single node': ({ directory }) => openStore({ dataDir: join(directory, 'a') }),
+  'a member': ({ directory, members }) => openStore({ dataDir: join(directory, 'a'), id: 'a', members: { a: members.a } }),
+  connect: clientOf('balsa'),
+  'connect to etcd': clientOf('etcd'),
+}
+
+for (const [kind, open] of Object.entries(STORES)) {
+  test(`${kind}: callbacks run in their caller's context, and the store keeps no other`, LIMIT, async (context) => {
+    const place = await site(context)
+    const store = await released('opening', async () => place.keep(await open(place)))
+    await released('calls', async () => {
+      await store.queue('first').add(1)
+      await store.put('first', '1', { ttlMs: 60_000 })
+      await Promise.all([store.lock('lock'), store.lease(5000), store.election('e').campaign('v'), store.namespace('n').mirror('k')])
+      await store.watch('first', { fromRevision: 1 })[Symbol.asyncIterator]().next()
+    })
+    await Promise.all([store, store.namespace('a/').namespace('b/')].map((each) => checkAll(STORE_CALLBACKS, each)))
+    const seen = new Set()
+    const value = { toJSON: () => seen.add(user()).size }
+    await as('ann', () => Promise.all([store.json().put('k', value), store.json().update('j', () => value), store.queue('q').add(value)]))
+    assert.deepEqual([...seen], ['ann'])
+  })
+}
+
+test('a logger runs in the context of the opening call', LIMIT, async (context) => {
+  const { directory, members } = await site(context)
+  const seen = new Set()
+  for (const cluster of [{}, { id: 'a', members: { a: members.a } }]) {
+    const store = await as('opener', () =>
+      openStore({ dataDir: join(directory, cluster.id ?? 'single'), ...cluster, logger: loggerTo(seen) }),
+    )
+    await other(() => store.close())
+  }
+  assert.deepEqual([...seen], ['opener'])
+})
+
+const PROGRAM = { initial: { n: 0 }, commands: { add: (state) => ++state.n, user } }
+
+test('replicate: commands and migrations see no context, and other callbacks that of their caller', LIMIT, async (context) => {
+  const { directory, keep } = await site(context)
+  const options = { ...PROGRAM, dataDir: join(directory, 'a') }
+  const first = await released('opening', async () => keep(await replicate(options)))
+  await released('calls', () => Promise.all([first.commands.add(), first.read(user)]))
+  await first.close()
+  const [logged, migrated] = [new Set(), []]
+  const migrations = { note: () => migrated.push(user()) }
+  const app = keep(await as('opener', () => replicate({ ...options, migrations, logger: loggerTo(logged) })))
+  await checkAll(REPLICATE_CALLBACKS, app)
+  assert.deepEqual(await Promise.all(USERS.map((name) => as(name, app.commands.user))), [undefined, undefined, undefined])
+  assert.deepEqual([[...logged], migrated], [['opener'], [undefined]])
+})
+
+const machineFor = (seen) => ({
+  apply: (batch) => batch.map(() => void seen.add(user())),
+  query: (query) => seen.add(user()) && query(),
+  snapshot: () => seen.add(user()) && (async function* () {})(),
+  restore: async () => void seen.add(user()),
+})
+
+test('Replica: the state machine sees no context, and callbacks that of their caller', LIMIT, async (context) => {
+  const { directory, members, keep } = await site(context)
+  const [given, applied] = [new Set(), new Set()]
+  const stateMachine = () => given.add(user()) && machineFor(applied)
+  const options = { members: { a: members.a, b: members.b }, stateMachine, exactlyOnce: true, logger: loggerTo(given) }
+  const open = async (id) => keep(await Replica.open({ ...options, id, dataDir: join(directory, id) }))
+  const replicas = await as('opener', () => Promise.all(['a', 'b'].map(open)))
+  await released('calls', () => Promise.all(replicas.map((each) => each.propose(Uint8Array.of(1)).then(() => each.takeSnapshot()))))
+  await checkAll(REPLICA_CALLBACKS, replicas)
+  await checkCallback('a function as a query', (spy) => replicas[0].read(spy))
+  assert.deepEqual([[...given], [...applied]], [['opener'], [undefined]])
+})
+
+test('testCluster follows the same rule', LIMIT, async () => {
+  const cluster = await testCluster(PROGRAM)
+  await checkAll(TEST_CLUSTER_CALLBACKS, cluster)
+  assert.equal(await other(cluster.commands.user), undefined)
+  const [given, applied] = [new Set(), new Set()]
+  const note = () => given.add(user()) && 'same'
+  const plain = await as('opener', () => testCluster({ machine: () => note() && machineFor(applied), opened: note, fingerprint: note }))
+  await other(() => plain.propose(Uint8Array.of(1)))
+  assert.deepEqual([[...given], [...applied]], [['opener'], [undefined]])
+})
