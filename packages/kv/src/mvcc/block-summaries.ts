@@ -125,7 +125,7 @@ export class BlockSummaries {
   }
 
   /** Removes the records superseded at or before `revision`. Returns the bytes freed. */
-  shorten(batch: WriteBatch, { key }: BlockSummary, revision: number): number {
+  shorten(batch: WriteBatch, { key }: Pick<BlockSummary, 'key'>, revision: number): number {
     const value = valueOf(batch, key)
     const block = new HistoryBlock(key, value)
     const left = block.without(revision)
@@ -133,6 +133,7 @@ export class BlockSummaries {
     block.rewind()
     for (const name of namesIn(block, revision).chains) batch.delete('chains', name)
     batch.put('history', key, left)
+    if (this.#growing?.key === key) this.#growing.names = null
     const summary = this.#finished.get(key)
     if (summary !== undefined) {
       this.#dropNames(summary)

@@ -169,3 +169,19 @@ describe('a sweep', () => {
     for (const { backend } of sides) expect(countOf(backend, 'past', { from: '', to: null }, 10_000)).toBeLessThan(200)
   })
 })
+
+it.each([
+  [4, true],
+  [5, false],
+])('at cluster version %i, a deleted and compacted value of a quiet store is in its backup: %s', async (clusterVersion, isKept) => {
+  const store = new Machine()
+  store.execute({ type: 'epoch', clusterVersion, id: 1, maxHistoryBytes: MAX_HISTORY_BYTES, restarted: false })
+  store.put('key', 'secret')
+  store.deleteAll()
+  store.compact()
+  for (const value of ['second', 'third']) store.put('key', value)
+  let backup = ''
+  for await (const chunk of store.machine.snapshot()) backup += new TextDecoder().decode(chunk)
+  expect(backup.includes('secret')).toBe(isKept)
+  expect(store.at('key', store.machine.revision - 1)).toBe('second')
+})

@@ -6,6 +6,7 @@
  * it. The versions that C itself superseded are dropped, so that a large delete followed by a compaction frees the space without another
  * write.
  */
+import { hasRule } from '@balsa/raft/internal'
 import type { WriteBatch } from '../backend/backend.js'
 import { SWEPT_BLOCKS_PER_COMMAND, SWEPT_BYTES_AT_ONCE } from '../model/limits.js'
 import type { Steps } from '../scheduling/steps.js'
@@ -17,8 +18,10 @@ import { HISTORY_KEY_BYTES, revisionOf } from './table-keys.js'
 export function sweep(batch: WriteBatch, counters: Counters, history: HistoryEnd, limit: number): void {
   for (let at = 0, bytes = 0; at < limit && bytes < SWEPT_BYTES_AT_ONCE && counters.sweepFrom !== null; at++) {
     const block = history.summaries.firstFrom(batch, counters.sweepFrom)
-    // The open block holds the latest revision, and is never swept.
+    // The open block holds the latest revision, and is never removed.
     if (block === undefined || block.key === history.key || revisionOf(block.key) > counters.compactedRevision) {
+      if (hasRule(counters.cluster.version, 'compactedOpenBlock'))
+        counters.historyBytes -= history.shorten(batch, counters.compactedRevision)
       counters.sweepFrom = null
       return
     }

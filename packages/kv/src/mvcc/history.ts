@@ -209,6 +209,16 @@ export class HistoryEnd {
     batch.put('history', this.#key, this.#bytes.subarray(0, this.#length))
   }
 
+  /** Removes the records superseded at or before `revision`. Returns the bytes freed. */
+  shorten(batch: WriteBatch, revision: number): number {
+    if (this.#key === '' || revisionOf(this.#key) > revision) return 0
+    this.flush(batch)
+    const freed = this.summaries.shorten(batch, this, revision)
+    if (freed > 0) this.#bytes = batch.get('history', this.#key) ?? this.#bytes
+    this.#length -= freed
+    return freed
+  }
+
   #begin(batch: WriteBatch, key: ByteString): void {
     this.flush(batch)
     this.summaries.begin(key, this.#length)

@@ -71,6 +71,8 @@ export const RULE_VERSIONS = {
   shortKeyTtls: 5,
   /** Native protocol: the query `leaseTimes`. */
   leaseTimesQuery: 5,
+  /** A compaction also removes superseded values from the newest history block. */
+  compactedOpenBlock: 5,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
