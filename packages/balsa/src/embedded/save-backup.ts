@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { lstat, open, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
 import { NodeFileSystem } from '@balsa/host'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { writeBackup } from '@balsa/server'
+import { syncName } from '../restore/sync-name.js'
 import { readSaved } from '../restore/saved-snapshot.js'
 import type { BackupInfo } from './management-types.js'
 
@@ -17,7 +17,7 @@ export async function saveBackup(path: string, state: () => AsyncIterable<Uint8A
     const { head, fileBytes, sha256 } = await readSaved(partial)
     // Use NodeFileSystem's rename, which waits if a virus scanner has opened the new file.
     await new NodeFileSystem().rename(partial, path).catch((error: unknown) => Promise.reject(new Error(messageOf(error))))
-    await new NodeFileSystem().syncDirectory(dirname(path))
+    await syncName(path)
     return { path, revision: head.revision, bytes: fileBytes, sha256 }
   } catch (cause) {
     await rm(partial, { force: true }).catch(() => undefined)

@@ -1,7 +1,7 @@
 /** `balsactl salvage`: saves the intact data of a damaged directory as a backup, and says what is lost. */
 import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { crc32, NodeFileSystem, openDataDirectory } from '@balsa/host'
 import { DiskBackend, withSalvage } from '@balsa/host/internal'
 import { type Backend, keyFromString, type KvStateMachine, type Table } from '@balsa/kv'
@@ -9,6 +9,7 @@ import type { Salvage } from '@balsa/kv/internal'
 import { BalsaError, isDamage } from '@balsa/raft'
 import { commandsAfter } from '@balsa/raft/internal'
 import { escapeControl } from '@balsa/server'
+import { syncName } from '../../restore/sync-name.js'
 import { createBackupFile } from '../../embedded/save-backup.js'
 import { displayBytes, jsonBytes } from '../bytes.js'
 import { requireMember } from '../stopped-member.js'
@@ -69,7 +70,7 @@ async function save(found: Salvage, directory: string, path: string): Promise<Sa
     ]
     await createBackupFile(join(scratch, 'backup'), () => machine.snapshot())
     await rename(join(scratch, 'backup'), path)
-    await fileSystem.syncDirectory(dirname(path))
+    await syncName(path)
     const { revision, keys, compactedRevision } = machine.query({ type: 'stats' })
     return { revision, keys, compactedRevision, lostKeys: found.losses.filter(({ table }) => table === 'current'), warnings }
   } finally {

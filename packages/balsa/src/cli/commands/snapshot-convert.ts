@@ -1,11 +1,10 @@
 /** `balsactl snapshot convert`: converts a backup to etcd's format, for `etcdutl snapshot restore`. */
 import { lstat, open, realpath, rename, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import { NodeFileSystem } from '@balsa/host'
 import { type AuthState, KvStateMachine } from '@balsa/kv'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { escapeControl } from '@balsa/server'
 import { Passwords, usersWithoutBcrypt, withScratchTables, writeEtcdSnapshot } from '@balsa/server/internal'
+import { syncName } from '../../restore/sync-name.js'
 import { inputLines, sourceName } from '../input.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -50,7 +49,7 @@ export async function convert(source: string, target: string, flags: ConvertFlag
       )
       await file.sync()
       await rename(partial, target)
-      await new NodeFileSystem().syncDirectory(dirname(target))
+      await syncName(target)
       return { head: saved.head, auth: written }
     } finally {
       await file.close()

@@ -4,6 +4,7 @@ import { snapshotBytes } from '@balsa/client'
 import { crc32, isVolumeEntry, NodeFileSystem, NodeRandom, openDataDirectory } from '@balsa/host'
 import { BalsaError, foundFromState, foundingConfiguration, shellWord } from '@balsa/raft'
 import { drawId, escapeControl, formatId, parseConfig, type ServerConfig } from '@balsa/server'
+import { syncName } from '../../restore/sync-name.js'
 import { etcdutlStatus } from '../etcdutl-status.js'
 import { untilInterrupted } from '../interrupt.js'
 import { EXIT, type ExitCode, type Io } from '../io.js'
@@ -41,7 +42,7 @@ export async function save(path: string, flags: CommonFlags, io: Io): Promise<Ex
     await untilInterrupted((signal) => fetchFromAny(partial, options, io, signal))
     const saved = await readSaved(partial)
     await rename(partial, path)
-    await new NodeFileSystem().syncDirectory(dirname(path))
+    await syncName(path)
     await io.out(output === 'json' ? json(describe(path, saved)) : `saved ${textOf(path, saved)}`)
     return EXIT.ok
   } finally {
