@@ -241,3 +241,25 @@ it('does not fall back to an earlier checkpoint if the log was also replaced by 
   expect((await failureOf(() => new MemoryNode(files).start()))?.hint).toContain('balsactl salvage')
   await expectSalvage(files, model, each)
 })
+
+it.each([
+  [10_000, 'reopen'],
+  [Infinity, 'compact'],
+])('when old revisions are unreadable for %d ms, repairs by %s', async (forMs, method) => {
+  const files = new MemoryFileSystem()
+  const first = new MemoryNode(files)
+  await first.start()
+  for (let at = 0; at < 60; at++)
+    await first.run({ type: 'put', stamp: null, key: keyFromString('key'), value: keyFromString(`value ${at}`.padEnd(3000)) })
+  await first.close()
+  const oldest = (await pathsOf(files)).find((path) => path.endsWith('.seg') && keyToString(files.contents(path)).includes('value 1 '))
+  const node = new MemoryNode(files)
+  await node.start()
+  const untilMs = node.nowMs + forMs
+  files.beforeOperation = ({ operation, path }) => {
+    if (operation === 'read' && path === oldest && node.nowMs < untilMs) throw new BalsaError('IO_ERROR', `read ${path}: EIO`)
+  }
+  await node.serving(({ engine }) => engine.verify())
+  expect(node.lifecycle.health.status.repairs).toMatchObject({ reopen: 0, compact: 0, [method]: 1 })
+  await node.close()
+})

@@ -20,6 +20,14 @@ function sizeOf(handle: FileHandle): number {
   return size
 }
 
+function orNull<Result>(call: () => Result): Result | null {
+  try {
+    return call()
+  } catch {
+    return null
+  }
+}
+
 /** Tracks which file each path refers to, as the inode numbers of a real file system do. */
 export class TrackedFiles implements FileSystem {
   readonly memory: MemoryFileSystem
@@ -56,10 +64,10 @@ export class TrackedFiles implements FileSystem {
     const file = this.#files.get(path)
     if (file === undefined) return null
     return {
-      status: (at) => ({ isAtPath: this.#files.get(at) === file, size: sizeOf(file) }),
+      status: (at) => orNull(() => ({ isAtPath: this.#files.get(at) === file, size: sizeOf(file) })),
       read(position, length) {
         const bytes = new Uint8Array(length)
-        return bytes.subarray(0, file.readSync?.(position, bytes))
+        return orNull(() => bytes.subarray(0, file.readSync?.(position, bytes)))
       },
       release: () => undefined,
     }
@@ -126,6 +134,10 @@ export class MemoryNode {
       if (isSettled) return work
       await nextIteration()
     }
+  }
+
+  get nowMs(): number {
+    return this.#clock.now()
   }
 
   sleep(ms: number): Promise<void> {

@@ -23,7 +23,7 @@ const SETTLE_MS = 250
 
 /** No handler may reject. */
 export interface FileWatchHandlers {
-  /** Must stop the member. Changes in these directories wait until it resolves, and then fail. */
+  /** Must stop the member. Operations in these directories wait until it resolves, and then fail. */
   onGone(directories: readonly string[]): Promise<void>
   /** Called when a file's bytes are no longer open. */
   onLost(path: string): Promise<void>
@@ -160,10 +160,12 @@ export class FileWatch implements FileSystem {
   async #use<Result>(paths: readonly string[], operation: () => Promise<Result>): Promise<Result> {
     for (let isFirst = true; ; isFirst = false) {
       while (this.#check(paths) !== null) await this.#reaction
+      const gone = this.#gone.find((directory) => paths.some((path) => `${path}/`.startsWith(`${directory}/`)))
+      if (gone !== undefined) throw await Promise.resolve(this.#stopping).then(() => refusal(gone))
       try {
         return await operation()
       } catch (error) {
-        if (!isFirst || this.#check() === null) throw error
+        if (!isFirst || (this.#check() === null && this.#gone.length === 0)) throw error
       }
     }
   }
@@ -171,8 +173,6 @@ export class FileWatch implements FileSystem {
   #change<Result>(paths: readonly string[], operation: () => Promise<Result>): Promise<Result> {
     // Inspect the identity file too, because a new file would hide that the directory was emptied.
     return this.#use([...paths, `${this.#ports.directory}/${IDENTITY_NAME}`], async () => {
-      const gone = this.#gone.find((directory) => paths.some((path) => `${path}/`.startsWith(`${directory}/`)))
-      if (gone !== undefined) throw await Promise.resolve(this.#stopping).then(() => refusal(gone))
       this.#changing.push(...paths)
       try {
         return await operation()
@@ -228,5 +228,5 @@ export class FileWatch implements FileSystem {
   }
 
   readonly exists: FileSystem['exists'] = (path) => this.#use([path], () => this.#inner.exists(path))
-  readonly list: FileSystem['list'] = (directory) => this.#use([], () => this.#inner.list(directory))
+  readonly list: FileSystem['list'] = (directory) => this.#use([directory], () => this.#inner.list(directory))
 }

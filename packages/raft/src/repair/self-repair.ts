@@ -17,24 +17,23 @@ import { BalsaError } from '../base/errors.js'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
-import { type StoreOptions, surveyStore } from '../log/survey.js'
+import type { StoreOptions } from '../log/survey.js'
 import type { Clock, Random } from '../ports/clock.js'
-import type { DurableState } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import { type DiskSpace, isDiskFull } from '../space/disk-space.js'
 import { findIntactLog, type IntactLog, installState } from './fetch.js'
-import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
+import { isDamage, locateFiles, type MemberFiles } from './files.js'
 import { GuardedTransport } from './guarded-transport.js'
 import { REPAIR_VERSION } from './messages.js'
+import { LOCAL_REPAIRS, type LocalDamage, type StateRepairs } from './local-repairs.js'
 import { drawNonce } from '../replica/state-messages.js'
 import { type DamagedBatch, nextPatch, patchBatch } from './patch.js'
 import { loadPositions } from './peer-positions.js'
-import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
+import { type RebuildOptions, resetLog } from './rebuild.js'
 import { salvageMembership } from './salvage.js'
 import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
-import { trimLog } from './trim.js'
 
 export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'rewind' | 'compact' | 'reopen' | 'fetch' | 'reset'
 
@@ -44,18 +43,10 @@ export type RepairEvent =
   | { readonly type: 'waiting'; readonly for: 'peers' | 'space' }
   | { readonly type: 'repaired'; readonly method: RepairMethod }
 
-export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
+export interface SelfRepairOptions extends StoreOptions, RebuildOptions, StateRepairs {
   readonly clock: Clock
   readonly random: Random
   readonly statePatcher?: StatePatcher
-  /** Opens the state machine's own files for the duration of `use`. If omitted, a trim relies on the snapshot alone. */
-  readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
-  /** Rolls a single node's closed state back to an intact checkpoint from which the log can be replayed. Returns whether it did. */
-  readonly rewindState?: () => Promise<boolean>
-  /** Drops damaged history from the closed state of a single node, and returns whether the rest is intact. */
-  readonly dropDamagedHistory?: () => Promise<boolean>
-  /** Reads the whole closed state, and returns its applied index or null if there is none. Throws CORRUPT. */
-  readonly verifyState?: () => Promise<number | null>
   /** Whether the member is configured with peers. Used only if the membership cannot be read from the log. */
   readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
@@ -197,11 +188,14 @@ export class SelfRepair {
     }
     const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
     const batch = isLost ? null : await nextPatch(files)
-    if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, []), signal))) return 'patch'
-    const rebuilds = this.#recent.filter(({ method }) => method === 'rebuild').length
-    if (!isLost && (isAlone || rebuilds < 2) && (await this.#withSpace(() => rebuildState(files, options), signal))) return 'rebuild'
-    const own = isLost || hasPeers ? null : await this.#withSpace(() => this.#fromOwnFiles(files, isAlone && mayReopen), signal)
-    if (own !== null) return own
+    const mayRebuild = isAlone || this.#recent.filter(({ method }) => method === 'rebuild').length < 2
+    const local: LocalDamage = { ...options, files, batch, mayRebuild, pause: () => this.#sleep('the disk', signal) }
+    for (const each of isLost ? [] : LOCAL_REPAIRS.filter(({ isForSingleNode }) => !hasPeers || isForSingleNode !== true)) {
+      if ((await this.#withSpace(async () => each.run(local), signal)) !== true) continue
+      if (each.method !== 'reopen' || (isAlone && mayReopen)) return each.method
+      // The files are intact, so no later method may change them.
+      break
+    }
     if (isAlone) throw unrepairable(damage, 'there is no other member', this.#fallbackHint)
     const log = isLost ? null : await findIntactLog(files)
     const transport = createTransport(identity, peers)
@@ -219,29 +213,6 @@ export class SelfRepair {
       await session.close()
     }
     throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
-  }
-
-  /** Tries the repair methods for a single node, the lossless ones first. Returns null if none applies. */
-  async #fromOwnFiles(files: MemberFiles, mayReopen: boolean): Promise<RepairMethod | null> {
-    const { rewindState, dropDamagedHistory } = this.#options
-    if (await this.#trim(files)) return 'trim'
-    if ((await this.#isIntactAtRest(files).catch(nullIfDamaged)) === true) return mayReopen ? 'reopen' : null
-    if ((await rewindState?.()) === true) return 'rewind'
-    return (await dropDamagedHistory?.()) === true ? 'compact' : null
-  }
-
-  /** Whether the checkpoint and the log are both intact, and the log can be replayed from the checkpoint. */
-  async #isIntactAtRest(files: MemberFiles): Promise<boolean> {
-    const applied = (await this.#options.verifyState?.()) ?? null
-    if (applied === null) return false
-    const { snapshotIndex, lastIndex } = await surveyStore(files)
-    return snapshotIndex <= applied && applied <= lastIndex
-  }
-
-  async #trim(files: MemberFiles): Promise<boolean> {
-    const { withState } = this.#options
-    const trim = (state: DurableState | null): Promise<boolean> => trimLog(files, state, this.#options)
-    return (await withState?.(trim).catch(nullIfDamaged)) ?? trim(null)
   }
 
   async #fetch(files: MemberFiles, session: RepairSession, log: IntactLog, signal?: AbortSignalLike): Promise<boolean> {
@@ -297,8 +268,12 @@ export class SelfRepair {
     }
   }
 
-  async #pause(round: number, reason: 'peers' | 'space', signal?: AbortSignalLike): Promise<void> {
+  #pause(round: number, reason: 'peers' | 'space', signal?: AbortSignalLike): Promise<void> {
     if (round % REMINDER_ROUNDS === 0) this.#options.onEvent({ type: 'waiting', for: reason })
+    return this.#sleep(reason, signal)
+  }
+
+  async #sleep(reason: string, signal?: AbortSignalLike): Promise<void> {
     await new Promise<void>((resolve) => this.#options.clock.setTimer(ROUND_MS, resolve))
     if (signal?.aborted === true)
       throw new BalsaError('ABORTED', `the repair of ${this.#options.directory} was aborted while it waited for ${reason}`)
