@@ -1,5 +1,5 @@
 // @ts-check
-/** Bugs in how the log and the snapshots handle a full disk. */
+/** Bugs in how a member handles a full disk or a lost checkpoint. */
 const FULL_DISK = ['packages/raft/src/log/full-disk.test.ts']
 
 /** @type {import('../catalogue.mjs').Mutant[]} */
@@ -15,5 +15,29 @@ export const logSpace = [
     title: 'a snapshot that does not fit keeps the free space',
     patches: [['raft/log/snapshot-store', 'isDiskFull(error)', 'false']],
     tests: FULL_DISK,
+  },
+  {
+    key: 'LS3',
+    title: 'one sample of a full disk compacts the history',
+    patches: [['raft/space/space-keeper', 'historyBytes > Math.max(free, lasting)', 'historyBytes > free']],
+    swarm: ['space'],
+  },
+  {
+    key: 'LS4',
+    title: 'a full member that the quorum can do without compacts the history',
+    patches: [['service/background/early-compaction', 'Number(hasRoom.get(id) ?? false)', '0']],
+    swarm: ['space'],
+  },
+  {
+    key: 'LS5',
+    title: 'the log limit ignores the free space',
+    patches: [['raft/space/space-keeper', 'LOG_SHARE * (free - snapshotBytes)', 'Infinity']],
+    swarm: ['space'],
+  },
+  {
+    key: 'LS6',
+    title: 'a rewind leaves the damaged manifest in place',
+    patches: [['engine/maintenance/checkpoints', 'await writeManifest(context, MANIFEST, manifest);', ';']],
+    swarm: ['rewind'],
   },
 ]

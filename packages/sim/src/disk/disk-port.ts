@@ -354,9 +354,10 @@ class DiskHandle implements FileHandle {
       file.write(position, data.slice(0, random.int(data.length + 1)))
       return
     }
-    const failure = this.#failure()
+    const fitting = Math.max(0, file.live.size + this.#port.disk.freeBytes - position)
+    const failure = fitting < data.length ? 'ENOSPC' : this.#failure()
     if (failure !== null) {
-      file.write(position, data.slice(0, data.length >>> 1))
+      file.write(position, data.slice(0, Math.min(fitting, data.length >>> 1)))
       hooks.injected('write', failure)
       throw ioError('write', this.path, failure)
     }

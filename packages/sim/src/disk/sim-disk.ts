@@ -14,6 +14,8 @@ export interface CrashStyle {
 /** One member's disk, which survives restarts. Directories are durable at once, but file names and contents only after an fsync. */
 export class SimDisk extends MemoryVolume<SimFile> {
   readonly log = new DurableLog()
+  /** A write that would make the files larger than this fails with ENOSPC. */
+  capacityBytes = Infinity
   readonly #version: DiskVersion
   /** The content and name versions at which `log` was last refreshed. */
   #readVersion = -1
@@ -37,6 +39,16 @@ export class SimDisk extends MemoryVolume<SimFile> {
     this.#readVersion = this.#version.value
     this.#readNames = this.namesVersion
     return this.log
+  }
+
+  get fileBytes(): number {
+    let bytes = 0
+    for (const { live } of this.directories.values()) for (const file of live.values()) bytes += file.live.size
+    return bytes
+  }
+
+  get freeBytes(): number {
+    return this.capacityBytes === Infinity ? Infinity : Math.max(0, this.capacityBytes - this.fileBytes)
   }
 
   get hasUnsynced(): boolean {

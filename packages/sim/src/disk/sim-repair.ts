@@ -67,6 +67,8 @@ export class SimRepair {
         findDamage: () => tables.patcher(life()).findDamage(),
         copiesFor: (request) => tables.patcher(life()).copiesFor(request),
       },
+      stateDirectory: tables.directory,
+      rewindState: () => tables.rewind(life()),
       quarantineState: () => this.#quarantineState(life()),
     }
   }

@@ -1,4 +1,4 @@
-import { Engine, type EngineFiles, type EngineLimits, EnginePatcher, quarantineFiles } from '@balsa/engine/internal'
+import { Engine, type EngineFiles, type EngineLimits, EnginePatcher, findRewind, quarantineFiles, rewind } from '@balsa/engine/internal'
 import { crc32, type FileSystem, type SeededRandom, type StatePatcher } from '@balsa/raft'
 import { checkBehindLog } from '../invariants/durable-state.js'
 import type { Life, SimMember } from '../world/sim-member.js'
@@ -55,6 +55,7 @@ export class DurableTables {
       ...this.#files(life),
       fileSystem,
       limits: drawLimits(random),
+      freeBytes: world.options.mibBytes === undefined ? undefined : async () => life.space?.workingBytes(this.directory) ?? null,
       onCheckpoint: () => checkBehindLog(member, this.appliedIndex),
       onReclaimed: () => world.coverage.hit('engine reclaimed space'),
     })
@@ -82,6 +83,14 @@ export class DurableTables {
 
   patcher(life: Life): StatePatcher {
     return new EnginePatcher(this.#files(life))
+  }
+
+  async rewind(life: Life): Promise<boolean> {
+    const files = this.#files(life)
+    const log = { ...files, directory: this.#member.disk.home }
+    const plan = await findRewind(files, log)
+    if (plan !== null) await rewind(files, log, plan)
+    return plan !== null
   }
 
   async quarantine(life: Life): Promise<void> {

@@ -1,6 +1,6 @@
 import type { FaultRates, Plan, Profile } from './plan.js'
 
-const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'replicated', 'model', 'sites']
+const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'space', 'rewind', 'replicated', 'model', 'sites']
 
 /** Adjusts profiles with a final drill or an exclusive workload, which need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
@@ -45,12 +45,27 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     const snapshots = { maxLogBytes: 2000, trailingEntries: 5 }
     return { ...drill, size: seed % 3 === 0 ? 1 : 3, snapshots, rates: { ...drill.rates, crash: 1, takeSnapshot: 0.5 } }
   }
+  if (profile === 'space') return withSmallDisks(drill)
   // Use small segments, so that compaction deletes the first one and the log alone cannot rebuild the state.
   return {
     ...drill,
+    size: profile === 'rewind' ? 1 : drill.size,
     durableState: true,
     snapshots: { maxLogBytes: 2000, trailingEntries: 5 },
     storage: { ...plan.storage, segmentBytes: 4096 },
+  }
+}
+
+/** Adjusts a drill so that only the free space limits the log. */
+function withSmallDisks(drill: Plan): Plan {
+  return {
+    ...drill,
+    size: drill.seed % 3 === 0 ? 1 : 3,
+    durableState: drill.seed % 7 > 1,
+    core: { heartbeatIntervalMs: 100, electionTimeoutMs: 500 },
+    snapshots: { maxLogBytes: 2 ** 30, trailingEntries: 50 },
+    storage: { ...drill.storage, segmentBytes: 16_384 },
+    rates: { ...drill.rates, diskFull: 0.5, takeSnapshot: 0.5 },
   }
 }
 

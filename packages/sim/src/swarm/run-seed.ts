@@ -18,6 +18,7 @@ import { LocalReaders } from '../clients/local-readers.js'
 import { Nemesis } from '../faults/nemesis.js'
 import { drawSurroundings } from '../faults/surroundings.js'
 import { Survival } from '../faults/survival.js'
+import { checkRewind, checkSpace, SMALL_MIB } from '../invariants/disk-drills.js'
 import { checkExactlyOnce } from '../invariants/exactly-once.js'
 import { type Invariants, invariantsOf } from '../invariants/index.js'
 import { checkLinearizability } from '../invariants/linearizability.js'
@@ -156,6 +157,7 @@ class Run {
       }),
       service: (life) => this.#exclusive?.serviceOf?.(life) ?? this.members.serviceOf(life),
       durableState: plan.durableState,
+      mibBytes: plan.profile === 'space' ? SMALL_MIB : undefined,
       watchesFiles: plan.profile === 'touched',
       maxClusterVersionOf: (id) => this.members.maxVersionOf(id),
       observers: this.#observers(),
@@ -285,6 +287,8 @@ class Run {
     if (plan.profile === 'diverged') return checkDivergence(world, this.members, nemesis.random)
     if (plan.profile === 'touched') return checkTouchedFiles(world, this.members, nemesis.random)
     if (plan.profile === 'sites') return checkSites(world, plan, nemesis.random)
+    if (plan.profile === 'space') return checkSpace(world, this.members, nemesis.random)
+    if (plan.profile === 'rewind') return checkRewind(world, this.members, nemesis.random)
     if (plan.profile === 'refetch') return checkStateLoss(world, this.members, nemesis.random)
     const recreation = plan.service?.recreation ?? null
     if (recreation === null || world.members.some(({ lost }) => lost))

@@ -1,6 +1,7 @@
 import { KvStateMachine, type KvStateMachineOptions, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import { crc32, DEFAULT_ELECTION_TIMEOUT_MS } from '@balsa/raft'
 import { type Forwarding, type KvReplica, MemberService } from '@balsa/service'
+import { EarlyCompaction } from '@balsa/service/internal'
 import type { SimStreams } from '../network/sim-streams.js'
 import type { AnyReplica, Life, Service } from './sim-member.js'
 import { plainAuthenticator } from './plain-authenticator.js'
@@ -53,6 +54,7 @@ export class KvMembers {
     const maxClusterVersion = life.maxClusterVersion ?? MAX_CLUSTER_VERSION
     const machine = new KvStateMachine({ clock: life.clock, maxClusterVersion, ...options.machine?.(life) })
     const endpoint = `m${life.member.id}:client`
+    let compaction: EarlyCompaction | null = null
     return {
       machine,
       kind: 'store',
@@ -64,15 +66,27 @@ export class KvMembers {
       opened: (replica) => {
         const service = this.#openService(life, machine, replica)
         this.#running.set(life, { life, machine, replica, service })
+        compaction = this.#compactEarly({ life, machine, replica, service })
         options.opened?.(life, replica)
         streams.listen(endpoint, life, (connection) => service.accept(connection, { forwarding }))
       },
-      stopping: () => this.#running.get(life)?.service.beginShutdown(),
+      stopping: () => {
+        void compaction?.stop()
+        this.#running.get(life)?.service.beginShutdown()
+      },
       ended: () => {
         this.#running.delete(life)
         streams.close(endpoint, life, options.endsSilently?.() ?? false)
       },
     }
+  }
+
+  #compactEarly({ life: { clock, space, backend, member }, machine, replica, service }: KvMember): EarlyCompaction | null {
+    const { options, coverage } = member.world
+    if (space === null || backend === null || options.mibBytes === undefined) return null
+    const compact = (revision: number) =>
+      service.store.execute({ type: 'compact', stamp: null, revision }, { untilMs: clock.now() + this.#options.requestTimeoutMs })
+    return new EarlyCompaction({ clock, logger: { warn: () => coverage.hit('history compacted early') }, machine, replica, space, compact })
   }
 
   #openService(life: Life, machine: KvStateMachine, replica: AnyReplica): MemberService {
@@ -87,7 +101,11 @@ export class KvMembers {
       clusterId: world.options.clusterId,
       authenticator: plainAuthenticator(machine.guard, () => service.catchUp()),
       dialer: startsOld ? streams.dialer(FIRST_MEMBER_CALLER + id, life) : null,
-      ...(life.space === null ? {} : { disk: life.space }),
+      disk: {
+        get isFull() {
+          return life.space?.isStuck === true
+        },
+      },
       requestTimeoutMs,
       electionTimeoutMs: world.options.core.electionTimeoutMs ?? DEFAULT_ELECTION_TIMEOUT_MS,
     })

@@ -3,7 +3,6 @@ import {
   asMemberId,
   BalsaError,
   type Configuration,
-  type DiskSpace,
   type IncarnationTable,
   type Member,
   type MemberId,
@@ -13,7 +12,7 @@ import {
   type StateMachine,
   type Transport,
 } from '@balsa/raft'
-import { FAIL, type StateKind, type TransportParts } from '@balsa/raft/internal'
+import { FAIL, type SpaceKeeper, type StateKind, type TransportParts } from '@balsa/raft/internal'
 import { type DiskConditions, type DiskHooks, type DiskOperation, DiskPort } from '../disk/disk-port.js'
 import { SimDisk } from '../disk/sim-disk.js'
 import { SimRepair } from '../disk/sim-repair.js'
@@ -72,7 +71,7 @@ export class Life implements EventOwner {
   /** The disk incarnations that this member has recorded for its peers. Null during startup. */
   peerIncarnations: IncarnationTable | null = null
   /** The disk space monitor. Null during startup. */
-  space: DiskSpace | null = null
+  space: SpaceKeeper | null = null
   refused = false
   /** The error codes injected into this incarnation. A stop caused by one of them is expected. */
   readonly injectedErrors = new Set<string>()

@@ -120,6 +120,8 @@ export class SimProcess {
       network: this.#network(),
       storage: world.options.storage,
       holdFile: world.options.watchesFiles === true ? (path) => disk.hold(path) : undefined,
+      mibBytes: world.options.mibBytes,
+      freeBytes: world.options.mibBytes === undefined ? undefined : () => (member.diskConditions.full ? 0 : disk.freeBytes),
       repair: { ...repair.options(() => this.#life), onEvent: (event) => this.#onRepair(event) },
       open: (context) => this.#open(context),
       serve: (replica) => this.#serve(replica),

@@ -50,6 +50,8 @@ export interface WorldOptions {
   readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number }
   /** If true, members monitor their files. Off by default, because they would undo the faults that corrupt a running member's files. */
   readonly watchesFiles?: boolean
+  /** If set, members sample their free disk space, and their thresholds count this many bytes as one MiB. */
+  readonly mibBytes?: number | undefined
   /** Receives the lifecycle's log messages. */
   readonly log?: (message: string, member: number) => void
   readonly settle?: Settle
