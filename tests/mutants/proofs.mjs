@@ -83,6 +83,8 @@ export const PROOFS = {
   'one-copy-suffices': 'R3',
   'one-cluster': 'LG1',
   'growth-keeps-data': 'LG3',
+  'history-kept': 'LS3',
+  'space-suffices': 'LS5',
   'touched-files': 'LF3',
   'wrong-clock-ignored': 'LW1',
   'rollback-detected': 'F5e',

@@ -36,8 +36,8 @@ export const logSpace = [
   },
   {
     key: 'LS6',
-    title: 'a rewind leaves the damaged manifest in place',
-    patches: [['engine/maintenance/checkpoints', 'await writeManifest(context, MANIFEST, manifest);', ';']],
+    title: 'a rewind overlooks the manifests in the spare files',
+    patches: [['engine/maintenance/checkpoints', ', ...found]', ']']],
     swarm: ['rewind'],
   },
 ]

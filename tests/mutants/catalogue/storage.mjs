@@ -21,7 +21,7 @@ export const storage = [
   {
     key: 'SG3',
     title: 'a single node does not replay the log up to its snapshot after a rewind',
-    patches: [['host/storage/rewind', 'checkpoint.appliedIndex < snapshotIndex', 'false']],
+    patches: [['engine/maintenance/rewind', 'checkpoint.appliedIndex >= snapshotIndex', 'true']],
     tests: EVERY_FILE,
   },
 ]
