@@ -257,7 +257,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   /** Applies commands in one backend batch, until the next one that may be long. */
   #applyShort(batch: CommandBatch): void {
     const run = (writes: StoreWrites): void => {
-      for (let isFirst = true; batch.next !== null && (isFirst || !this.#mayBeLong(batch.next)); isFirst = false)
+      for (let isFirst = true; batch.next !== null && (isFirst || !this.#mayBeLong(batch.next, writes)); isFirst = false)
         batch.answer(this.#applyOne(writes, batch.next))
     }
     const reached = (): number => this.#appliedIndex
@@ -267,20 +267,24 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
   }
 
-  /** Whether `#isLong` could be true; cheap. If so, the backend batch must end before this command, as `#isLong` reads committed tables. */
-  #mayBeLong({ entry, command }: DecodedEntry): boolean {
+  /** Whether `#isLong` could be true. If so, the backend batch must end before this command, as `#isLong` reads committed tables. */
+  #mayBeLong(next: DecodedEntry, { tables, cluster }: StoreWrites): boolean {
     if (this.#clock === null) return false
-    if (command?.type === 'txn' && mayBeHeavy(command.txn)) return true
-    return this.#sessions.sweepsAt(entry.timeMs) || this.#store.mayEndWholeLease(command, entry.timeMs)
+    if (next.command?.type === 'txn' && mayBeHeavy(next.command.txn)) return true
+    return this.#sessions.sweepsAt(next.entry.timeMs) || this.#endsHeavyLeases(next, tables, cluster)
   }
 
   /** Whether the command must run in time slices: it touches very many keys, or very many sessions or leased keys expire with it. */
   #isLong(next: DecodedEntry): boolean {
-    if (!this.#mayBeLong(next)) return false
-    const [{ command }, { timeMs }] = [next, next.entry]
-    if (this.#isLongTxn(command) || this.#sessions.endsMoreThan(this.#maxKeys, timeMs)) return true
-    const { cluster } = this.#store.counters
-    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(this.#backend, command, timeMs, this.#maxKeys, cluster)
+    if (this.#clock === null) return false
+    const { timeMs } = next.entry
+    if (next.command?.type === 'txn' && mayBeHeavy(next.command.txn) && this.#isLongTxn(next.command)) return true
+    if (this.#sessions.sweepsAt(timeMs) && this.#sessions.endsMoreThan(this.#maxKeys, timeMs)) return true
+    return this.#endsHeavyLeases(next, this.#backend, this.#store.counters.cluster)
+  }
+
+  #endsHeavyLeases({ command, entry: { timeMs } }: DecodedEntry, tables: StoreWrites['tables'], cluster: StoreWrites['cluster']): boolean {
+    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(tables, command, timeMs, this.#maxKeys, cluster)
   }
 
   #isLongTxn(command: Command | null): boolean {
