@@ -1,4 +1,4 @@
-import { BalsaError, type Clock, offAbort, onAbort, type Timer } from '@balsa/raft'
+import { BalsaError, type Clock, invariant, offAbort, onAbort, type Timer } from '@balsa/raft'
 import type { CommandResult } from '../../model/result.js'
 import type { CallOptions } from '../store-types.js'
 import type { Attempt, StoreAnswer, StoreBackend, StoreRequest } from './backend.js'
@@ -48,6 +48,12 @@ const UNKNOWN_HINT = 'The write may have been applied, or may still be. Read the
 const endOf = (error: BalsaError): BalsaError =>
   error.code === 'STOPPED' && error.cause instanceof BalsaError && error.cause.family === 'fatal' ? error.cause : error
 
+/** A call is `queued` until its owner begins it, and again if its session expires before any attempt can have been applied. */
+type CallState = { readonly name: 'queued' } | { readonly name: 'active'; readonly request: StoreRequest } | { readonly name: 'settled' }
+
+const QUEUED: CallState = { name: 'queued' }
+const SETTLED: CallState = { name: 'settled' }
+
 let lastId = 0
 
 /**
@@ -71,9 +77,8 @@ export class Call {
   #nextAttempt = 1
   #timer: Timer | null = null
   #undecided = 0
-  #request: StoreRequest | null = null
+  #state: CallState = QUEUED
   #lastError: BalsaError | null = null
-  #done = false
   /** The session and sequence number that deduplicate this write; null for other requests. */
   stamp: { readonly session: ClientSession; readonly sequence: number } | null = null
 
@@ -101,14 +106,14 @@ export class Call {
   }
 
   begin(request: StoreRequest): void {
-    this.#request = request
-    this.#try()
+    invariant(this.#state.name !== 'active', 'a call begins once in each session')
+    if (this.#state.name === 'queued') this.#try(request)
   }
 
   /** Makes another attempt, optionally with a new encoding of the same request. */
-  retry(request: StoreRequest | null = this.#request): void {
-    this.#request = request
-    this.#try()
+  retry(request?: StoreRequest): void {
+    invariant(this.#state.name !== 'queued', 'only a call that has begun is retried')
+    if (this.#state.name === 'active') this.#try(request ?? this.#state.request)
   }
 
   /** Rejects the call because the store is closing. */
@@ -126,13 +131,13 @@ export class Call {
 
   /** Rejects a call that has made no attempt. */
   refuse(error: BalsaError): void {
+    invariant(this.#undecided === 0, 'a refused call cannot take effect')
     this.#settle(() => this.#reject(error), true)
   }
 
-  #try(): void {
+  #try(request: StoreRequest): void {
     const { backend, attemptTimeoutMs } = this.#environment
-    const request = this.#request
-    if (this.#done || request === null) return
+    this.#state = { name: 'active', request }
     const id = this.#nextAttempt++
     this.#attempts.set(id, null)
     this.#undecided += 1
@@ -163,7 +168,13 @@ export class Call {
   #forget(id: number): void {
     const unsent = this.#attempts.get(id)?.cancel() ?? false
     this.#attempts.delete(id)
-    if (unsent) this.#undecided -= 1
+    if (unsent) this.#ruleOut()
+  }
+
+  /** Records that an attempt that is no longer pending had no effect. */
+  #ruleOut(): void {
+    this.#undecided -= 1
+    invariant(this.#undecided >= this.#attempts.size, 'every pending attempt is undecided')
   }
 
   #tryAgainIn(delayMs: number): void {
@@ -173,8 +184,8 @@ export class Call {
   }
 
   #failed(id: number, error: BalsaError, retryAfterMs: number | null): void {
-    if (this.#done || !this.#attempts.delete(id)) return
-    if (error.family === 'refused') this.#undecided -= 1
+    if (this.#state.name !== 'active' || !this.#attempts.delete(id)) return
+    if (error.family === 'refused') this.#ruleOut()
     this.#lastError = error
     if (retryAfterMs === null) this.fail(endOf(error))
     // A late failure of an older attempt schedules no retry: the newest attempt has its own timer.
@@ -185,7 +196,7 @@ export class Call {
     if (this.stamp !== null) this.stamp.session.used = true
     const isEarly = answer.type === 'result' && answer.result.type === 'refused' && answer.result.code === 'OUT_OF_ORDER'
     if (isEarly) return this.#failed(id, refusalError('OUT_OF_ORDER'), 0)
-    if (this.#done || !this.#attempts.delete(id)) return
+    if (this.#state.name !== 'active' || !this.#attempts.delete(id)) return
     if (answer.type === 'result' && answer.result.type === 'refused') this.#refusedByStateMachine(answer.result)
     else this.#settle(() => this.#resolve(answer))
   }
@@ -195,7 +206,7 @@ export class Call {
     const error = refusalError(code)
     // The session has recorded this refusal, so every other attempt gets the same result.
     if (this.stamp !== null && !NOT_RECORDED.has(code)) return this.#settle(() => this.#reject(error))
-    this.#undecided -= 1
+    this.#ruleOut()
     if (code === 'SESSION_EXPIRED' && this.stamp !== null) return this.#sessionExpired(this.stamp.session, error)
     this.#giveUp(error, error.message)
   }
@@ -203,7 +214,7 @@ export class Call {
   #sessionExpired(session: ClientSession, error: BalsaError): void {
     if (this.#undecided === 0) {
       this.#timer?.cancel()
-      this.#request = null
+      this.#state = QUEUED
       this.stamp = null
       this.#owner.sessionExpired(this, session, true)
       return
@@ -237,8 +248,8 @@ export class Call {
   }
 
   #settle(outcome: () => void, unanswered = false): void {
-    if (this.#done) return
-    this.#done = true
+    if (this.#state.name === 'settled') return
+    this.#state = SETTLED
     this.#timer?.cancel()
     this.#deadlineTimer?.cancel()
     if (this.#signal !== undefined) offAbort(this.#signal, this.#onAbort)

@@ -14,7 +14,7 @@
  *
  * A full disk refuses only writes that add data. Such writes are failed if they block a delete, which may free space or release a lock.
  */
-import type { BalsaError } from '@balsa/raft'
+import { type BalsaError, invariant } from '@balsa/raft'
 import { addsData } from '../../model/adds-data.js'
 import { encodeCommand, type WriteStamp } from '../../model/command.js'
 import { isKeyLease } from '../../model/lease-ids.js'
@@ -30,13 +30,32 @@ const RETRIES_PER_RESULT = 2
 /** How long NO_SPACE must persist before writes are failed. It outlasts any retry delay, and a handover by a leader whose disk is full. */
 const FULL_DISK_GRACE_MS = 2000
 
+/** The stages of a write, each with those that can follow it. Any write returns to `waiting` when it settles or its session expires. */
+const NEXT_STAGES: Readonly<Record<Stage, readonly Stage[]>> = {
+  waiting: ['sent'],
+  sent: ['failed'],
+  /** Awaits its retry delay. */
+  failed: ['failed', 'held', 'probing'],
+  /** Its retry is due, but waits for older writes. */
+  held: ['failed', 'sent', 'probing'],
+  /** The oldest write has been sent again, and the others wait for its result. */
+  probing: ['failed'],
+}
+type Stage = 'waiting' | 'sent' | 'failed' | 'held' | 'probing'
+
+/** The writes in flight. The order check needs the previous write to ask for it too, so a batch begins only when none is in flight. */
+interface Batch {
+  readonly session: ClientSession
+  /** `ordered`: the cluster checks the order, so writes can join at any time. Otherwise they can join while it is `open`. */
+  state: 'ordered' | 'open' | 'closed'
+}
+
 interface Write {
   readonly draft: Draft
   readonly bytes: number
   /** The write's position in call order. */
   readonly number: number
-  /** `failed`: awaits its retry delay (the oldest write: also the retry's result). `held`: its retry is due, but waits for older writes. */
-  stage: 'waiting' | 'sent' | 'failed' | 'held'
+  stage: Stage
 }
 
 export class WriteQueue {
@@ -46,24 +65,20 @@ export class WriteQueue {
   readonly #waiting = new CallMap<Call, Write>()
   /** Whether `#waiting` is out of order, because a write with a lower number was appended. */
   #needsSorting = false
-  /** The writes that have been sent, in sequence order. All belong to `#session`. */
+  /** The writes that have been sent, in sequence order. All belong to `#batch`. */
   readonly #inFlight = new CallMap<Call, Write>()
-  /** The number of in-flight writes whose stage is `failed` or `held`. */
+  /** The number of in-flight writes whose stage is `failed`, `held` or `probing`. */
   #retrying = 0
   /** Whether the oldest write is retrying after a member reported a timeout. That member may merge retries with its pending proposals. */
   #isRejoining = false
-  #session: ClientSession | null = null
-  /** Whether writes ask the cluster to check their order. The check needs the previous write to ask too, so it changes only when idle. */
-  #isOrdered = false
-  #isBatchClosed = false
+  #batch: Batch | null = null
   #nextNumber = 1
   /** The positions in call order that are reserved for writes not yet submitted (see `Reservation`), lowest first. */
   readonly #reserved = new Set<number>()
   /** The number for the next write, while a reservation is being filled. */
   #filling: number | null = null
-  /** When the current series of NO_SPACE refusals began. `#fullHeardMs` is when the latest refusal arrived. */
-  #fullSinceMs = Number.NEGATIVE_INFINITY
-  #fullHeardMs = Number.NEGATIVE_INFINITY
+  /** When the first and the latest of the current series of NO_SPACE refusals arrived. */
+  #fullDisk: { readonly sinceMs: number; heardMs: number } | null = null
 
   constructor(environment: CallEnvironment, keeper: Pick<SessionKeeper, 'need' | 'needNone' | 'lastError'>, maxInFlight: number) {
     this.#environment = environment
@@ -157,7 +172,7 @@ export class WriteQueue {
     const session = this.#keeper.need()
     if (session === null) return
     if (this.#inFlight.size === 0) this.#beginBatch(session)
-    if (session !== this.#session || this.#isBatchClosed) return
+    if (session !== this.#batch?.session || this.#batch.state === 'closed') return
     if (this.#needsSorting) this.#sortWaiting()
     this.#needsSorting = false
     const [firstReserved = Number.POSITIVE_INFINITY] = this.#reserved
@@ -166,7 +181,8 @@ export class WriteQueue {
       if (write.number > firstReserved || this.#inFlight.size >= this.#maxInFlight || session.span >= MAX_SESSION_RESULTS) break
       this.#waiting.remove(call)
       this.#inFlight.add(call, write)
-      write.stage = 'sent'
+      invariant(call.stamp === null, 'a write has one sequence number at a time')
+      this.#setStage(write, 'sent')
       const sequence = session.nextSequence()
       call.stamp = { session, sequence }
       call.begin(this.#request(write, session, sequence))
@@ -179,18 +195,17 @@ export class WriteQueue {
 
   #beginBatch(session: ClientSession): void {
     const { backend, clock } = this.#environment
-    this.#session = session
-    this.#isOrdered = backend.checksOrder === true
-    this.#isBatchClosed = false
-    if (backend.checksOrder === false) clock.defer(() => (this.#isBatchClosed = !this.#isOrdered))
+    const batch: Batch = { session, state: backend.checksOrder === true ? 'ordered' : 'open' }
+    this.#batch = batch
+    if (backend.checksOrder === false) clock.defer(() => (batch.state = 'closed'))
   }
 
   /** If the disk stays full, fails each write that adds data and is queued ahead of a write that adds none, such as a delete. */
   #failWritesBlockingDeletes(refusal: BalsaError): void {
     const nowMs = this.#environment.clock.now()
-    if (nowMs - this.#fullHeardMs > FULL_DISK_GRACE_MS) this.#fullSinceMs = nowMs
-    this.#fullHeardMs = nowMs
-    if (nowMs - this.#fullSinceMs < FULL_DISK_GRACE_MS) return
+    if (this.#fullDisk === null || nowMs - this.#fullDisk.heardMs > FULL_DISK_GRACE_MS) this.#fullDisk = { sinceMs: nowMs, heardMs: nowMs }
+    this.#fullDisk.heardMs = nowMs
+    if (nowMs - this.#fullDisk.sinceMs < FULL_DISK_GRACE_MS) return
     const ahead: Call[] = []
     for (const writes of [this.#inFlight, this.#waiting]) {
       for (const call of writes.keys()) {
@@ -229,7 +244,7 @@ export class WriteQueue {
   }
 
   #retryOldest(call: Call, write: Write): void {
-    this.#setStage(write, 'failed')
+    this.#setStage(write, 'probing')
     this.#isRejoining = timedOutAtMember(call)
     // Re-encode only after OUT_OF_ORDER. Other retries keep their bytes, so that a member can match them with its pending proposal.
     if (call.lastError?.code !== 'OUT_OF_ORDER' || call.stamp === null) return call.retry()
@@ -237,17 +252,24 @@ export class WriteQueue {
   }
 
   #request({ draft }: Write, { id, firstUnanswered }: ClientSession, sequence: number): StoreRequest {
-    const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#isOrdered }
+    invariant(id === this.#batch?.session.id, 'the writes in flight share one session')
+    invariant(sequence >= firstUnanswered, 'a write that has settled is not sent again')
+    const stamp: WriteStamp = { session: id, sequence, firstUnanswered, isOrdered: this.#batch.state === 'ordered' }
     return { type: 'write', command: encodeCommand({ ...draft, stamp }) }
   }
 
-  #setStage(write: Write, stage: Write['stage']): void {
+  #setStage(write: Write, stage: Stage): void {
+    invariant(stage === 'waiting' || NEXT_STAGES[write.stage].includes(stage), 'a write follows its stages', {
+      from: write.stage,
+      to: stage,
+    })
     this.#retrying += Number(isRetrying(stage)) - Number(isRetrying(write.stage))
     write.stage = stage
+    invariant(this.#retrying >= 0 && this.#retrying <= this.#inFlight.size, 'only writes in flight are retried')
   }
 }
 
-const isRetrying = (stage: Write['stage']): boolean => stage === 'failed' || stage === 'held'
+const isRetrying = (stage: Stage): boolean => stage !== 'waiting' && stage !== 'sent'
 
 /** Whether the member itself reported a timeout. A lost connection also gives OUTCOME_UNKNOWN, but with a cause. */
 const timedOutAtMember = ({ lastError }: Call): boolean => lastError?.code === 'OUTCOME_UNKNOWN' && lastError.cause === undefined
