@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Http2Session, type IncomingHttpHeaders } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { buffer } from 'node:stream/consumers'
 import {
   decodeRangeRequest,
   decodeRangeResponse,
@@ -50,17 +49,21 @@ export async function relayWithoutLeases(endpoint: string): Promise<{ readonly e
     stream.on('close', () => call.destroy()).on('wantTrailers', () => stream.sendTrailers(trailers))
     stream.on('data', (chunk: Buffer) => sent.push(chunk)).pipe(call)
     call.on('trailers', (received) => (trailers = received))
-    call.on('response', async (received) => {
+    call.on('response', (received) => {
       const endStream = 'grpc-status' in received
       if (stream.destroyed || stream.closed) return
       stream.respond(received, { endStream, waitForTrailers: !endStream })
       if (endStream) return
       if (rewrite === undefined) return void call.pipe(stream)
-      const frame = await buffer(call).catch(() => Buffer.alloc(0))
-      if (frame.length === 0 || stream.destroyed) return void stream.end()
-      const message = rewrite(Buffer.concat(sent).subarray(FRAME_HEADER_BYTES), frame.subarray(FRAME_HEADER_BYTES))
-      frame.writeUInt32BE(message.length, 1)
-      stream.end(Buffer.concat([frame.subarray(0, FRAME_HEADER_BYTES), message]))
+      const chunks: Buffer[] = []
+      call.on('data', (chunk: Buffer) => chunks.push(chunk))
+      call.on('end', () => {
+        const frame = Buffer.concat(chunks)
+        if (frame.length === 0 || stream.destroyed) return void stream.end()
+        const message = rewrite(Buffer.concat(sent).subarray(FRAME_HEADER_BYTES), frame.subarray(FRAME_HEADER_BYTES))
+        frame.writeUInt32BE(message.length, 1)
+        stream.end(Buffer.concat([frame.subarray(0, FRAME_HEADER_BYTES), message]))
+      })
     })
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')

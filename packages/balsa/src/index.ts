@@ -56,6 +56,7 @@ export {
   type JsonInput,
   type JsonOf,
   type JsonStore,
+  type ManyUpdater,
   type Mirror,
   type MirrorBase,
   type MirrorChange,
@@ -66,6 +67,7 @@ export {
   type Store,
   type UpdateOptions,
   type Updater,
+  type UpdateTransaction,
 } from '@balsa/kv'
 export type {
   AddedJob,

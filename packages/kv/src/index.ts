@@ -14,10 +14,12 @@ export type {
   GetManyOptions,
   IncrementOptions,
   JsonStore,
+  ManyUpdater,
   Namespace,
   Store,
   UpdateOptions,
   Updater,
+  UpdateTransaction,
 } from './api/convenience/types.js'
 export type { JsonInput, JsonOf } from './model/json.js'
 export type { JsonEvent } from './api/store-types.js'

@@ -46,12 +46,15 @@ it('keeps the types of generic code, of annotations, of parsers and of plain val
     const cached = <T>(key: string): Promise<T | undefined> => store.json<T>().get(key)
     const boxed = async <T extends object>(key: string): Promise<T | undefined> => (await store.json<{ value: T }>().get(key))?.value
     const annotated: JsonStore<Hold>[] = [store.json<Hold>(), store.json()]
+    const wider: JsonStore<unknown> = store.json<Tree>()
     const cast: Hold | undefined = (await store.get('a'))?.json()
     expectTypeOf(store.json<Tree>()).toEqualTypeOf<JsonStore<Tree>>()
     expectTypeOf(store.json()).toEqualTypeOf<JsonStore<unknown>>()
     expectTypeOf(store.json((value) => new Date(String(value)))).toEqualTypeOf<JsonStore<Date>>()
     await store.json<Nested>().put('n', [{ at: new Date(0) }])
-    expect([await cached('a'), await boxed('a'), await annotated[0]?.get('a'), cast]).toEqual(Array(4).fill(undefined))
+    expect([await cached('a'), await boxed('a'), await annotated[0]?.get('a'), cast, await wider.get('a')]).toEqual(
+      Array(5).fill(undefined),
+    )
   }))
 
 const number = (value: unknown): unknown => {

@@ -8,6 +8,7 @@ import { jsonStore } from '../api/convenience/json-store.js'
 import { KeyPrefix } from '../api/convenience/key-prefix.js'
 import { mapIterable } from '../api/convenience/map-iterable.js'
 import type { Namespace } from '../api/convenience/types.js'
+import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-many.js'
 
 export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: KeyPrefix) => Jobs, mirrors: Mirrors): Namespace {
   const prefix = new KeyPrefix(name)
@@ -47,6 +48,10 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
           options,
         ),
       ),
+    async updateMany(keys, updater, options) {
+      const prefixed = toKeys(keys, 'updateMany').map((key) => prefix.join(key))
+      return (await store.updateMany(prefixed, updaterIn(prefix, updater), options)).map((entry) => prefix.entry(entry))
+    },
     async transaction(transaction, options) {
       // Validate the transaction first, because adding the prefix assumes that it is well formed.
       toTxn(transaction)
@@ -65,6 +70,21 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     json: <T>(parse?: (value: unknown) => T) => jsonStore(view, parse),
   }
   return view
+}
+
+function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {
+  checkUpdater(updater)
+  return (entries, transaction) =>
+    updater(
+      entries.map((entry) => prefix.entry(entry)),
+      {
+        delete: (key) => transaction.delete(prefix.key(key)),
+        add(...success) {
+          toTxn({ success })
+          transaction.add(...(prefix.transaction({ success }).success ?? []))
+        },
+      },
+    )
 }
 
 function coordinationOf(store: Coordination, prefix: KeyPrefix): Coordination {

@@ -95,6 +95,7 @@ import { WatchCall } from '../api/calls/watch-call.js'
 import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
 import type { IfJsonChanges } from '../model/json.js'
 import { Suspensions } from '../scheduling/suspensions.js'
+import type { EntriesUpdater } from '../api/convenience/update-many.js'
 
 export type { SessionStoreOptions }
 
@@ -273,6 +274,10 @@ export class SessionStore implements Store {
 
   update(key: BytesLike, updater: Updater, options: UpdateOptions = {}): Promise<KeyValue | null> {
     return this.#updates.update(key, updater, options)
+  }
+
+  updateMany(keys: readonly BytesLike[], updater: EntriesUpdater, options: UpdateOptions = {}): Promise<(KeyValue | null)[]> {
+    return this.#updates.updateMany(keys, updater, options)
   }
 
   getMany(keys: readonly BytesLike[], options: GetManyOptions = {}): Promise<(KeyValue | null)[]> {

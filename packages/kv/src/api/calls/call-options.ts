@@ -57,6 +57,7 @@ const OPTIONS = {
   touch: WRITE,
   increment: { ...CALL, ttlMs: 'number' } satisfies OptionKinds<IncrementOptions>,
   update: { ...WRITE, ttlMs: 'number' } satisfies OptionKinds<UpdateOptions>,
+  updateMany: { ...WRITE, ttlMs: 'number' } satisfies OptionKinds<UpdateOptions>,
   getMany: { ...CALL, revision: 'number' } satisfies OptionKinds<GetManyOptions>,
   delete: { ...WRITE, previous: 'boolean' } satisfies OptionKinds<DeleteOptions>,
   compareAndPut: CALL,

@@ -5,9 +5,9 @@ import { type BytesLike, KeyValue } from '../store-types.js'
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import type { GetManyOptions } from './types.js'
 
-export function toKeys(keys: readonly BytesLike[]): Uint8Array[] {
+export function toKeys(keys: readonly BytesLike[], call = 'getMany'): Uint8Array[] {
   const given: unknown = keys
-  if (!Array.isArray(given)) throw invalid(`getMany: keys must be an array, not ${typeof given}`)
+  if (!Array.isArray(given)) throw invalid(`${call}: keys must be an array, not ${typeof given}`)
   return Array.from(keys, toKey)
 }
 

@@ -2,10 +2,11 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import { unexpectedResponse } from '../calls/transactions.js'
 import { type EntriesOptions, type Selection, type JsonEvent, keyText, type KeyValue, type WatchEvent } from '../store-types.js'
 import { mapIterable } from './map-iterable.js'
-import type { JsonStore, Namespace } from './types.js'
+import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from './types.js'
 import { compareBytes } from '../../backend/byte-string.js'
 import { stringify } from '../../model/json.js'
 import { isInternal } from './internal-keys.js'
+import { checkUpdater, type EntriesUpdater } from './update-many.js'
 
 export { stringify }
 
@@ -33,6 +34,17 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
       let written: T | undefined
       await store.update(key, async (current) => encode(key, (written = await updater(read(current))), parser), options)
       return written as T
+    },
+    async updateMany(keys: readonly string[], updater: ManyUpdater<(T | undefined)[], readonly unknown[]>, options?: UpdateOptions) {
+      checkUpdater(updater)
+      const readAll = (entries: readonly (KeyValue | null)[]): Promise<(T | undefined)[]> => Promise.all(entries.map(read))
+      const encoding: EntriesUpdater = async (entries, transaction) => {
+        const values = await updater(await readAll(entries), transaction)
+        // The store refuses any other result than an array or undefined.
+        if (!Array.isArray(values)) return values as undefined
+        return Promise.all(values.map(async (value, at) => (value === undefined ? undefined : encode(keys[at] ?? '', value, parser))))
+      }
+      return readAll(await store.updateMany(keys, encoding, options))
     },
     entries: (selection = ALL, options = {}) =>
       mapIterable(

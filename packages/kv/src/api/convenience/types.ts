@@ -7,6 +7,7 @@ import type {
   GetOptions,
   JsonEvent,
   KeyValue,
+  Operation,
   PutOptions,
   PutResult,
   Selection,
@@ -37,6 +38,20 @@ export interface GetManyOptions extends CallOptions {
 /** Returns the new value, `null` to delete the key, or `undefined` to leave it unchanged. It may run more than once. */
 export type Updater = (current: KeyValue | null) => BytesLike | null | undefined | Promise<BytesLike | null | undefined>
 
+/** The transaction of one attempt of {@link Store.updateMany}. Use it only until the updater returns. */
+export interface UpdateTransaction {
+  /** Deletes one of the updated keys. Return `undefined` as its value. */
+  delete(key: BytesLike): void
+  /** Adds operations on other keys, such as `queue.adding(data)`. They take effect if and only if this attempt does. */
+  add(...operations: readonly Operation[]): void
+}
+
+/** Returns a new value for each key, where `undefined` leaves the key unchanged, or returns nothing. It may run more than once. */
+export type ManyUpdater<Current, Next> = (
+  current: Current,
+  transaction: UpdateTransaction,
+) => Next | void | Promise<Next | undefined> | Promise<void>
+
 /** What `openStore` and `connect` return: a {@link KeyValueStore} with helpers for everyday tasks. */
 export interface Store extends KeyValueStore, Jobs {
   /**
@@ -63,6 +78,18 @@ export interface Store extends KeyValueStore, Jobs {
    * await store.update('tags', (entry) => `${entry?.text() ?? ''} new`)
    */
   update(key: BytesLike, updater: Updater, options?: UpdateOptions): Promise<KeyValue | null>
+  /**
+   * Like `update`, for several keys: reads them at one revision, and writes in one transaction unless any of them has changed meanwhile.
+   * A new value of `null` deletes its key, and `ttlMs` applies to every key that is written. Returns the resulting entries.
+   * @throws The errors of `update` and of a transaction; INVALID if a key is listed twice, or the values do not match the keys.
+   * @example
+   * await store.updateMany(['draft', 'published'], ([draft]) => (draft === null ? undefined : [null, draft.value]))
+   */
+  updateMany(
+    keys: readonly BytesLike[],
+    updater: ManyUpdater<(KeyValue | null)[], readonly (BytesLike | null | undefined)[]>,
+    options?: UpdateOptions,
+  ): Promise<(KeyValue | null)[]>
   /**
    * Reads any number of keys at one revision, linearizably. The result has the order of `keys`, with null for each missing key.
    * @throws COMPACTED or FUTURE_REVISION if the revision is not available.
@@ -115,6 +142,21 @@ export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   put(key: string, value: T, options?: PutOptions): Promise<PutResult>
   /** Like {@link Store.update}. `updater` must return the new value. */
   update(key: string, updater: (current: T | undefined) => T | Promise<T>, options?: UpdateOptions): Promise<T>
+  /** Like {@link Store.updateMany}. `null` is a JSON value, so delete a key with `transaction.delete`. */
+  updateMany(
+    keys: readonly string[],
+    updater: ManyUpdater<(T | undefined)[], readonly (T | undefined)[]>,
+    options?: UpdateOptions,
+  ): Promise<(T | undefined)[]>
+  /** The same with a type for each key, as in `store.json().updateMany<[Stock, Order]>(keys, updater)`. */
+  updateMany<Values extends readonly T[]>(
+    keys: { readonly [At in keyof Values]: string },
+    updater: ManyUpdater<
+      { [At in keyof Values]: JsonOf<Values[At]> | undefined },
+      { readonly [At in keyof Values]: JsonInput<Values[At]> | undefined }
+    >,
+    options?: UpdateOptions,
+  ): Promise<{ [At in keyof Values]: JsonOf<Values[At]> | undefined }>
   /** Yields `[key, value]` pairs at one revision. Default: all keys. */
   entries(selection?: Selection, options?: Omit<EntriesOptions, 'keysOnly'>): AsyncIterable<[string, T]>
   /** Like {@link KeyValueStore.watch}. Default: all keys. */
@@ -136,5 +178,11 @@ export type ConvertingJsonStore<T> = {
     updater: (current: JsonOf<T> | undefined) => Next | Promise<Next>,
     options?: UpdateOptions,
   ): Promise<Next>
+  /** Like {@link JsonStore.updateMany}. */
+  updateMany(
+    keys: readonly string[],
+    updater: ManyUpdater<(JsonOf<T> | undefined)[], readonly (JsonInput<T> | undefined)[]>,
+    options?: UpdateOptions,
+  ): Promise<(JsonOf<T> | undefined)[]>
 } & JsonStore<JsonOf<T>> &
   JsonStore<T>

@@ -9,6 +9,8 @@ import { type BytesLike, type Fence, KeyValue } from '../store-types.js'
 import { Budget, type ConvenienceEnvironment, hasCode } from './budget.js'
 import { expiringPut } from './expiring-put.js'
 import type { IncrementOptions, UpdateOptions, Updater } from './types.js'
+import { toKeys } from './get-many.js'
+import { checkUpdater, type EntriesUpdater, tryUpdateMany } from './update-many.js'
 
 interface Update {
   readonly key: Uint8Array
@@ -19,8 +21,9 @@ interface Update {
 }
 
 const CONFLICT = Symbol('conflict')
+type Attempt<Result> = () => Promise<Result | typeof CONFLICT>
 
-/** Implements `update` and `increment`. */
+/** Implements `update`, `updateMany` and `increment`. */
 export class Updates {
   readonly #environment: ConvenienceEnvironment
   /** The tail of each contended key's update queue. Without queueing, n concurrent updates take about n * n / 2 attempts. */
@@ -32,12 +35,21 @@ export class Updates {
 
   async update(key: BytesLike, updater: Updater, options: UpdateOptions): Promise<KeyValue | null> {
     checkCall('update', options)
+    if (Array.isArray(key)) throw new BalsaError('INVALID', 'update takes one key', { hint: 'Use updateMany for several keys.' })
     if (typeof updater !== 'function') throw invalid(`update: the second argument must be a function, not ${typeof updater}`)
     const budget = new Budget(this.#environment, 'update', options)
     const update = { key: toKey(key), updater, budget, fence: options.fence, ttlMs: () => options.ttlMs }
-    // Updates queue only after a conflict, so that a slow updater does not normally hold up others.
-    const first = this.#queues.has(keyToString(update.key)) ? CONFLICT : await this.#attempt(update)
-    return first === CONFLICT ? this.#enqueue(update) : first
+    return this.#run([keyToString(update.key)], budget, () => this.#attempt(update))
+  }
+
+  async updateMany(given: readonly BytesLike[], updater: EntriesUpdater, options: UpdateOptions): Promise<(KeyValue | null)[]> {
+    checkCall('updateMany', options)
+    checkUpdater(updater)
+    const keys = toKeys(given, 'updateMany')
+    const names = keys.map((key) => keyToString(key))
+    if (new Set(names).size < names.length) throw invalid('updateMany: a key is listed twice')
+    const budget = new Budget(this.#environment, 'updateMany', options)
+    return this.#run(names, budget, async () => (await tryUpdateMany(this.#environment, keys, updater, options, budget)) ?? CONFLICT)
   }
 
   async increment(givenKey: BytesLike, by: number, options: IncrementOptions): Promise<number> {
@@ -54,27 +66,34 @@ export class Updates {
       if (!hasCode(error, 'FEATURE_UNAVAILABLE', 'UNSUPPORTED', 'INVALID', 'TOO_LARGE')) throw error
     }
     const updater: Updater = (current) => String(sumOf(current, by))
-    const entry = await this.#enqueue({ key, updater, budget, ttlMs: (current) => (current === null ? options.ttlMs : undefined) })
+    const update: Update = { key, updater, budget, ttlMs: (current) => (current === null ? options.ttlMs : undefined) }
+    const entry = await this.#enqueue([keyToString(key)], budget, () => this.#attempt(update))
     return Number(entry?.text())
   }
 
-  #enqueue(update: Update): Promise<KeyValue | null> {
-    const name = keyToString(update.key)
-    const before = this.#queues.get(name)
-    const result = update.budget.wait(() => before).then(() => this.#retry(update))
+  async #run<Result>(names: readonly string[], budget: Budget, attempt: Attempt<Result>): Promise<Result> {
+    // Updates queue only after a conflict, so that a slow updater does not normally hold up others.
+    const first = names.some((name) => this.#queues.has(name)) ? CONFLICT : await attempt()
+    return first === CONFLICT ? this.#enqueue(names, budget, attempt) : first
+  }
+
+  /** Joins the queues of all keys at once, so that two updates cannot wait for each other. */
+  #enqueue<Result>(names: readonly string[], budget: Budget, attempt: Attempt<Result>): Promise<Result> {
+    const before = Promise.all(names.map((name) => this.#queues.get(name)))
+    const result = budget.wait(() => before).then(() => this.#retry(budget, attempt))
     // This update may time out while `before` still runs. The next update therefore waits for both, so that it cannot overtake `before`.
-    const end: Promise<unknown> = Promise.allSettled([before, result]).then(
-      () => this.#queues.get(name) === end && this.#queues.delete(name),
-    )
-    this.#queues.set(name, end)
+    const end: Promise<unknown> = Promise.allSettled([before, result]).then(() => {
+      for (const name of names) if (this.#queues.get(name) === end) this.#queues.delete(name)
+    })
+    for (const name of names) this.#queues.set(name, end)
     return result
   }
 
-  async #retry(update: Update): Promise<KeyValue | null> {
+  async #retry<Result>(budget: Budget, attempt: Attempt<Result>): Promise<Result> {
     for (;;) {
-      const outcome = await this.#attempt(update)
+      const outcome = await attempt()
       if (outcome !== CONFLICT) return outcome
-      await update.budget.backOff()
+      await budget.backOff()
     }
   }
 

@@ -1,0 +1,92 @@
+/** One attempt of `updateMany`. updates.ts repeats it after a conflict. */
+import { bytesEqual } from '../../backend/byte-string.js'
+import { refusalError } from '../../model/refusal-error.js'
+import { describeValue, invalid, toBytes, toKey } from '../calls/selection.js'
+import { unexpectedResponse } from '../calls/transactions.js'
+import { KeyValue, type Operation } from '../store-types.js'
+import type { Budget, ConvenienceEnvironment } from './budget.js'
+import { getMany } from './get-many.js'
+import type { Store, UpdateOptions } from './types.js'
+
+export type EntriesUpdater = Parameters<Store['updateMany']>[1]
+
+export function checkUpdater(updater: unknown): void {
+  if (typeof updater !== 'function') throw invalid(`updateMany: the second argument must be a function, not ${typeof updater}`)
+}
+
+/** Returns the resulting entries, or null after a conflict. */
+export async function tryUpdateMany(
+  environment: ConvenienceEnvironment,
+  keys: readonly Uint8Array[],
+  updater: EntriesUpdater,
+  { fence, ttlMs }: UpdateOptions,
+  budget: Budget,
+): Promise<(KeyValue | null)[] | null> {
+  const entries = await getMany(environment, keys, budget.remaining())
+  const { values, added } = await budget.wait(() => runUpdater(keys, [...entries], updater))
+  const writes = keys.flatMap((key, at) => (values[at] === undefined ? [] : [{ key, at, value: values[at] }]))
+  if (writes.length + added.length === 0) return entries
+  const operations = writes.map(({ key, at, value }): Operation => {
+    if (value === null) return { type: 'delete', key }
+    return { type: 'put', key, value, ...(ttlMs === undefined ? { lease: entries[at] === null ? 0n : 'keep' } : { ttlMs }) }
+  })
+  const fences = fence === undefined ? [] : [{ key: fence.key, createRevision: fence.createRevision }]
+  const { succeeded, results, revision } = await environment.store.transaction(
+    {
+      compare: [...fences, ...keys.map((key, at) => ({ key, modRevision: entries[at]?.modRevision ?? 0 }))],
+      success: [...operations, ...added],
+      failure: fences.map(({ key }) => ({ type: 'range', key, keysOnly: true })),
+    },
+    budget.remaining(),
+  )
+  if (!succeeded) {
+    if (results[0]?.type === 'range' && results[0].entries[0]?.createRevision !== fence?.createRevision) throw refusalError('FENCED')
+    return null
+  }
+  for (const [place, { key, at, value }] of writes.entries()) {
+    const result = results[place]
+    if (value === null) entries[at] = null
+    else if (result?.type === 'put') entries[at] = new KeyValue(key, value, result, revision)
+    else throw unexpectedResponse(result?.type ?? 'no result')
+  }
+  return entries
+}
+
+/** In `values`, null deletes a key and undefined leaves it. */
+async function runUpdater(
+  keys: readonly Uint8Array[],
+  entries: (KeyValue | null)[],
+  updater: EntriesUpdater,
+): Promise<{ readonly values: readonly (Uint8Array | null | undefined)[]; readonly added: readonly Operation[] }> {
+  const added: Operation[] = []
+  const deleted = new Set<number>()
+  let hasReturned = false
+  const requireRunning = (): void => {
+    if (hasReturned) throw invalid('updateMany: the transaction was used after its updater had returned')
+  }
+  const returned = await updater(entries, {
+    add(...operations) {
+      requireRunning()
+      added.push(...operations)
+    },
+    delete(given) {
+      requireRunning()
+      const key = toKey(given)
+      const at = keys.findIndex((each) => bytesEqual(each, key))
+      if (at < 0) throw invalid('updateMany: delete takes one of the updated keys')
+      deleted.add(at)
+    },
+  })
+  hasReturned = true
+  if (returned !== undefined && !(Array.isArray(returned) && returned.length === keys.length)) {
+    const found = Array.isArray(returned) ? returned.length : describeValue(returned)
+    throw invalid(`updateMany: the updater must return undefined or an array of ${keys.length} values, not ${found}`)
+  }
+  const values = keys.map((_, at) => {
+    const value = returned?.[at]
+    if (value === null || value === undefined) return deleted.has(at) ? null : value
+    if (deleted.has(at)) throw invalid(`updateMany: the key at index ${at} is both deleted and given a value`)
+    return toBytes(value, 'value')
+  })
+  return { values, added }
+}
