@@ -42,6 +42,9 @@ const work = (queue, ...args) => queue.work(...args) && addTwo(queue)
 /** Each key lists the declarations that its function tests. */
 const STORE_CALLBACKS = {
   'Store.update.updater SessionStore.update.updater': (store, spy) => store.update('shared', () => spy() ?? '1'),
+  'Store.updateMany.updater SessionStore.updateMany.updater': (store, spy) => store.updateMany(['shared'], () => [spy() ?? '1']),
+  'JsonStore.updateMany.updater ConvertingJsonStore.updateMany.updater': (store, spy) =>
+    store.json().updateMany(['shared'], () => [spy() ?? 1]),
   'JsonStore.update.updater ConvertingJsonStore.update.updater': (store, spy) => store.json().update('shared', () => spy() ?? 1),
   'Store.json.parse SessionStore.json.parse': (store, spy) => {
     const view = store.json(spy)

@@ -72,4 +72,22 @@ for (const release of RELEASES)
       if (index % 500 === 0) assert.ok((await streamOf(ours)).equals(await streamOf(theirs)), `state at index ${index}`)
     }
     assert.ok(ours.revision > 500)
+    if (clusterVersion < 3) return
+    // Random commands rarely read a key from before its TTL was replaced and it was deleted.
+    const [key, none] = [Buffer.from('replaced'), new Uint8Array(0)]
+    const run = (/** @type {current.Command} */ command) => {
+      const entry = /** @type {Entry} */ ({
+        index: ours.appliedIndex + 1,
+        term: 99,
+        timeMs: ours.timeMs,
+        command: current.encodeCommand(command),
+      })
+      assert.deepEqual(ours.applyAtOnce([entry]), theirs.applyAtOnce([entry]))
+      return ours.revision
+    }
+    const [revision = 0] = [5000, 6000].map((ttlMs) => run({ type: 'put', stamp: null, key, value: none, ttlMs }))
+    run({ type: 'delete', stamp: null, key })
+    const request = { ...current.PLAIN_RANGE, key, rangeEnd: none, revision }
+    run({ type: 'txn', stamp: null, txn: { compares: [], success: [{ type: 'range', request }], failure: [] } })
+    assert.ok((await streamOf(ours)).equals(await streamOf(theirs)), 'state after a read at an earlier revision')
   })

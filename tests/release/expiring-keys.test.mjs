@@ -24,6 +24,7 @@ for (const name of RELEASES) {
         await old.put('touched', 'v', name === '0.1.0' ? {} : { ttlMs: 2 * ttlMs })
         assert.equal(await store.touch('touched', ttlMs), true)
         for (const key of ['put', 'txn', 'touched']) assert.equal((await old.leaseInfo((await old.get(key)).lease)).ttlMs, ttlMs)
+        assert.equal((await store.mirror({ prefix: '' })).size, 3)
         for (const [holder, other] of [
           [store, old],
           [old, store],

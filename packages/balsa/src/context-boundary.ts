@@ -20,7 +20,7 @@ type Methods = Record<string | symbol, unknown>
 const ITERATOR: Rules = { next: {}, return: {} }
 const ITERABLE: Rule = { returns: () => ({ [Symbol.asyncIterator]: { returns: () => ITERATOR } }) }
 const MIRROR: Rules = { onChange: {}, sync: {}, json: { returns: () => MIRROR } }
-const JSON_VIEW: Rules = { update: { staysInContext: true }, mirror: { returns: () => MIRROR } }
+const JSON_VIEW: Rules = { update: { staysInContext: true }, updateMany: { staysInContext: true }, mirror: { returns: () => MIRROR } }
 const WORKER: Rule = { bindsOptions: true }
 const QUEUE: Rules = { work: WORKER }
 

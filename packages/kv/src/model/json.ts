@@ -81,9 +81,8 @@ function lossOf(value: unknown): string | null {
 }
 
 function hasGetters(value: object): boolean {
-  for (let owner: unknown = value; owner !== null; owner = Object.getPrototypeOf(owner)) {
-    if (Object.entries(Object.getOwnPropertyDescriptors(owner)).some(([name, { get }]) => get !== undefined && name !== '__proto__'))
-      return true
+  for (let owner: unknown = value; Object.getPrototypeOf(owner) !== null; owner = Object.getPrototypeOf(owner)) {
+    if (Object.values(Object.getOwnPropertyDescriptors(owner)).some((property) => property.get !== undefined)) return true
   }
   return false
 }

@@ -37,7 +37,8 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
     },
     async updateMany(keys: readonly string[], updater: ManyUpdater<(T | undefined)[], readonly unknown[]>, options?: UpdateOptions) {
       checkUpdater(updater)
-      const readAll = (entries: readonly (KeyValue | null)[]): Promise<(T | undefined)[]> => Promise.all(entries.map(read))
+      const readAll = (entries: readonly (KeyValue | null)[]): Promise<(T | undefined)[]> =>
+        Promise.all(entries.map(async (entry) => read(entry)))
       const encoding: EntriesUpdater = async (entries, transaction) => {
         const values = await updater(await readAll(entries), transaction)
         // The store refuses any other result than an array or undefined.

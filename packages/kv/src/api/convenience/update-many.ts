@@ -78,9 +78,10 @@ async function runUpdater(
     },
   })
   hasReturned = true
-  if (returned !== undefined && !(Array.isArray(returned) && returned.length === keys.length)) {
-    const found = Array.isArray(returned) ? returned.length : describeValue(returned)
-    throw invalid(`updateMany: the updater must return undefined or an array of ${keys.length} values, not ${found}`)
+  const found: unknown = returned
+  if (found !== undefined && !(Array.isArray(found) && found.length === keys.length)) {
+    const given = Array.isArray(found) ? found.length : describeValue(found)
+    throw invalid(`updateMany: the updater must return undefined or an array of ${keys.length} values, not ${given}`)
   }
   const values = keys.map((_, at) => {
     const value = returned?.[at]

@@ -79,7 +79,7 @@ export class Updates {
 
   /** Joins the queues of all keys at once, so that two updates cannot wait for each other. */
   #enqueue<Result>(names: readonly string[], budget: Budget, attempt: Attempt<Result>): Promise<Result> {
-    const before = Promise.all(names.map((name) => this.#queues.get(name)))
+    const before = Promise.all(names.flatMap((name) => this.#queues.get(name) ?? []))
     const result = budget.wait(() => before).then(() => this.#retry(budget, attempt))
     // This update may time out while `before` still runs. The next update therefore waits for both, so that it cannot overtake `before`.
     const end: Promise<unknown> = Promise.allSettled([before, result]).then(() => {
