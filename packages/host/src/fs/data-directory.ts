@@ -39,7 +39,14 @@ export async function lockDataDirectory(path: string, options: DataDirectoryOpti
   try {
     if (!inspectOnly) for (const warning of await restrictAccess(directory)) onWarning(warning)
     const stopThreads = fileThreads()?.hold()
-    return { ...lock, path: directory, close: () => lock.close().finally(stopThreads) }
+    const close = async (): Promise<void> => {
+      try {
+        await lock.close()
+      } finally {
+        await stopThreads?.()
+      }
+    }
+    return { ...lock, path: directory, close }
   } catch (error) {
     await lock.close()
     throw error

@@ -1,5 +1,5 @@
 /**
- * A claim is a lock file `lock-<pid>-<container><random>.sock` in the data directory, which lets other processes test whether its owner is alive.
+ * A claim is a lock file `lock-<pid>-<container><random>.sock` in the data directory, by which others test whether its owner is alive.
  * Balsa 0.3 and earlier have no other lock: they connect to every claim, and delete those that give ECONNREFUSED. A claim also keeps out
  * processes that cannot take the operating system's lock.
  *

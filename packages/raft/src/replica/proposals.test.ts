@@ -5,7 +5,7 @@ import { asIndex, asMemberId, asTerm } from '../base/types.js'
 import { CallGuards } from './calls.js'
 import { ProposalTable, refusalError } from './proposals.js'
 
-const addresses = (id: number) => ({ address: id === 2 ? 'client-2' : '' })
+const addresses = (id: number | null) => ({ address: id === 2 ? 'client-2' : '' })
 const codeOf = (call: Promise<unknown>): Promise<string> =>
   call.then(
     () => 'resolved',

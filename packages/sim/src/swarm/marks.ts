@@ -218,6 +218,6 @@ export function expectedMarks(): string[] {
   const special = new Set(['crash', 'pause', 'bitFlip', 'lostWrite', 'misdirectedWrite', 'lostFile'])
   const faults = FAULTS.filter((fault) => !special.has(fault)).map((fault) => `fault ${fault}`)
   // Every role but the leader ignores a failed snapshot read in one shared handler, which the follower's point covers.
-  const distinct = tables.filter((mark) => !/andidate snapshotReadFailed$/.test(mark))
+  const distinct = tables.filter((mark) => !mark.endsWith('andidate snapshotReadFailed'))
   return [...distinct, ...crashes, ...during, ...faults, 'pause', ...STATES]
 }
