@@ -20,6 +20,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/jobs/schedules.test.ts',
   'packages/balsa/src/migration.test.ts',
   'packages/balsa/src/node-replica.test.ts',
+  'packages/balsa/src/replicate/releases.test.ts',
   'packages/balsa/src/replicate/replicate.test.ts',
   'packages/balsa/src/replicate/simulation.test.ts',
   'packages/balsa/src/users.test.ts',

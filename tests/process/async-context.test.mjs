@@ -25,7 +25,7 @@ async function checkCallback(what, use) {
     seen[at].add(user())
     storage.enterWith({ name: 'an earlier callback' })
   }
-  await Promise.all(USERS.map((name, at) => as(name, () => use(spyOf(at), `${name}${what.length}`))))
+  await Promise.all(USERS.map((name, at) => as(name, () => use(spyOf(at), `${name}-${what.split(' ')[0]}`))))
   await eventually(what, () => seen.every(({ size }) => size > 0))
   assert.deepEqual(
     seen,
@@ -64,6 +64,12 @@ const STORE_CALLBACKS = {
   'WorkOptions.onError': (store, spy, name) => work(store.queue(name, { attempts: 1 }), fail, { onError: spy }),
   'QueueOptions.backoffMs': (store, spy, name) => {
     const queue = store.queue(name, { attempts: 2, backoffMs: () => spy() ?? 60_000 })
+    return other(() => work(queue, fail, { onError() {} }))
+  },
+  'WorkOptions.onComplete': (store, spy, name) => work(store.queue(name), () => {}, { onComplete: spy }),
+  'WorkOptions.onDead': (store, spy, name) => work(store.queue(name, { attempts: 1 }), fail, { onDead: spy, onError() {} }),
+  'QueueOptions.retryIf': (store, spy, name) => {
+    const queue = store.queue(name, { retryIf: () => spy() ?? false })
     return other(() => work(queue, fail, { onError() {} }))
   },
   'Jobs.cron.handler': (store, spy, name) => store.cron(name, '* * * * * *', spy) && other(() => store.advance?.(2000)),

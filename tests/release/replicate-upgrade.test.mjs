@@ -1,5 +1,5 @@
 // @ts-check
-/** Tests upgrading `replicate` clusters from the real releases 0.2.0 and 0.3.0, one member at a time. */
+/** Tests upgrading `replicate` clusters from the real releases 0.2.0 to 0.4.0, one member at a time. */
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,7 +14,11 @@ import { releasedBuild } from './released-build.mjs'
 const LIMIT = { timeout: 240_000 }
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
-const PREVIOUS = pathToFileURL(releasedBuild('0.3.0').index).href
+const LATER = [3, 4].map((version) => ({
+  version,
+  name: `0.${version}.0`,
+  release: pathToFileURL(releasedBuild(`0.${version}.0`).index).href,
+}))
 const NEW = 'balsa'
 
 /** An application that keeps sending counted commands in the background, and runs the call named on each line of its input. */
@@ -74,7 +78,7 @@ async function oldCluster(context, first = OLD) {
     ask,
     askAll: (/** @type {string} */ call) => Promise.all(IDS.map((id) => ask(id, call))),
     switched: () =>
-      until(async () => (await ask('a', 'version')) === 4 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
+      until(async () => (await ask('a', 'version')) === 5 || undefined, { what: 'the switch', timeoutMs: 60_000 }).then(check),
     /** Restarts a member on `release`. Member b is killed to make it replay its log. @param {string} id @param {string} release */
     async deploy(id, release, options = {}) {
       if (id !== 'b') await ask(id, 'close')
@@ -100,38 +104,69 @@ test('replicate upgrades from 0.2.0 under load, and can roll back until the clus
   for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
 })
 
-test('replicate upgrades from 0.3.0 under load, and rolls back until the cluster version rises', LIMIT, async (context) => {
-  const { site, ask, askAll, deploy, switched } = await oldCluster(context, PREVIOUS)
-  await ask('a', 'backup')
-  for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: 3 } : {})
-  assert.deepEqual(await askAll('version'), [3, 3, 3])
-  // Run the migration under 0.3.0 first. During the upgrade that follows, members of this release serve calls under a 0.3.0 leader.
-  const migrated = ['first']
-  for (const release of [PREVIOUS, NEW]) for (const id of IDS) await deploy(id, release, { migrated })
-  await switched()
-  assert.deepEqual(await askAll('marked'), ['first', 'first', 'first'])
-  await deploy('b', NEW, { migrated: ['first', 'second'], fields: { added: 1 } })
-  assert.deepEqual([await askAll('marked'), await askAll('added')], [Array(3).fill('second'), [1, 1, 1]])
-  for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
+for (const { version, name, release: previous } of LATER) {
+  test(`replicate upgrades from ${name} under load, and rolls back until the cluster version rises`, LIMIT, async (context) => {
+    const { site, ask, askAll, deploy, switched } = await oldCluster(context, previous)
+    await ask('a', 'backup')
+    for (const id of IDS) await deploy(id, NEW, id === 'c' ? { maxClusterVersion: version } : {})
+    assert.deepEqual(await askAll('version'), [version, version, version])
+    // Run the migration under the old release first. During the upgrade that follows, new members serve calls under an old leader.
+    const migrated = ['first']
+    for (const release of [previous, NEW]) for (const id of IDS) await deploy(id, release, { migrated })
+    await switched()
+    assert.deepEqual(await askAll('marked'), ['first', 'first', 'first'])
+    await deploy('b', NEW, { migrated: ['first', 'second'], fields: { added: 1 } })
+    assert.deepEqual([await askAll('marked'), await askAll('added')], [Array(3).fill('second'), [1, 1, 1]])
+    for (const { output } of site.apps) assert.doesNotMatch(output(), /diverged/)
 
-  const restore = site.start([join(root, 'packages/balsa/bin/balsactl.js'), 'snapshot', 'restore', 'state.backup', '--data-dir', 'copy'])
-  assert.equal(await restore.exited, 0, restore.output())
-  const copy = await replicate({
-    dataDir: join(site.directory, 'copy'),
-    initial: { first: { n: 0 } },
-    commands: { get: ({ first }) => first.n },
+    const restore = site.start([join(root, 'packages/balsa/bin/balsactl.js'), 'snapshot', 'restore', 'state.backup', '--data-dir', 'copy'])
+    assert.equal(await restore.exited, 0, restore.output())
+    const copy = await replicate({
+      dataDir: join(site.directory, 'copy'),
+      initial: { first: { n: 0 } },
+      commands: { get: ({ first }) => first.n },
+    })
+    const restored = await copy.commands.get()
+    await copy.close()
+    assert.equal(restored, 3)
   })
-  const restored = await copy.commands.get()
-  await copy.close()
-  assert.equal(restored, 3)
-})
+
+  test(`a program and its state from ${name} evolve without a deleted or generated key being added`, LIMIT, async (context) => {
+    const { directory } = await appDirectory(context)
+    const ignore = () => undefined
+    const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+    /** @typedef {{ n: number, stock: Record<string, number> }} Shop */
+    const commands = { sellOut: (/** @type {Shop} */ state) => void (state.stock = {}), get: (/** @type {Shop} */ state) => state }
+    const migrations = { count: (/** @type {Shop} */ state) => ++state.n }
+    let starts = 0
+    /** @param {typeof replicate} open */
+    async function start(open, fields = {}, options = {}) {
+      const seeds = { users: { [`u${++starts}`]: 'admin' }, keys: { [crypto.randomUUID()]: 'admin' } }
+      const initial = { n: 0, stock: { apple: 1, 4006381333931: 5 }, ...seeds, ...fields }
+      const app = await open({ dataDir: join(directory, 'a'), logger, initial, commands, ...options })
+      try {
+        if (starts === 1) await app.commands.sellOut()
+        return await app.commands.get()
+      } finally {
+        await app.close()
+      }
+    }
+    const old = (await import(previous)).replicate
+    await start(old)
+    const stored = await start(old, {}, { migrations })
+    assert.deepEqual([stored.n, stored.stock], [1, {}])
+    assert.deepEqual(await start(replicate, {}, { migrations }), stored)
+    // Only release 0.3.0 let a program drop a migration.
+    assert.deepEqual(await start(replicate, { visits: 0 }, version === 3 ? {} : { migrations }), { ...stored, visits: 0 })
+  })
+}
 
 for (const { name, release, snapshots } of [
   { name: '0.2.0', release: OLD, snapshots: {} },
   { name: '0.2.0', release: OLD, snapshots: { maxLogBytes: 1000, trailingEntries: 0 } },
-  { name: '0.3.0', release: PREVIOUS, snapshots: {} },
+  ...LATER.map((each) => ({ ...each, snapshots: {} })),
 ]) {
-  test(`${name} refuses a directory at cluster version 4, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
+  test(`${name} refuses a directory at cluster version 5, and leaves it usable (${JSON.stringify(snapshots)})`, LIMIT, async (context) => {
     const { directory, members } = await appDirectory(context)
     const commands = { add: (/** @type {{ n: number }} */ state, /** @type {string} */ text) => ++Object.assign(state, { text }).n }
     const options = { id: 'a', members: { a: members.a }, dataDir: join(directory, 'a'), snapshots, initial: { n: 0 }, commands }

@@ -50,7 +50,7 @@ export const deploys = [
   {
     key: 'Y8',
     title: 'a key that a command deleted comes back from initial',
-    patches: [['balsa/replicate/migrator', 'addFields(fresh,', 'addFields(this.#fields,']],
+    patches: [['balsa/replicate/new-fields', 'this.#known.has(id) && !this.#before.has(id)', 'false']],
     swarm: ['deploy'],
   },
 ]

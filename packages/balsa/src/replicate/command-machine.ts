@@ -5,12 +5,13 @@
  * - `frozen`: nothing changes the state while the members compare it. An `adopt` entry leads to `changes`.
  * - `changes`: members apply logged changes, and no application code affects the state. After a divergence, `freeze` leads to `frozen`.
  *
- *   snapshot  session header (raft/replica/sessions) | `Replicated` as a value, with `format`: 1 in the mode `calls`, 3 with a schema, else 2
+ *   snapshot  session header (raft/replica/sessions) | `Replicated` as a value, with `format`: the cluster version minus 1
  */
 import { outsideContext } from '@balsa/host/internal'
 import { type AppliedCommand, BalsaError, invariant, type SessionOutcome, type StateMachine } from '@balsa/raft'
 import {
   decodeSessionCommand,
+  hasRule,
   REPLICATE_TAG as TAG,
   RULE_VERSIONS,
   type SessionCommand,
@@ -38,7 +39,8 @@ import { Draft } from './state/draft.js'
 import { DIRECT } from './state/editor.js'
 import { measuring } from './state/growth.js'
 import { Captures, collect, decodeInSlices, hashOf, type Pause } from './state/slices.js'
-import { type Code, type InspectingCode, runCommand, runReader } from './state/transaction.js'
+import { type Code, type Context, type InspectingCode, runCommand, runReader } from './state/transaction.js'
+import type { Observer } from './state/views.js'
 import { decodeValue, valueCodec } from './values.js'
 
 interface Replicated extends SharedState {
@@ -54,6 +56,13 @@ interface Replicated extends SharedState {
   adopted: string
   /** The state's required migrations and known fields. Present from cluster version 4. */
   schema?: Schema
+  /** The migrations that the first `initial` already reflected, if its member supported cluster version 4. */
+  inInitial?: readonly string[]
+}
+
+function clusterVersionOf({ mode, schema }: Replicated): number {
+  if (schema !== undefined) return schema.clusterVersion ?? RULE_VERSIONS.guardedCommands
+  return RULE_VERSIONS[mode === 'calls' ? 'peerCalls' : 'replicatedChanges']
 }
 
 const empty = (): Replicated => ({
@@ -72,6 +81,8 @@ export interface MachineHooks {
   /** Called when a call's outcome is known. If the call has just failed, the state is still exactly as the call saw it. */
   onOutcome(call: SessionCommand, outcome: SessionOutcome<CommandResult>, entry: AppliedCommand): void
   onApplied(): void
+  /** May add properties to the state for the duration of one read. */
+  beforeRead?(draft: Draft): void
   isWatched(): boolean
   /** Reports a command's misuse of the state when its caller can no longer get the error, such as a late write. */
   readonly onMistake: (error: BalsaError) => void
@@ -114,8 +125,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   }
 
   get clusterVersion(): number {
-    const { mode, schema } = this.#data
-    return RULE_VERSIONS[mode === 'calls' ? 'peerCalls' : schema === undefined ? 'replicatedChanges' : 'guardedCommands']
+    return clusterVersionOf(this.#data)
   }
 
   isNew(call: SessionCommand): boolean {
@@ -143,7 +153,13 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
 
   query(reader: Code): Uint8Array {
     if (this.#isDrafting) throw new BalsaError('INVALID', 'a command cannot call read() or subscribe(): use its state argument')
-    return runReader(this.#data.state ?? this.initial, reader)
+    const draft = new Draft()
+    try {
+      this.#hooks.beforeRead?.(draft)
+      return runReader(this.#data.state ?? this.initial, reader)
+    } finally {
+      draft.rollBack()
+    }
   }
 
   /** Calls `use` with a draft of the state, and rolls back its changes before returning. */
@@ -160,11 +176,11 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   }
 
   /** Runs a call on the draft. Returns its result or error, and the changes that it would make. */
-  run({ command }: SessionCommand, draft: Draft): { result: CommandResult; changes: Changes } {
+  run({ command }: SessionCommand, draft: Draft, observer?: Observer): { result: CommandResult; changes: Changes } {
     try {
       const [, name, args] = decodeValue(command) as CallEntry
       const code = this.#codeOf(name, args) ?? unavailable(name, 'the leader')
-      const { result, changes } = this.runCode(name, code, draft)
+      const { result, changes } = this.runCode(name, code, { draft, observer })
       return { result: { ok: true, value: result }, changes }
     } catch (error) {
       return { result: failure(error), changes: NO_CHANGES }
@@ -175,11 +191,11 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   runCode(
     name: string,
     code: InspectingCode,
-    draft: Draft,
-    keepsBuffers = this.#data.schema !== undefined,
+    { draft, observer, keepsBuffers = this.#data.schema !== undefined }: Context,
   ): { result: Uint8Array; changes: Changes } {
     return runCommand(this.#data.state as object, code, {
       draft,
+      observer,
       keepsBuffers,
       onBusy: slowCommandReporter(name),
       onLateWrite: lateWriteHandler(name, this.#hooks.onMistake),
@@ -195,7 +211,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     return this.#hasRunCalls && this.#data.mode === 'changes'
   }
 
-  /** Whether to admit an entry although the disk is full. Admits announcements, and single-part batches that shrink the state. */
+  /** Whether to admit an entry although the disk is full. Admits what a start needs, and single-part batches that shrink the state. */
   freesSpace(command: Uint8Array): boolean {
     if (decodeSessionCommand(TAG, command) !== null) return false
     const entry = decodeValue(command) as LogEntry
@@ -204,11 +220,13 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     // Admit a batch for an earlier state version: it has no effect, and its commands are run again.
     if (base !== this.#data.version) return base < this.#data.version
     if (parts > 1) return false
+    const records = [...readRecords(payload)]
+    if (records.length > 0 && records.every((record) => 'schema' in record && record.changes.operations.length === 0)) return true
     // The batch also discards the staged parts of one that was refused halfway, which may be all that fills the disk.
     let growth = -(this.#data.staged?.parts ?? []).reduce((sum, { length }) => sum + length, 0)
     this.withDraft((draft, state) => {
       const editor = measuring(draft, (bytes) => (growth += bytes))
-      for (const { changes } of readRecords(payload)) applyChanges(state, changes, editor)
+      for (const { changes } of records) applyChanges(state, changes, editor)
     })
     return growth < 0
   }
@@ -245,7 +263,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
     const { table, rest } = await splitSnapshot(TAG, chunks[Symbol.asyncIterator]())
     const decoded = (await decodeInSlices(await collect(rest), this.#hooks.pause)) as Partial<Replicated> | undefined
     const { format, ...data } = { format: 1, ...empty(), ...decoded }
-    if (format > 3) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
+    if (format > 4) throw new BalsaError('NEWER_VERSION', `the snapshot was written by a newer version (format ${format})`)
     // A snapshot replaces a frozen state just as an `adopt` entry would. So first back up this member's state if it differs.
     if (this.#data.mode === 'frozen') await this.#keepUnless(data.mode === 'frozen' ? await hashOf(this.encodeShared(data)) : data.adopted)
     this.#sessions = table === null ? new SessionTable() : SessionTable.decode(table, valueCodec())
@@ -254,7 +272,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   }
 
   #encode(data: Replicated, sessions: SessionTable<CommandResult>): AsyncIterable<Uint8Array> {
-    const format = data.mode === 'calls' ? 1 : data.schema === undefined ? 2 : 3
+    const format = clusterVersionOf(data) - 1
     return this.#captures.encode({ format, ...data }, snapshotHeader(TAG, sessions.encode(valueCodec())))
   }
 
@@ -356,6 +374,7 @@ export class CommandMachine implements StateMachine<EntryResult, Code, Uint8Arra
   #announce({ id, name, commands, version, removed, initial, migrations = [] }: Announcement): number {
     const data = this.#data
     if (data.state === null) data.migrated = migrations
+    if (data.state === null && migrations.length > 0 && hasRule(version ?? 1, 'guardedCommands')) data.inInitial = migrations
     data.state ??= decodeValue(initial) as object
     data.members.set(id, { name, commands, version })
     for (const gone of removed) data.members.delete(gone)

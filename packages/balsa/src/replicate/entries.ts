@@ -17,7 +17,7 @@
  *
  *   record  u8 kind | subject | bytes result | bytes paths | bytes operations (state/changes.ts)
  *   kind    0 a command returned, 1 it threw, 2 it did not run because the session table knows it, 3 a migration,
- *           4 the result is the state's next `Schema`, which raises the cluster to version 4 (migrator.ts)
+ *           4 the result is the state's next `Schema`, which raises the cluster version (migrator.ts)
  *   subject varints session, sequence, floor and sinceIndex; or the string name of the migration; or nothing
  */
 import { ByteReader, type ByteWriter } from '@balsa/raft'
@@ -66,6 +66,19 @@ export interface Schema {
   readonly required: readonly string[]
   /** The IDs of all fields that any version of `initial` has had (fields.ts). Null until they are first recorded. */
   readonly fields: readonly string[] | null
+
+  // Release 0.4.0 stores the rest, but omits it from the schemas that it writes.
+
+  /** The fields of the `initial` that was deployed last: the type of each, by ID. */
+  readonly initial?: ReadonlyMap<string, string>
+  /** The version that this program stated. */
+  readonly version?: number | string | undefined
+  /** The IDs of the fields that were not added, because the facts did not show that they are new. */
+  readonly withheld?: readonly string[]
+  /** The migrations from before cluster version 4. Programs could drop those, so they never become required. */
+  readonly optional?: readonly string[]
+  /** Default 4. */
+  readonly clusterVersion?: number
 }
 
 export type BatchRecord =

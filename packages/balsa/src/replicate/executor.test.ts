@@ -75,7 +75,10 @@ describe('a new field', () => {
       await restart(member)
       await call(member, 'visit')
     }
-    expect([(await states()).map(({ visits }) => visits), errors]).toEqual([[14, 14, 14], []])
+    expect([(await states()).map(({ visits }) => visits), errors]).toEqual([
+      [14, 14, 14],
+      Array(2).fill(expect.stringContaining('is outdated')),
+    ])
   })
 
   it('a new cluster starts from initial and skips the migrations', async () => {

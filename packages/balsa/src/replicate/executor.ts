@@ -17,9 +17,8 @@ import { BalsaError, ByteWriter, type MemberId, messageOf, retryCall } from '@ba
 import { AWAITED_BY, FAIL, newStreamId, type SessionCommand } from '@balsa/raft/internal'
 import { type CallEntry, writeRecord } from './entries.js'
 import { type MemberContext, unknownOutcome } from './member-context.js'
-import type { Migrator, Step } from './migrator.js'
+import { lackingMessage, type Migrator, type Step } from './migrator.js'
 import type { CommandResult } from './results.js'
-import { lackingMessage } from './routing.js'
 import { applyChanges, NO_CHANGES } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 import type { Precaution } from './suspects.js'
@@ -139,7 +138,9 @@ export class Executor {
     const { replica } = context
     if (context.isHeldBack) return this.#proposeCalls()
     if (this.#leavesStepToLeader()) return context.sleep(POLL_MS)
-    const needsReservation = this.#isMigrationDue || this.#queue.some(({ isPinned }) => isPinned === true)
+    // A leader that only writes a schema needs no reservation, which a full disk would refuse.
+    const reservesStep = this.#isMigrationDue && (!context.isLeader || this.#migrator.pending.length > 0)
+    const needsReservation = reservesStep || this.#queue.some(({ isPinned }) => isPinned === true)
     if (!needsReservation && !context.isLeader) throw new BalsaError('NO_LEADER', 'the leader changed before the command ran')
     if (replica.term !== this.#caughtUpTerm) {
       // Catch up once per term. On an old state, a batch would have no effect, and this member could miss a `reserve` entry.
@@ -161,11 +162,11 @@ export class Executor {
   }
 
   /**
-   * Whether this follower should wait briefly, so that the leader writes the first `Schema`. All members notice at the same time that the
+   * Whether this follower should wait briefly, so that the leader raises the cluster version. All members notice at the same time that a
    * schema is due. Without the wait, each would append a `reserve` entry in order to write it.
    */
   #leavesStepToLeader(): boolean {
-    if (this.#queue.length > 0 || this.#context.isLeader || !this.#migrator.isFirstSchemaNext) return false
+    if (this.#queue.length > 0 || this.#context.isLeader || this.#migrator.hasOwnStep) return false
     const nowMs = this.#context.ports.clock.now()
     return nowMs < (this.#leaderFirstUntilMs ??= nowMs + LEADER_FIRST_MS)
   }
@@ -279,6 +280,7 @@ export class Executor {
     const { partBytes, ports } = this.#context
     const machine = this.#context.machine()
     const isLimited = this.#queue[0]?.precaution === 'limit'
+    const { foreignFields } = this.#migrator
     const seen = new Set<string>()
     let count = 0
     let previous = NO_CHANGES
@@ -288,14 +290,18 @@ export class Executor {
       const key = keyOf(call)
       applyChanges(state, previous, draft)
       this.#current = request
-      const { result, changes } = machine.isNew(call) && !seen.has(key) ? machine.run(call, draft) : { result: null, changes: NO_CHANGES }
+      const { result, changes } =
+        machine.isNew(call) && !seen.has(key) ? machine.run(call, draft, foreignFields) : { result: null, changes: NO_CHANGES }
       this.#current = undefined
       writeRecord(this.#writer, { call, result, changes })
       if (result?.ok === false) request.failure = result
       seen.add(key)
       previous = changes
       count++
-      if (2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
+      // A schema ends the batch, so that the position of each call's record stays that of its request.
+      const schema = foreignFields?.schemaAfter(changes, state, draft)
+      if (schema !== undefined) writeRecord(this.#writer, { schema, changes: NO_CHANGES })
+      if (schema !== undefined || 2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
     }
     return count
   }

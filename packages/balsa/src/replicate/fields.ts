@@ -1,5 +1,5 @@
 /** A field of `initial`: a property that is reachable through plain objects only. Entries of arrays, Maps and Sets are not fields. */
-import { DIRECT } from './state/editor.js'
+import { DIRECT, type Editor } from './state/editor.js'
 import { isObject, isRecord } from './values.js'
 
 export interface Field {
@@ -7,12 +7,18 @@ export interface Field {
   readonly id: string
   readonly parent: readonly string[]
   readonly key: string
+  readonly value: unknown
 }
 
 type Fields = Record<string, unknown>
 
-/** Matches keys that look like a UUID, hash or timestamp. They differ on each startup, so they are not treated as fields. */
-const GENERATED_KEY = /^(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16,}|\d{10,})$/i
+export const idOf = (path: readonly string[]): string => JSON.stringify(path)
+export const pathOf = (id: string): string[] => JSON.parse(id) as string[]
+export const nameOf = (path: readonly string[]): string => ['state', ...path].join('.')
+export const nameOfField = ({ parent, key }: Field): string => nameOf([...parent, key])
+
+/** Returns a name such as `Number`, `Object` or `Map`. It is stored in `Schema`. */
+export const typeOf = (value: unknown): string => Object.prototype.toString.call(value).slice('[object '.length, -1)
 
 /** Lists the fields of `initial`, each before the fields nested in it. */
 export function fieldsOf(initial: object): Field[] {
@@ -21,35 +27,34 @@ export function fieldsOf(initial: object): Field[] {
   const pending = new Map<unknown, readonly string[]>([[initial, []]])
   for (const [object, parent] of pending) {
     for (const [key, value] of isRecord(object) ? Object.entries(object) : []) {
-      if (GENERATED_KEY.test(key)) continue
       const path = [...parent, key]
-      if (value !== undefined) fields.push({ id: JSON.stringify(path), parent, key })
+      if (value !== undefined) fields.push({ id: idOf(path), parent, key, value })
       if (isRecord(value) && !pending.has(value)) pending.set(value, path)
     }
   }
   return fields
 }
 
-function objectAt(root: unknown, path: readonly string[]): Fields | null {
+export function objectAt(root: unknown, path: readonly string[], editor: Editor = DIRECT): Fields | null {
   let value = root
-  for (const key of path) value = isRecord(value) && Object.hasOwn(value, key) ? value[key] : null
+  for (const key of path) value = isRecord(value) ? editor.get(value, key) : null
   return isRecord(value) ? value : null
 }
 
 /** Returns the object in `state` to add the field to. Returns null if the field is already there, or a command removed that object. */
-function objectLacking({ parent, key }: Field, state: unknown): Fields | null {
-  const object = objectAt(state, parent)
-  return object === null || Object.hasOwn(object, key) ? null : object
+export function objectLacking({ parent, key }: Field, state: unknown, editor: Editor = DIRECT): Fields | null {
+  const object = objectAt(state, parent, editor)
+  return object === null || editor.has(object, key) ? null : object
 }
 
 /** Returns the dotted names of the fields that `addFields` would add. */
 export const missingFields = (fields: readonly Field[], state: unknown): string[] =>
-  fields.filter((field) => objectLacking(field, state) !== null).map(({ parent, key }) => ['state', ...parent, key].join('.'))
+  fields.filter((field) => objectLacking(field, state) !== null).map(nameOfField)
 
-export function addFields(fields: readonly Field[], initial: unknown, state: object): void {
+export function addFields(fields: readonly Field[], state: object): void {
   for (const field of fields) {
     const object = objectLacking(field, state)
-    if (object !== null) object[field.key] = objectAt(initial, field.parent)?.[field.key]
+    if (object !== null) object[field.key] = field.value
   }
 }
 

@@ -9,6 +9,7 @@ import {
   onAbort,
   type OptionKinds,
   type ReadOptions,
+  type ReplicaStatus,
   retryCall,
   SessionProposer,
 } from '@balsa/raft'
@@ -24,7 +25,7 @@ import { type InstancePorts, type InstanceReplica, MemberContext } from './membe
 import { Migrator } from './migrator.js'
 import type { Program } from './program.js'
 import { type CommandResult, settle } from './results.js'
-import { LACKING_HINT, lackingMessage, Routing } from './routing.js'
+import { lookalikesOf, Routing } from './routing.js'
 import type { Code } from './state/transaction.js'
 import { Subscriptions } from './subscriptions.js'
 import { decodeValue, encodeValue, encodeWith } from './values.js'
@@ -34,6 +35,16 @@ export type CommandCalls<Defined> = {
   readonly [Name in keyof Defined]: Defined[Name] extends (state: never, ...args: infer Args) => infer Result
     ? (...args: Args) => Promise<Result>
     : never
+}
+
+/** One member's view of the cluster, and of how its program fits the state. */
+export interface ReplicatedStatus extends ReplicaStatus {
+  /** From 3, commands need not be deterministic. */
+  readonly clusterVersion?: number
+  /** Whether the state has had an incompatible migration that this program lacks. Such a member should get no requests. */
+  readonly outdated?: boolean
+  /** The fields of `initial` that were not added and need a migration, such as `state.admins.bob`. */
+  readonly missingFields?: readonly string[]
 }
 
 const MAX_PENDING = 100_000
@@ -66,6 +77,7 @@ export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'k
     ...host,
     onOutcome: (call, outcome, entry) => instance?.dispatcher.onOutcome(call, outcome, entry),
     onApplied: () => instance?.onApplied(),
+    beforeRead: (draft) => instance?.migrator.anticipate(draft),
     isWatched: () => (instance?.subscriptions.size ?? 0) > 0,
   }
   return {
@@ -78,11 +90,11 @@ export function assemble(program: Program, host: Pick<MachineHooks, 'pause' | 'k
 export class Instance {
   readonly dispatcher: Dispatcher
   readonly subscriptions: Subscriptions
+  readonly migrator: Migrator
   readonly #context: MemberContext
   readonly #replica: InstanceReplica
   readonly #clock: Clock
   readonly #startMs: number
-  readonly #migrator: Migrator
   readonly #executor: Executor
   readonly #auditor: Auditor
   readonly #proposer: SessionProposer<CommandResult>
@@ -101,11 +113,11 @@ export class Instance {
     this.#replica = replica
     this.#clock = ports.clock
     this.#startMs = ports.clock.now()
-    this.#migrator = new Migrator(context)
-    this.#executor = new Executor(context, this.#migrator)
+    this.migrator = new Migrator(context)
+    this.#executor = new Executor(context, this.migrator)
     this.#auditor = new Auditor(context)
-    this.dispatcher = new Dispatcher(context, this.#executor, new Routing(context, this.#migrator))
-    this.subscriptions = new Subscriptions(context)
+    this.dispatcher = new Dispatcher(context, this.#executor, new Routing(context, this.migrator))
+    this.subscriptions = new Subscriptions(context, this.migrator)
     const propose = this.dispatcher.propose.bind(this.dispatcher)
     this.#proposer = new SessionProposer({ ...ports, tag: TAG, maxPending: MAX_PENDING, isOrdered: true, propose })
     let removed = replica.status().configuration.removed.length
@@ -124,6 +136,16 @@ export class Instance {
 
   get machine(): CommandMachine {
     return this.#context.machine()
+  }
+
+  status(): ReplicatedStatus {
+    const { lacking, withheld } = this.migrator
+    return {
+      ...this.#replica.status(),
+      clusterVersion: this.machine.clusterVersion,
+      outdated: lacking !== undefined,
+      missingFields: withheld,
+    }
   }
 
   async call(name: string, args: readonly unknown[], options: CallOptions): Promise<unknown> {
@@ -148,12 +170,14 @@ export class Instance {
     this.#context.ports.logger.error({ bytes, hint }, `command "${command}" returned a large result, which every member's log has to hold`)
   }
 
-  async read(reader: Code, options: ReadOptions): Promise<unknown> {
+  async read(reader: Code, options: ReadOptions, fitsAnyState = false): Promise<unknown> {
     if (typeof reader !== 'function') throw new BalsaError('INVALID', 'read takes a function, for example read((state) => state.n)')
     const limited = this.#waiting === null || options.consistency === 'stale' ? options : await this.#untilReady(this.#waiting, options)
     const attempt = (each: ReadOptions) =>
       this.#replica.read((state) => {
         if (this.machine.data.state === null) this.#requireNewCluster(each)
+        const refusal = fitsAnyState ? undefined : this.migrator.readRefusal
+        if (refusal !== undefined) throw refusal.code === 'NO_LEADER' ? this.#notYet(refusal.message, each) : refusal
         return reader(state)
       }, each)
     return decodeValue(await retryCall(this.#clock, limited, attempt))
@@ -161,20 +185,24 @@ export class Instance {
 
   /** Captures the state for a backup: at the applied index, or at the end of the log if `uncommitted` is set. */
   async backup(options: ReadOptions, uncommitted: boolean): Promise<Backup> {
-    if (!uncommitted) await this.read(() => null, options)
+    if (!uncommitted) await this.read(() => null, options, true)
     const backup = await (uncommitted ? backUpWholeLog(this.#context) : backUpApplied(this.#context))
     // Fail instead of writing an empty state, which could overwrite a real backup.
     if (backup === null) throw new BalsaError('UNAVAILABLE', 'backup: this member has not applied any of its log yet')
     return backup
   }
 
-  /** Throws unless the cluster appears to be new, so that a read may return `initial`. The code NO_LEADER makes the caller retry. */
-  #requireNewCluster({ untilMs = Infinity, signal }: CallOptions): void {
+  /** Throws unless the cluster appears to be new, so that a read may return `initial`. */
+  #requireNewCluster(options: CallOptions): void {
     const { lastIndex, leaderId, configuration } = this.#replica.status()
     const nowMs = this.#clock.now()
     if (lastIndex === 0 && leaderId === null && configuration.members.length > 0 && nowMs >= this.#startMs + ALONE_MS) return
-    const code = signal?.aborted === true ? 'ABORTED' : nowMs >= untilMs ? 'DEADLINE' : 'NO_LEADER'
-    throw new BalsaError(code, "this member does not have the cluster's state yet")
+    throw this.#notYet("this member does not have the cluster's state yet", options)
+  }
+
+  /** Returns NO_LEADER, which makes the caller retry, unless the call has ended. */
+  #notYet(message: string, { untilMs = Infinity, signal }: CallOptions): BalsaError {
+    return new BalsaError(signal?.aborted === true ? 'ABORTED' : this.#clock.now() >= untilMs ? 'DEADLINE' : 'NO_LEADER', message)
   }
 
   /** Refuses new commands, and gives those in flight some time to finish. */
@@ -190,7 +218,9 @@ export class Instance {
       const { clusterVersion } = this.machine
       if (clusterVersion > this.#requiredVersion) this.#requireVersion(clusterVersion)
       if (this.#isAnnounced) this.#executor.migrate()
-      if (this.isReady) this.subscriptions.notify()
+      if (!this.isReady) return
+      this.migrator.review()
+      this.subscriptions.notify()
     })
   }
 
@@ -213,11 +243,14 @@ export class Instance {
     this.onApplied()
     void this.#auditor.tick()
     // Wait for the migrations, unless an older member keeps the cluster in the mode `calls`. That wait would stall a rolling upgrade.
-    while (!context.isClosed && !context.isHeldBack && this.#migrator.hasStep) await context.sleep(POLL_MS)
-    if (this.machine.data.schema === undefined && this.#replica.status().state === 'running') this.#migrator.warnOfMissingFields()
-    const { lacking } = this.#migrator
-    if (lacking !== undefined)
-      context.ports.logger.error({ hint: LACKING_HINT }, `${lackingMessage(lacking)}; this member runs no commands`)
+    while (!context.isClosed && !context.isHeldBack && this.migrator.hasStep) await context.sleep(POLL_MS)
+    if (this.machine.data.schema === undefined && this.#replica.status().state === 'running') this.migrator.warnOfMissingFields()
+    if (!context.isClosed) this.migrator.review()
+    const commands = context.program.version === undefined ? lookalikesOf(context.program) : []
+    if (commands.length > 0 && this.#replica.status().configuration.members.length > 1) {
+      const hint = 'Pass the option version, and change it with every release.'
+      context.ports.logger.error({ commands, hint }, 'commands have the same source text, so during a deploy old code may run new calls')
+    }
     // Release the waiting calls even if the replica has stopped: they then fail with its error.
     const waiting = this.#waiting ?? []
     this.#waiting = null

@@ -28,7 +28,7 @@ it("a write from an interrupted command's callback is dropped and reported", asy
     for (;;) hasStarted = true
   }
   for (let limitMs = 20; !hasStarted; limitMs *= 2) {
-    machine.withDraft((draft) => nodeSupervisor.runLimited(() => machine.runCode('hang', hang, draft), limitMs))
+    machine.withDraft((draft) => nodeSupervisor.runLimited(() => machine.runCode('hang', hang, { draft }), limitMs))
   }
   expect(await states()).toEqual([initial])
   expect(errors).toContainEqual(expect.stringContaining('command "hang" changed the state after it had returned'))

@@ -40,7 +40,7 @@ describe('a field added to the `initial` option', () => {
     const release = () => ({ initial: { users: { [crypto.randomUUID()]: { name: 'admin' } } } })
     const first = release()
     const { deploy, errors } = await deployed(first)
-    expect([await deploy(release()), errors]).toEqual([first.initial, []])
+    expect([await deploy(release()), errors]).toEqual([first.initial, [expect.stringContaining('state.users.')]])
   })
 
   it('a field added to `initial` does not overwrite a migrated value, and may reuse a name that a migration removed', async () => {
@@ -58,12 +58,48 @@ describe('a field added to the `initial` option', () => {
   })
 })
 
+describe('a member without a quorum', () => {
+  async function startAlone(next: Release) {
+    let release: Release = {}
+    const { cluster, instance, ready } = await simulate<State>(() => ({ initial: { price: 20 }, commands, ...release }))
+    await cluster.converge()
+    const before = instance(1)
+    await cluster.call({ member: 1 }, 'UNAVAILABLE', (replica) => replica.close())
+    release = next
+    cluster.partition([2, 3])
+    cluster.crash(1)
+    cluster.restart(1)
+    await cluster.until(() => instance(1) !== undefined && instance(1) !== before)
+    const read = (reader: (state: State) => unknown) =>
+      cluster.call({ member: 1, timeoutMs: 3000 }, 'UNAVAILABLE', (_, call) => instance(1).read(reader, { ...call, consistency: 'stale' }))
+    return { cluster, instance, ready, read }
+  }
+
+  it('shows a new field to stale reads before it is stored', async () => {
+    const { instance, read } = await startAlone({ initial: { price: 20, visits: 0 } })
+    expect([await read((state) => state), instance(1).machine.data.state]).toEqual([{ price: 20, visits: 0 }, { price: 20 }])
+  })
+
+  it('shows no reader the state from before its migration', async () => {
+    const { cluster, instance, ready, read } = await startAlone({ migrations: { toCents: (state: State) => (state['price'] = 2000) } })
+    const seen = new Set()
+    const note = (state: State) => void seen.add(state['price'])
+    await expect(read(note)).rejects.toMatchObject({ code: 'DEADLINE', message: expect.stringContaining('"toCents"') })
+    instance(1).subscriptions.add(note, () => undefined)
+    cluster.heal()
+    await ready()
+    expect([...seen]).toEqual([2000])
+  })
+})
+
 describe('a migration', () => {
   it.each<(state: State) => unknown>([({ first }) => ({ name: first }), (state) => delete state['first'] && { ...state, name: 'ann' }])(
     'a migration that returns a new state fails, and is not recorded as applied (case %#)',
     async (rename) => {
       const { deploy, instance } = await deployed({ initial: { first: 'ann', list: [] } })
-      await expect(deploy({ migrations: { rename } })).rejects.toThrow('migration "rename" failed: it returned a new state')
+      await expect(deploy({ initial: { name: '' }, migrations: { rename } })).rejects.toThrow(
+        'migration "rename" failed: it returned a new state',
+      )
       expect(instance(1).machine.data).toMatchObject({ migrated: [], state: { first: 'ann' } })
     },
   )

@@ -1,36 +1,55 @@
 /**
- * Migrates the state to this member's program in steps: first the program's migrations, then the new fields of its `initial`.
+ * Brings the state to this member's program in one step: the pending migrations (migration-run.ts), then the new fields of `initial`
+ * (new-fields.ts), then the `Schema` that records both. The step is one batch, so it takes effect once, and wholly or not at all.
  *
- * From cluster version 4, the state has a `Schema`, which records its migrations and fields. Writing the first schema raises the cluster to
- * that version. Each step is a batch that includes the whole next schema. A batch takes effect only at the state version that it was
- * computed on, so a field is added only once.
+ * The state has a schema from cluster version 4. Writing a schema is also what raises the cluster version.
  */
-import { BalsaError, messageOf } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { isDeepStrictEqual } from 'node:util'
+import { BalsaError } from '@balsa/raft'
+import { hasRule, RULE_VERSIONS } from '@balsa/raft/internal'
 import type { BatchRecord, Schema } from './entries.js'
-import { addFields, type Field, fieldsOf, missingFields, restoreBuffers } from './fields.js'
+import { addFields, type Field, fieldsOf, missingFields, nameOfField, restoreBuffers, typeOf } from './fields.js'
+import { ForeignFields } from './foreign-fields.js'
 import type { MemberContext } from './member-context.js'
-import { type Changes, NO_CHANGES } from './state/changes.js'
-import type { InspectingCode } from './state/transaction.js'
-import { decodeValue, isObject, isRecord } from './values.js'
+import { MigrationRun } from './migration-run.js'
+import { type FieldPlan, NewFields } from './new-fields.js'
+import { applyChanges } from './state/changes.js'
+import type { Draft } from './state/draft.js'
 
 export interface Step {
   readonly records: readonly BatchRecord[]
-  /** Logs what the step did, once it has taken effect. */
+  /** Call it once the step has taken effect. */
   report(): void
 }
+
+export const lackingMessage = (migration: string): string => `the state has had migration "${migration}", which this program lacks`
+export const LACKING_HINT = 'Deploy code that has the migration. To undo it, keep its name in migrations and add one that reverts it.'
+export const outdatedError = (migration: string): BalsaError =>
+  new BalsaError('FEATURE_UNAVAILABLE', lackingMessage(migration), { hint: LACKING_HINT })
+export const MISSING_FIELDS = 'initial has fields that the stored state lacks, and that may be deleted or replaced data'
+export const MISSING_FIELDS_HINT = 'They were not added. Set them in a migration, or remove them from initial.'
 
 const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])]
 
 export class Migrator {
   readonly #context: MemberContext
   readonly #fields: readonly Field[]
+  readonly #types: ReadonlyMap<string, string>
+  /** The fields and the migration that this member has reported. */
+  readonly #reported = new Set<string>()
   /** The last schema that had all of this program's migrations and fields. It need not be checked again. */
   #covering: Schema | undefined
+  /** The same for the state's list of migrations. */
+  #complete: readonly string[] | undefined
+  #reviewed: Schema | undefined
+  #foreign: ForeignFields | undefined
+  /** Whether a schema has named this program as the latest. That happens once per start, or different programs would take turns. */
+  #isRecorded = false
 
   constructor(context: MemberContext) {
     this.#context = context
     this.#fields = fieldsOf(context.machine().initial)
+    this.#types = new Map(this.#fields.map(({ id, value }) => [id, typeOf(value)]))
   }
 
   /** The name of a migration that the state requires and this program lacks, if any. If so, the member runs no commands or migrations. */
@@ -39,128 +58,159 @@ export class Migrator {
     return machine().data.schema?.required.find((name) => !program.migrations.has(name))
   }
 
+  /** The migrations of this program that the state has not had. */
+  get pending(): string[] {
+    const { machine, program } = this.#context
+    const { state, migrated } = machine().data
+    if (state === null || migrated === this.#complete) return []
+    const pending = [...program.migrations.keys()].filter((name) => !migrated.includes(name))
+    if (pending.length === 0) this.#complete = migrated
+    return pending
+  }
+
+  /** Why this program's readers must not see the state now, if so. NO_LEADER passes once the migrations have run. */
+  get readRefusal(): BalsaError | undefined {
+    const { lacking } = this
+    const [next] = this.pending
+    if (lacking !== undefined && (next !== undefined || this.#context.program.refuseWhenOutdated)) return outdatedError(lacking)
+    if (next === undefined || this.#context.isHeldBack) return undefined
+    return new BalsaError('NO_LEADER', `the state has not had migration "${next}" yet`)
+  }
+
+  /** The names of the fields that need a migration. */
+  get withheld(): string[] {
+    const { schema, state } = this.#context.machine().data
+    const ids = new Set(schema?.withheld)
+    return ids.size === 0
+      ? []
+      : missingFields(
+          this.#fields.filter(({ id }) => ids.has(id)),
+          state,
+        )
+  }
+
   get hasStep(): boolean {
-    return this.lacking === undefined && (this.#nextMigration !== undefined || this.#isSchemaOutdated)
+    return this.lacking === undefined && (this.hasOwnStep || this.#nextClusterVersion !== undefined)
   }
 
-  get isFirstSchemaNext(): boolean {
-    return this.#context.machine().data.schema === undefined && this.#nextMigration === undefined
+  /** Whether this program has something to add. Otherwise a step only raises the cluster version, which any member can do. */
+  get hasOwnStep(): boolean {
+    const { schema } = this.#context.machine().data
+    if (this.pending.length > 0) return true
+    if (schema === undefined) return false
+    this.#isRecorded ||= schema.version === this.#context.program.version && isDeepStrictEqual(schema.initial, this.#types)
+    return !this.#isRecorded || !this.#covers(schema)
   }
 
-  get #nextMigration(): string | undefined {
-    const { migrated } = this.#context.machine().data
-    for (const name of this.#context.program.migrations.keys()) if (!migrated.includes(name)) return name
-    return undefined
+  /** The observer for this member's commands, if other programs have fields that they could drop. */
+  get foreignFields(): ForeignFields | undefined {
+    const { schema } = this.#context.machine().data
+    if (schema === undefined) return undefined
+    if (this.#foreign?.schema !== schema) this.#foreign = new ForeignFields(this.#fields, schema)
+    return this.#foreign.isEmpty ? undefined : this.#foreign
   }
 
-  get #isSchemaOutdated(): boolean {
-    const { schema, migrated } = this.#context.machine().data
-    if (schema === undefined) return this.#context.allMembersHave('guardedCommands')
-    if (schema === this.#covering) return false
-    const isCovered = this.#required(migrated).length === schema.required.length && schema.fields !== null && this.#newFields.length === 0
-    if (isCovered) this.#covering = schema
-    return !isCovered
+  get #nextClusterVersion(): number | undefined {
+    const context = this.#context
+    const { clusterVersion } = context.machine()
+    const rule = (['recordedInitial', 'guardedCommands'] as const).find(
+      (each) => !hasRule(clusterVersion, each) && context.allMembersHave(each),
+    )
+    return rule && RULE_VERSIONS[rule]
   }
 
-  get #newFields(): Field[] {
-    const known = new Set(this.#context.machine().data.schema?.fields)
-    return this.#fields.filter(({ id }) => !known.has(id))
+  #covers(schema: Schema): boolean {
+    if (schema === this.#covering) return true
+    const known = new Set(schema.fields)
+    const hasFields = schema.fields !== null && this.#fields.every(({ id }) => known.has(id))
+    if (hasFields && this.#required(schema).length === schema.required.length) this.#covering = schema
+    return schema === this.#covering
   }
 
-  #required(migrated: readonly string[]): string[] {
-    const { program, machine } = this.#context
-    const incompatible = migrated.filter((name) => program.migrations.get(name)?.compatible === false)
-    return union(machine().data.schema?.required ?? [], incompatible)
+  #required({ required, optional = [] }: Schema): string[] {
+    const incompatible = [...this.#context.program.migrations].filter(([name, { compatible }]) => !compatible && !optional.includes(name))
+    return union(
+      required,
+      incompatible.map(([name]) => name),
+    )
+  }
+
+  /** Adds the fields that the next step will add to a reader's draft. A read then need not wait for that step, which takes a quorum. */
+  anticipate(draft: Draft): void {
+    const { schema, state } = this.#context.machine().data
+    if (schema === undefined || this.lacking !== undefined || this.#covers(schema) || this.pending.length > 0) return
+    for (const [{ key, value }, object] of new NewFields(this.#fields, schema, state as object).plan(draft).added)
+      draft.set(object, key, value)
   }
 
   /** Computes the next step. Throws STATE_MACHINE_FAILED if a migration fails. */
   nextStep(): Step {
-    const migration = this.#nextMigration
-    return migration === undefined ? this.#fieldStep() : this.#migrationStep(migration)
-  }
-
-  /** Logs the fields of `initial` that the state lacks. They are not added: without a schema, a command may have deleted them. */
-  warnOfMissingFields(): void {
-    const { machine, ports } = this.#context
-    const fields = missingFields(this.#fields, machine().data.state)
-    if (fields.length === 0) return
-    ports.logger.error(
-      { fields },
-      'initial has fields that the stored state lacks; unless commands deleted them, add them with a migration',
-    )
-  }
-
-  #fieldStep(): Step {
-    const { machine, program, ports } = this.#context
-    const { schema, migrated, state } = machine().data
-    const known = schema?.fields ?? null
-    const fresh = this.#newFields
-    const ids = fresh.map(({ id }) => id)
-    const next = { required: this.#required(migrated), fields: union(known ?? [], ids) }
-    if (known === null) {
-      const changes = this.#run('initial', (view) => restoreBuffers(machine().initial, view), true)
-      return { records: [{ schema: next, changes }], report: () => this.warnOfMissingFields() }
+    const { program, ports, ownVersion } = this.#context
+    const machine = this.#context.machine()
+    const { pending } = this
+    const run = new MigrationRun(machine, program, pending, this.#fields)
+    const { records, plan } = run.run()
+    const clusterVersion = this.#nextClusterVersion ?? machine.clusterVersion
+    const hasSchema = hasRule(clusterVersion, 'guardedCommands')
+    const isFirst = (machine.data.schema?.fields ?? null) === null
+    const added = [...plan.added.keys()]
+    const incompatible = pending.filter((name) => program.migrations.get(name)?.compatible === false)
+    if (hasSchema) {
+      const { changes } = machine.withDraft((draft, state) => {
+        for (const record of records) applyChanges(state, record.changes, draft)
+        const code = (view: object): void => (isFirst ? restoreBuffers(machine.initial, view) : addFields(added, view))
+        return machine.runCode('initial', code, { draft, keepsBuffers: true })
+      })
+      records.push({ schema: { ...this.#nextSchema(plan, incompatible.length > 0), clusterVersion }, changes })
     }
-    const fields = missingFields(fresh, state)
-    const changes = this.#run('initial', (view) => addFields(fresh, decodeValue(program.exactInitial), view))
     const report = (): void => {
-      if (fields.length > 0) ports.logger.info({ fields }, 'fields added from initial')
-    }
-    return { records: [{ schema: next, changes }], report }
-  }
-
-  #migrationStep(migration: string): Step {
-    const context = this.#context
-    const { schema, migrated } = context.machine().data
-    const records: BatchRecord[] = [{ migration, changes: this.#runMigration(migration) }]
-    if (schema !== undefined || context.allMembersHave('guardedCommands')) {
-      const own = new Set(this.#fields.map(({ id }) => id))
-      // After an incompatible migration, older programs cannot run. So forget the fields that only they had: the names become reusable.
-      const isKept = (id: string): boolean => own.has(id) || context.program.migrations.get(migration)?.compatible === true
-      const next = { required: this.#required([...migrated, migration]), fields: schema?.fields?.filter(isKept) ?? null }
-      records.push({ schema: next, changes: NO_CHANGES })
-    }
-    const isUnguarded = records.length === 1 && hasRule(context.ownVersion, 'guardedCommands')
-    const report = (): void => {
-      context.ports.logger.info({ migration }, 'migration applied')
-      if (!isUnguarded || context.program.migrations.get(migration)?.compatible === true) return
-      context.ports.logger.error(
-        { migration },
-        'until all members support cluster version 4, those without this migration still run commands',
-      )
+      const { logger } = ports
+      this.#isRecorded ||= hasSchema
+      for (const migration of pending) logger.info({ migration }, 'migration applied')
+      for (const migration of run.ineffective) logger.error({ migration }, 'a migration changed nothing, and what it returned was ignored')
+      if (added.length > 0) logger.info({ fields: added.map(nameOfField) }, 'fields added from initial')
+      if (hasSchema && isFirst) this.warnOfMissingFields()
+      for (const migration of !hasSchema && hasRule(ownVersion, 'guardedCommands') ? incompatible : []) {
+        logger.error({ migration }, 'until all members support cluster version 4, those without this migration still run commands')
+      }
     }
     return { records, report }
   }
 
-  #runMigration(name: string): Changes {
-    const { program, machine } = this.#context
-    try {
-      let detached: object | undefined
-      const changes = this.#run(name, (view, isInState) => {
-        const returned = program.migrations.get(name)?.run(view)
-        if (returned instanceof Promise) return returned
-        if (isObject(returned) && !isInState(returned)) detached = returned
-        return undefined
-      })
-      if (detached !== undefined && isNewState(detached, machine().data.state as object, changes.operations.length > 0)) {
-        throw new Error('it returned a new state. Change its argument in place instead, for example with Object.assign(state, next)')
-      }
-      return changes
-    } catch (cause) {
-      const hint = 'The migration changed nothing. Fix it and start this member again.'
-      throw new BalsaError('STATE_MACHINE_FAILED', `migration "${name}" failed: ${messageOf(cause)}`, { cause, hint })
+  #nextSchema({ withheld, removed }: FieldPlan, retiresOldCode: boolean): Schema {
+    const { machine, program } = this.#context
+    const { migrated, inInitial = [], schema } = machine().data
+    const last = schema ?? { required: [], fields: null, optional: migrated.filter((name) => !inInitial.includes(name)) }
+    // Once older programs cannot run, the names that the migrations removed become reusable.
+    const kept = last.fields?.filter((id) => !(retiresOldCode && removed.has(id))) ?? []
+    return {
+      ...last,
+      required: this.#required(last),
+      fields: union(kept, [...this.#types.keys()]),
+      initial: this.#types,
+      version: program.version,
+      withheld: union(
+        last.withheld ?? [],
+        withheld.map(({ id }) => id),
+      ),
     }
   }
 
-  #run(name: string, code: InspectingCode, keepsBuffers?: boolean): Changes {
-    const machine = this.#context.machine()
-    return machine.withDraft((draft) => machine.runCode(name, code, draft, keepsBuffers)).changes
+  /** Logs, once each, that this program is outdated and which fields need a migration. */
+  review(): void {
+    const { machine, ports } = this.#context
+    if (this.#reviewed === machine().data.schema) return
+    this.#reviewed = machine().data.schema
+    const { lacking } = this
+    if (lacking === undefined) return this.warnOfMissingFields(this.withheld)
+    if (!this.#reported.has(lacking)) ports.logger.error({ hint: LACKING_HINT }, `${lackingMessage(lacking)}; this member is outdated`)
+    this.#reported.add(lacking)
   }
-}
 
-/** Whether a migration's return value looks like a replacement state, not an accidental result such as that of `map` or `splice`. */
-function isNewState(returned: object, state: object, hasChanged: boolean): boolean {
-  if (isRecord(state)) return isRecord(returned) && (!hasChanged || Object.keys(returned).some((key) => Object.hasOwn(state, key)))
-  const isEmpty = (container: object): boolean => (container as unknown[])[Symbol.iterator]().next().done === true
-  return !hasChanged && (isRecord(returned) || (Symbol.iterator in returned && !(isEmpty(state) && isEmpty(returned))))
+  /** By default, logs all the fields that the state lacks. Without a schema, none of them is known to be new. */
+  warnOfMissingFields(names = missingFields(this.#fields, this.#context.machine().data.state)): void {
+    const fields = names.filter((name) => !this.#reported.has(name))
+    for (const name of fields) this.#reported.add(name)
+    if (fields.length > 0) this.#context.ports.logger.error({ fields, hint: MISSING_FIELDS_HINT }, MISSING_FIELDS)
+  }
 }

@@ -10,6 +10,8 @@ it.each([
   [{ migrations: { load: { run: () => 1, compatibel: true } } }, /migrations.load must be a function, or/],
   [{ migrations: { load: { compatible: true } as never } }, /migrations.load.run must be a synchronous/],
   [{ maxClusterVersion: 1 }, /at least 2/],
+  [{ version: NaN }, /version must be/],
+  [{ migrations: new Map([[1 as never, () => 1]]) }, /must be a string/],
   [{ commands: {} }, /commands is missing or empty/],
   [{ commands: { load: async () => 1 } }, /commands.load must be a synchronous function/],
 ])('readProgram refuses an invalid definition (%#)', (wrong, message) => {

@@ -1,4 +1,5 @@
-import { BalsaError, messageOf } from '@balsa/raft'
+import { types } from 'node:util'
+import { BalsaError, messageOf, type OptionKinds } from '@balsa/raft'
 import { LATEST_VERSION, RULE_VERSIONS } from '@balsa/raft/internal'
 import { configError } from '../cluster-options.js'
 import { kindOf, requireStorable } from './kinds.js'
@@ -7,7 +8,25 @@ import { encodeValue, encodeWith, isObject } from './values.js'
 /** Synchronous functions that change the state in place. */
 export type Commands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>
 
-type Migrate<State> = (state: State) => unknown
+/** The properties of earlier releases, whose types the program no longer has. */
+// oxlint-disable-next-line typescript/no-explicit-any
+type EarlierFields = Record<string, any>
+
+type WithEarlierFields<Value> = Value extends Date | Uint8Array | ReadonlySet<unknown>
+  ? Value
+  : Value extends Map<infer Key, infer Item>
+    ? Map<Key, WithEarlierFields<Item>>
+    : Value extends readonly unknown[]
+      ? { [At in keyof Value]: WithEarlierFields<Value[At]> }
+      : Value extends object
+        ? { [Key in keyof Value]: WithEarlierFields<Value[Key]> } & (string extends keyof Value ? unknown : EarlierFields)
+        : Value
+
+/** `CallableFunction` admits a migration that declares the earlier state's type for its parameter. */
+type Migrate<State> = ((state: WithEarlierFields<Uninferred<State>> & Uninferred<State>) => unknown) | CallableFunction
+/** `NoInfer`, for compilers before TypeScript 5.4 too. */
+type Uninferred<Value> = [Value][Value extends unknown ? 0 : never]
+type GivenMigration<State> = Migrate<State> | { readonly run: Migrate<State>; readonly compatible?: boolean }
 
 export interface Definition<State, Defined> {
   /** The state of a new cluster: a plain object, array, Map or Set. A field added in a later deploy is copied into the state once. */
@@ -19,21 +38,37 @@ export interface Definition<State, Defined> {
    * starts. A new cluster starts from `initial` and skips them. Members that lack a migration stop running commands, unless it is given as
    * `{ run, compatible: true }`.
    */
-  readonly migrations?:
-    | Readonly<Record<string, Migrate<State> | { readonly run: Migrate<State>; readonly compatible?: boolean }>>
-    | undefined
+  readonly migrations?: Readonly<Record<string, GivenMigration<State>>> | ReadonlyMap<string, GivenMigration<State>> | undefined
   /**
-   * The highest cluster version to use. 3 allows a rollback to release 0.3.0, and 2 to release 0.2.0. At version 2, every member runs every
+   * Identifies this release of the program: a counter, or a text such as a commit hash. Members with one version run each other's calls.
+   * Without it, they compare the source text of their commands.
+   */
+  readonly version?: number | string | undefined
+  /** Whether a member that lacks a migration of the state fails commands and reads with FEATURE_UNAVAILABLE. Default false. */
+  readonly refuseWhenOutdated?: boolean | undefined
+  /**
+   * The highest cluster version to use. 4 allows a rollback to release 0.4.0, 3 to 0.3.0, and so on. At version 2, every member runs every
    * command, so commands must be deterministic.
    */
   readonly maxClusterVersion?: number | undefined
 }
 
+export const DEFINITION_OPTIONS: OptionKinds<Definition<unknown, unknown>> = {
+  initial: 'any',
+  commands: 'object',
+  migrations: 'any',
+  version: 'any',
+  refuseWhenOutdated: 'boolean',
+  maxClusterVersion: 'number',
+}
+
 type Unchecked = Omit<Definition<never, Commands<never>>, 'initial'> & { readonly initial: unknown }
 
 interface Migration {
-  readonly run: Migrate<never>
+  readonly run: (state: never) => unknown
   readonly compatible: boolean
+  /** Whether the name is an integer key of an object, which JavaScript lists first wherever it was written. */
+  readonly isHoisted: boolean
 }
 
 /** A validated `Definition`. */
@@ -46,6 +81,8 @@ export interface Program {
   readonly initialFlaw: string | undefined
   readonly commands: Commands<never>
   readonly migrations: ReadonlyMap<string, Migration>
+  readonly version: number | string | undefined
+  readonly refuseWhenOutdated: boolean
   readonly maxClusterVersion: number
   readonly maxEntryBytes: number
 }
@@ -58,7 +95,10 @@ const ANNOUNCEMENT_OVERHEAD_BYTES = 4096
 
 /** Validates a definition. Throws CONFIG (fatal). */
 export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MAX_COMMAND_BYTES): Program {
-  const { initial, commands, migrations = {}, maxClusterVersion = LATEST_VERSION } = definition
+  const { initial, commands, migrations = {}, version, refuseWhenOutdated = false, maxClusterVersion = LATEST_VERSION } = definition
+  if (version !== undefined && !Number.isFinite(version) && (typeof version !== 'string' || version === '')) {
+    throw configError('version must be a finite number or a non-empty string')
+  }
   if (!Number.isInteger(maxClusterVersion) || maxClusterVersion < FIRST_VERSION) {
     throw configError(`maxClusterVersion must be an integer of at least ${FIRST_VERSION}, not ${maxClusterVersion}`)
   }
@@ -69,6 +109,7 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
     throw configError('migrations must be an object of named functions', 'For example: { addVisits: (state) => { state.visits = 0 } }.')
   }
   for (const [name, command] of Object.entries(commands)) requireFunction(`commands.${name}`, command)
+  const named = readMigrations(migrations)
   let encoded: Uint8Array
   try {
     encoded = encodeWith(initial, { keepsBuffers: true })
@@ -78,7 +119,7 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
   if (!isObject(initial) || ['date', 'bytes', 'buffer'].includes(kindOf(initial))) {
     throw configError('initial must be a plain object, array, Map or Set', 'Commands change it in place. Wrap a single value: { value }.')
   }
-  const bytes = encoded.length + encodeValue([...Object.keys(commands), ...Object.keys(migrations)]).length + ANNOUNCEMENT_OVERHEAD_BYTES
+  const bytes = encoded.length + encodeValue([...Object.keys(commands), ...named.keys()]).length + ANNOUNCEMENT_OVERHEAD_BYTES
   if (bytes > maxBytes) {
     throw configError(
       `initial needs a log entry of ${bytes} bytes, but limits.maxCommandBytes is ${maxBytes}`,
@@ -90,7 +131,9 @@ export function readProgram(definition: Unchecked, maxBytes: number = DEFAULT_MA
     exactInitial: encoded,
     initialFlaw: flawOf(initial),
     commands: { ...commands },
-    migrations: new Map(Object.entries(migrations).map(([name, given]) => [name, readMigration(`migrations.${name}`, given)])),
+    migrations: named,
+    version,
+    refuseWhenOutdated,
     maxClusterVersion: Math.min(maxClusterVersion, LATEST_VERSION),
     maxEntryBytes: maxBytes,
   }
@@ -105,7 +148,17 @@ function flawOf(initial: object): string | undefined {
   }
 }
 
-function readMigration(option: string, given: unknown): Migration {
+function readMigrations(given: object): Map<string, Migration> {
+  const migrations = new Map<string, Migration>()
+  for (const [name, migration] of types.isMap(given) ? (given as Map<unknown, unknown>) : Object.entries(given)) {
+    if (typeof name !== 'string') throw configError(`the name of a migration must be a string, not ${typeof name}`)
+    const isHoisted = !types.isMap(given) && String(Number(name) >>> 0) === name
+    migrations.set(name, { ...readMigration(`migrations.${name}`, migration), isHoisted })
+  }
+  return migrations
+}
+
+function readMigration(option: string, given: unknown): Omit<Migration, 'isHoisted'> {
   const { run, compatible = false, ...rest } = (isObject(given) ? given : { run: given }) as Partial<Migration>
   if (typeof compatible !== 'boolean' || Object.keys(rest).length > 0) {
     throw configError(`${option} must be a function, or { run, compatible: true }`)

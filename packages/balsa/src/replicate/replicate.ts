@@ -9,7 +9,6 @@ import {
   type OptionKinds,
   type ReadOptions,
   type ReplicaEventType,
-  type ReplicaStatus,
 } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
 import { guardMethods } from '../context-boundary.js'
@@ -19,10 +18,10 @@ import { clusterOrSingle } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
 import { stateSaverIn, saveState } from './backups.js'
-import { assemble, type CommandCalls, commandCalls, type Instance } from './instance.js'
+import { assemble, type CommandCalls, commandCalls, type Instance, type ReplicatedStatus } from './instance.js'
 import type { InstanceReplica } from './member-context.js'
 import { nodeSupervisor } from './node-supervisor.js'
-import { type Commands, type Definition, readProgram } from './program.js'
+import { type Commands, type Definition, DEFINITION_OPTIONS, readProgram } from './program.js'
 import type { Unsubscribe } from './subscriptions.js'
 
 /** Options of {@link replicate}. A single node needs only `dataDir`, `initial` and `commands`. */
@@ -71,8 +70,8 @@ export interface Replicated<State, Defined>
    * @throws INVALID, STOPPED.
    */
   subscribe<Value>(select: (state: State) => Value, listener: (value: Value, previous: Value) => unknown): Unsubscribe
-  /** This member's view of the cluster. From `clusterVersion` 3, commands need not be deterministic. */
-  status(): ReplicaStatus & { readonly clusterVersion?: number }
+  /** This member's view of the cluster, and of how its program fits the state. */
+  status(): ReplicatedStatus
   /**
    * Writes a backup for `balsactl snapshot restore` that includes every command acknowledged before the call. An existing file is replaced
    * atomically. The result's `revision` is a log index.
@@ -86,11 +85,8 @@ export interface Replicated<State, Defined>
 const OPTIONS: OptionKinds<ReplicateOptions<unknown, unknown>> = {
   ...CLUSTER_OPTIONS,
   ...OPERATING_OPTIONS,
-  initial: 'any',
-  commands: 'object',
-  migrations: 'any',
+  ...DEFINITION_OPTIONS,
   timeoutMs: 'number',
-  maxClusterVersion: 'number',
 }
 
 const EVENTS: Record<ReplicaEventType, true> = {
@@ -181,7 +177,7 @@ async function open<State extends object, Defined extends Commands<State>>(
     read: <Value>(reader: (state: State) => Value, call?: ReadOptions) => instance.read(reader, { timeoutMs, ...call }) as Promise<Value>,
     closed: replica.closed,
     subscribe: (select, listener) => instance.subscriptions.add(select, listener),
-    status: () => ({ ...replica.status(), clusterVersion: instance.machine.clusterVersion }),
+    status: () => instance.status(),
     on: (type, listener) => {
       if (Object.hasOwn(EVENTS, type)) return replica.on(type, listener)
       const hint = `Use subscribe(select, listener) for changes of the state. The events are: ${Object.keys(EVENTS).join(', ')}.`

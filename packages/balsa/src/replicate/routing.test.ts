@@ -28,7 +28,10 @@ describe('during a deploy', () => {
       await deploy(member, CENTS)
       for (const caller of [member, leader, second]) balances.push(await deposit(caller))
     }
-    expect([balances, errors]).toEqual([[1500, 2000, 2500, 3000, 3500, 4000, 4500, 5000, 5500], []])
+    expect([balances, errors]).toEqual([
+      [1500, 2000, 2500, 3000, 3500, 4000, 4500, 5000, 5500],
+      Array(2).fill(expect.stringContaining('is outdated')),
+    ])
   })
 
   it('during a deploy, an edited command runs with the code of the member that it was called on', async () => {
@@ -66,7 +69,8 @@ describe('a rollback', () => {
     const named = expect.stringContaining('migration "toCents", which this program lacks')
     for (const member of cluster.members)
       await expect(deposit(member)).rejects.toMatchObject({ code: 'FEATURE_UNAVAILABLE', message: named })
-    expect(errors).toEqual([named, named, named])
+    // Two members were outdated during the deploy, and all three are after the rollback.
+    expect(errors).toEqual(Array(5).fill(named))
     await deploy(2, { ...DOLLARS, migrations: { toCents, toDollars: (state) => (state.balance /= 100) } })
     expect(await deposit(1)).toBe(15)
   })
@@ -78,15 +82,13 @@ describe('a rollback', () => {
     expect([await deposit(1), errors]).toEqual([16, []])
   })
 
-  it('a migration that ran below cluster version 4 becomes required only if the program still has it at the upgrade', async () => {
-    for (const [upgraded, outcome] of [
-      [CENTS, 'FEATURE_UNAVAILABLE'],
-      [DOLLARS, 5],
-    ] as const) {
-      let release: Release = { ...CENTS, maxClusterVersion: 3 }
-      const { restart, call } = await simulate<State>(() => release, { size: 1 })
-      for (release of [upgraded, DOLLARS]) await restart(1)
-      expect(await call(1, 'deposit', 5).catch(({ code }: { code: string }) => code)).toBe(outcome)
-    }
+  it.each([
+    [3, 5],
+    [4, 'FEATURE_UNAVAILABLE'],
+  ])('a program may drop only the migrations from before cluster version 4 (%i)', async (maxClusterVersion, outcome) => {
+    let release: Release = { ...CENTS, maxClusterVersion }
+    const { restart, call } = await simulate<State>(() => release, { size: 1 })
+    for (release of [CENTS, DOLLARS]) await restart(1)
+    expect(await call(1, 'deposit', 5).catch(({ code }: { code: string }) => code)).toBe(outcome)
   })
 })

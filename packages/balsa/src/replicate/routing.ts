@@ -6,11 +6,11 @@
 import { createHash } from 'node:crypto'
 import { BalsaError, type MemberId } from '@balsa/raft'
 import type { MemberContext } from './member-context.js'
-import type { Migrator } from './migrator.js'
+import { LACKING_HINT, lackingMessage, type Migrator, outdatedError } from './migrator.js'
 import type { Program } from './program.js'
 
 /** Identifies the caller's program. It is sent with every call. */
-export type ProgramId = readonly [commandsHash: string, migrations: readonly string[]]
+export type ProgramId = readonly [code: string, migrations: readonly string[], refusesNewerCode?: boolean]
 
 export class Routing {
   readonly programId: ProgramId
@@ -22,18 +22,25 @@ export class Routing {
   constructor(context: MemberContext, migrator: Migrator) {
     this.#context = context
     this.#migrator = migrator
-    this.programId = [hashOfCommands(context.program), [...context.program.migrations.keys()]]
+    const { version, migrations, refuseWhenOutdated } = context.program
+    this.programId = [
+      version === undefined ? hashOfCommands(context.program) : `version ${version}`,
+      [...migrations.keys()],
+      refuseWhenOutdated,
+    ]
     context.replica.on('peer', ({ id }) => this.#known.delete(id))
   }
 
   /**
    * Whether this member may run calls from the given program. It needs all of that program's migrations. It also needs either the same
-   * commands, or an incompatible migration that the caller lacks.
+   * stated version or source text, or an incompatible migration that the caller lacks.
    */
-  accepts([hash, migrations]: ProgramId): boolean {
+  accepts([code, migrations, refusesNewerCode = false]: ProgramId): boolean {
     const own = this.#context.program.migrations
     if (!migrations.every((name) => own.has(name))) return false
-    return hash === this.programId[0] || [...own].some(([name, { compatible }]) => !compatible && !migrations.includes(name))
+    const optional = this.#context.machine().data.schema?.optional ?? []
+    const isNewer = [...own].some(([name, { compatible }]) => !compatible && !migrations.includes(name) && !optional.includes(name))
+    return isNewer ? !refusesNewerCode : code === this.programId[0]
   }
 
   markUnfit(member: MemberId): void {
@@ -53,6 +60,7 @@ export class Routing {
   runner(leader: MemberId): MemberId | BalsaError {
     const { replica } = this.#context
     const { lacking } = this.#migrator
+    if (lacking !== undefined && this.#context.program.refuseWhenOutdated) return outdatedError(lacking)
     if (leader !== replica.id && this.#known.get(leader) !== 'unfit') return leader
     if (lacking === undefined) return replica.id
     const { members, witnesses } = replica.status().configuration
@@ -64,8 +72,16 @@ export class Routing {
   }
 }
 
-export const lackingMessage = (migration: string): string => `the state has had migration "${migration}", which this program lacks`
-export const LACKING_HINT = 'Deploy code that has the migration. To undo it, keep its name in migrations and add one that reverts it.'
+/** Returns different commands that have one source text, as the results of a wrapper do. That text does not show when they change. */
+export function lookalikesOf({ commands }: Program): string[] {
+  const byText = new Map<string, string>()
+  for (const [name, command] of Object.entries(commands)) {
+    const other = byText.get(String(command))
+    if (other !== undefined && commands[other] !== command) return [other, name]
+    byText.set(String(command), name)
+  }
+  return []
+}
 
 const hashOfCommands = ({ commands }: Program): string =>
   createHash('sha256')

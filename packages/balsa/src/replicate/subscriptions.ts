@@ -1,6 +1,7 @@
 /** Tells the application when a selection of the committed state has changed. Selections are compared by their encoding. */
 import { BalsaError, messageOf } from '@balsa/raft'
 import type { MemberContext } from './member-context.js'
+import type { Migrator } from './migrator.js'
 import type { Code } from './state/transaction.js'
 import { decodeValue, encodeValue } from './values.js'
 
@@ -19,11 +20,13 @@ interface Subscription {
 
 export class Subscriptions {
   readonly #context: MemberContext
+  readonly #migrator: Migrator
   readonly #all = new Set<Subscription>()
   /** The highest index that subscribers have seen. They are not notified while a repaired member applies older entries again. */
   #seenIndex = 0
 
-  constructor(context: MemberContext) {
+  constructor(context: MemberContext, migrator: Migrator) {
+    this.#migrator = migrator
     this.#context = context
   }
 
@@ -36,9 +39,16 @@ export class Subscriptions {
       throw new BalsaError('INVALID', 'subscribe takes two functions, for example subscribe((state) => state.n, console.log)')
     }
     if (this.#context.isClosed) throw new BalsaError('STOPPED', 'subscribe: this member has stopped')
-    const subscription = { select, listener, last: encodeValue(undefined), isHidden: !this.#context.mayShowState, isFailing: false }
+    const isReadable = this.#migrator.readRefusal === undefined
+    const subscription = {
+      select,
+      listener,
+      last: encodeValue(undefined),
+      isHidden: !isReadable || !this.#context.mayShowState,
+      isFailing: false,
+    }
     try {
-      subscription.last = this.#context.machine().query(select)
+      if (isReadable) subscription.last = this.#context.machine().query(select)
     } catch (error) {
       // Rethrow only a BalsaError. `select` itself may throw merely because this member has not caught up yet.
       if (error instanceof BalsaError) throw error
@@ -50,7 +60,7 @@ export class Subscriptions {
   }
 
   notify(): void {
-    if (this.#all.size === 0) return
+    if (this.#all.size === 0 || this.#migrator.readRefusal !== undefined) return
     const { appliedIndex, state } = this.#context.replica.status()
     if (appliedIndex < this.#seenIndex || state === 'failed') return
     this.#seenIndex = appliedIndex

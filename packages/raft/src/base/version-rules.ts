@@ -73,6 +73,8 @@ export const RULE_VERSIONS = {
   leaseTimesQuery: 5,
   /** A compaction also removes superseded values from the newest history block. */
   compactedOpenBlock: 5,
+  /** Every schema of `replicate` records the last `initial`. A member of release 0.4.0 would drop that record. */
+  recordedInitial: 5,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS

@@ -97,6 +97,13 @@ export function applyChanges(state: object, changes: Changes, editor: Editor, be
   }
 }
 
+/** Returns an object that holds the keys and values which the changes store, without the state's existing objects. */
+export function newValuesOf({ paths, operations }: Changes): object {
+  if (operations.length === 0) return []
+  const existing = Array.from({ length: (decodeValue(paths) as unknown[]).length / 2 + 1 }, () => ({}))
+  return decodeValue(operations, existing) as object
+}
+
 function applyOperation(editor: Editor, code: unknown, object: object, a: unknown, b: unknown): void {
   if (code === OPERATION.set) editor.set(object, a, b)
   else if (code === OPERATION.delete) editor.delete(object, a)

@@ -10,7 +10,7 @@ import { type Changes, encodeChanges, OPERATION, type Reached } from './changes.
 import { Draft } from './draft.js'
 import { isCollection } from './editor.js'
 import { detachThrown } from './thrown.js'
-import { collectionView, Handle, handleOf, isLength, objectView, unsupported, wasBypassed, wasExtended } from './views.js'
+import { collectionView, Handle, handleOf, isLength, type Observer, objectView, unsupported, wasBypassed, wasExtended } from './views.js'
 
 const READS_PER_REPORT = 4096
 
@@ -18,7 +18,8 @@ export type Code = (state: never) => unknown
 /** Code that also gets `isInState`, which reports whether an object is currently part of the state. */
 export type InspectingCode = (state: never, isInState: (object: object) => boolean) => unknown
 
-interface Context {
+export interface Context {
+  readonly observer?: Observer | undefined
   /** Holds the changes of earlier commands in the batch. */
   readonly draft: Draft
   /** Called periodically while the code reads the state. */
@@ -170,7 +171,12 @@ class Node extends Handle implements Reached {
     else this.view = kind === 'bytes' ? new Uint8Array(target as Uint8Array) : Buffer.from(target as Uint8Array)
   }
 
+  get observer(): Observer | undefined {
+    return this.#transaction.context.observer
+  }
+
   read(key: unknown): unknown {
+    this.observer?.onRead(this.target, key)
     return this.#transaction.viewOf(this.draft.get(this.target, key), this, key)
   }
 
@@ -182,6 +188,7 @@ class Node extends Handle implements Reached {
     const { target, draft } = this
     if (!this.#transaction.mayWrite()) return
     requirePrimitiveKey(key)
+    this.observer?.onWrite?.(key)
     if (isLength(target, key)) return this.#setLength(Number(value))
     draft.set(target, key, this.#transaction.toStored(value))
     this.#assignments ??= new Map()

@@ -9,6 +9,13 @@ export function unsupported(): never {
   })
 }
 
+/** Is told which properties the code looks up, lists and assigns. */
+export interface Observer {
+  onRead(object: object, key: unknown): void
+  onList?(object: object): void
+  onWrite?(key: unknown): void
+}
+
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
 const clamp = (value: number, max: number): number => Math.min(Math.max(value, 0), max)
@@ -62,6 +69,8 @@ const ARRAY_METHODS = new Map<unknown, (array: Handle, length: number, args: unk
 export abstract class Handle implements ProxyHandler<object> {
   abstract readonly target: object
   abstract readonly draft: Draft
+  abstract readonly view: object
+  abstract readonly observer: Observer | undefined
   abstract read(key: unknown): unknown
   /** Reads an array element. It is equivalent to `read`, but faster. */
   abstract element(index: number): unknown
@@ -84,21 +93,26 @@ export abstract class Handle implements ProxyHandler<object> {
   }
 
   has(target: object, key: string | symbol): boolean {
+    this.observer?.onRead(target, key)
     const prototype = Reflect.getPrototypeOf(target)
     return this.draft.has(target, key) || (prototype !== null && key in prototype)
   }
 
   ownKeys(target: object): (string | symbol)[] {
+    this.observer?.onList?.(target)
     return Reflect.ownKeys(this.draft.contentsOf(target))
   }
 
   getOwnPropertyDescriptor(target: object, key: string | symbol): PropertyDescriptor | undefined {
+    this.observer?.onRead(target, key)
     if (!this.draft.has(target, key)) return undefined
     const isOrdinary = !isLength(target, key)
     return { value: this.read(key), writable: true, enumerable: isOrdinary, configurable: isOrdinary }
   }
 
-  set(_target: object, key: string | symbol, value: unknown): boolean {
+  set(_target: object, key: string | symbol, value: unknown, receiver: object): boolean {
+    // An object that inherits from the view gets its own property, as in plain JavaScript.
+    if (receiver !== this.view && Object.prototype.isPrototypeOf.call(this.view, receiver)) return Reflect.set({}, key, value, receiver)
     this.write(key, value)
     return true
   }

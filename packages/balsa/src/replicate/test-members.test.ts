@@ -1,0 +1,161 @@
+/** Deploys as users write them in their tests, with the types that they get. */
+import { describe, expect, it } from 'vitest'
+import { testCluster } from './test-cluster.js'
+
+const commands = { nothing: () => undefined }
+const whole = <State>(state: State): State => state
+const single = <State extends object>(initial: State) => testCluster({ size: 1, initial, commands })
+
+describe('a migration and a new field', () => {
+  type Shop = { sales: number[]; fee: number; total: number; label: string; at: Date }
+  const initial = { sales: [], fee: 200, total: 0, label: '' }
+
+  it.each<[string, (state: Shop) => unknown]>([
+    ['store NaN in state.total; it read state.total', (state) => state.sales.forEach((n) => (state.total += n))],
+    ['store NaN in state.fee', (state) => (state.fee *= 100)],
+    ['store NaN in state.sales.0', (state) => (state.sales = state.sales.map((n) => Number(`${n} EUR`)))],
+    ['store an invalid Date in state.at', (state) => (state.at = new Date(state.fee))],
+    ['store text made from a missing value in state.label', (state) => (state.label += '!')],
+    ['store undefined in state.total', (state) => (state.total = state.fee)],
+    ['depends on state.fee', (state) => state.fee > 0 && state.sales.pop()],
+  ])('fails and changes nothing: %s', async (message, wrong) => {
+    const cluster = await single({ sales: [20, 30] })
+    const migrations = { first: (state: Shop) => state.sales.push(1), wrong }
+    await expect(cluster.deploy({ initial, commands, migrations })).rejects.toThrow(message)
+    await cluster.deploy({ initial: { sales: [] }, commands })
+    expect([await cluster.read(whole), cluster.status(1).outdated]).toEqual([{ sales: [20, 30] }, false])
+  })
+
+  it('a migration may test for the field, set it, and move values that were already stored', async () => {
+    const cluster = await testCluster({
+      size: 1,
+      from: { initial: { sales: [20, 30], old: NaN, users: [{ first: 'undefined' }] }, commands },
+      initial: { sales: [0], total: 0, fee: 200, mean: 0, users: [{ name: '' }] },
+      commands,
+      migrations: {
+        total: (state) => (state.total ??= state.sales.reduce((sum, n) => sum + n)),
+        cents: (state) => state.fee && (state.fee *= 100),
+        rename(state) {
+          state.mean = state['old'] as number
+          delete state['old']
+          for (const user of state.users) user.name = user['first'] as string
+        },
+        declared: (state: { users: { first?: string }[]; gone: number }) => delete state.users[0]?.first,
+      },
+    })
+    const expected = { sales: [20, 30], total: 50, fee: 200, mean: NaN, users: [{ name: 'undefined' }] }
+    expect([await cluster.read(whole), cluster.warnings]).toEqual([expected, []])
+  })
+
+  it('a sum over an object with a new key fails only if the versions show a skipped release', async () => {
+    const migrations = { count: (state: { stock: object; kinds: number }) => (state.kinds = Object.keys(state.stock).length) }
+    const from = { version: 1, initial: { stock: { a: 1 } }, commands }
+    const next = { size: 1, from, initial: { stock: { a: 1, b: 1 }, kinds: 0 }, commands, migrations }
+    await expect(testCluster({ ...next, version: 3 })).rejects.toThrow('depends on state.stock.b')
+    expect(await (await testCluster({ ...next, version: 2 })).read(({ kinds }) => kinds)).toBe(1)
+  })
+
+  it.each([
+    ['moves', (coupons: object) => coupons, { SUMMER: 5 }, []],
+    ['copies', (coupons: object) => ({ ...coupons }), {}, ['state.vouchers.WELCOME', 'state.vouchers.SUMMER']],
+  ])('a deleted key stays deleted when a migration %s its object', async (_, convert, vouchers, missing) => {
+    const coupons: Record<string, number> = { WELCOME: 10 }
+    const cluster = await testCluster({ size: 1, initial: { coupons }, commands: { use: (state) => delete state.coupons['WELCOME'] } })
+    await cluster.commands.use()
+    const rename = (state: Record<string, object>) => (state['vouchers'] = convert(state['coupons'] as object)) && delete state['coupons']
+    await cluster.deploy({ initial: { vouchers: { WELCOME: 10, SUMMER: 5 } }, commands, migrations: { rename } }).catch(() => undefined)
+    expect([await cluster.read(whole), cluster.status(1).missingFields]).toEqual([{ vouchers }, missing])
+  })
+
+  it('migrations whose written order is lost are refused, and a Map keeps it', async () => {
+    const cluster = await single({ ran: '' })
+    const migrations = new Map(['09', '10', '11'].map((name) => [name, (state: { ran: string }) => (state.ran += name)]))
+    const unordered = { initial: { ran: '' }, commands, migrations: Object.fromEntries(migrations) }
+    await expect(cluster.deploy(unordered)).rejects.toThrow('lists integer keys first')
+    for (const release of [{ ...unordered, migrations }, unordered]) await cluster.deploy(release)
+    expect(await cluster.read(whole)).toEqual({ ran: '091011' })
+  })
+
+  it.each([{ n: 1 }, { n: 1, list: [] }])('a migration may return a report (%j)', async (initial) => {
+    const migrations = { none: () => ({ changed: 0 }), some: (state: { n: number }) => ({ n: state.n++ }) }
+    const cluster = await (await single(initial)).deploy({ initial, commands, migrations })
+    expect([await cluster.read(({ n }) => n), cluster.warnings]).toEqual([2, []])
+  })
+})
+
+describe('a new key of initial', () => {
+  it('is added however it is spelled, and while a top-level field goes', async () => {
+    const cluster = await single({ old: 0, stock: { a: 1 } })
+    const initial = { visits: 0, stock: { a: 1, '4006381333931': 5 } }
+    expect(await (await cluster.deploy({ initial, commands })).read(whole)).toEqual({ old: 0, ...initial })
+  })
+
+  it.each([(name: string) => ({ admins: { root: true, [name]: true } }), (name: string) => ({ [name]: 'admin' })])(
+    'is reported, and not added, if it takes the place of another (%#)',
+    async (seed) => {
+      const cluster = await single<object>(seed('ann'))
+      for (const name of ['bob', 'bob', 'eve']) await expect(cluster.deploy({ initial: seed(name), commands })).rejects.toThrow(`.${name}`)
+      expect([await cluster.read(whole), cluster.warnings.length]).toEqual([seed('ann'), 3])
+    },
+  )
+
+  type Day = { day: Record<string, number> }
+  it.each<[string, (state: Day) => unknown, object, string[]]>([
+    ['returns after a reset', (state) => (state.day = { sold: 1 }), { sold: 1, revenue: 0 }, []],
+    ['returns after a copy and a reset', (state) => [{ ...state.day }, (state.day = { sold: 0 })], { sold: 0, revenue: 0 }, []],
+    ['stays away after a deletion', (state) => delete state.day['revenue'], { sold: 1 }, []],
+    ['stays away after a clearing', (state) => (state.day = {}), {}, []],
+    [
+      'is reported after a filter',
+      (state) => (state.day = Object.fromEntries(Object.entries(state.day).slice(0, 1))),
+      { sold: 1 },
+      ['state.day.revenue'],
+    ],
+  ])('%s by an old member', async (_, close, day, missing) => {
+    const both = { close, get: (state: Day) => state.day }
+    const cluster = await testCluster({ version: 1, initial: { day: { sold: 1 } } as Day, commands: both })
+    await cluster.deploy({ version: 2, initial: { day: { sold: 1, revenue: 0 } } as Day, commands: both }, { members: [1] })
+    await Promise.all([cluster.commandsWith({ member: 2 }).close(), cluster.commandsWith({ member: 2 }).get()])
+    expect([await cluster.read(whole, { member: 1 }), await cluster.commandsWith({ member: 1 }).get()]).toEqual([{ day }, day])
+    expect(cluster.status(1).missingFields).toEqual(missing)
+  })
+})
+
+describe('members with different programs', () => {
+  type Price = { price: number }
+  const euros = { initial: { price: 20 }, commands: { set: (state: Price, price: number) => (state.price = price) } }
+  const cents = { ...euros, migrations: { toCents: (state: Price) => (state.price *= 100) } }
+
+  it.each([false, true])('an outdated member says so once (refuseWhenOutdated: %s)', async (refuseWhenOutdated) => {
+    const cluster = await (await testCluster({ ...euros, refuseWhenOutdated })).deploy(cents, { members: [1] })
+    const codeOf = ({ code }: { code: string }) => code
+    const results = [
+      await cluster.read(({ price }) => price, { member: 2 }).catch(codeOf),
+      await cluster.commandsWith({ member: 2 }).set(25).catch(codeOf),
+    ]
+    await cluster.converge()
+    expect(results).toEqual(refuseWhenOutdated ? ['FEATURE_UNAVAILABLE', 'FEATURE_UNAVAILABLE'] : [2000, 25])
+    expect(cluster.members.map((id) => cluster.status(id).outdated)).toEqual([false, true, true])
+    expect(cluster.warnings).toEqual(Array(2).fill(expect.stringContaining('this member is outdated')))
+  })
+
+  it('the stated version decides who runs a wrapped command, and its absence is reported', async () => {
+    const checked = (run: () => number) => () => run()
+    const release = (fee: number) => ({ initial: {}, commands: { charge: checked(() => 100 + fee), other: checked(() => 0) } })
+    const cluster = await testCluster({ ...release(1), version: 1 })
+    const member = ((await cluster.leader()) % 3) + 1
+    await cluster.deploy({ ...release(2), version: 2 }, { members: [member] })
+    expect([await cluster.commandsWith({ member }).charge(), await cluster.commands.charge(), cluster.warnings]).toEqual([102, 101, []])
+    await cluster.deploy(release(2), { members: [member] })
+    expect(cluster.warnings).toEqual([expect.stringContaining('same source text')])
+  })
+})
+
+it('an object that inherits from the state gets its own properties', async () => {
+  const cluster = await testCluster({
+    size: 1,
+    initial: { defaults: { retries: 3 } },
+    commands: { merge: (state) => Object.assign(Object.create(state.defaults) as object, { retries: 9 }).retries },
+  })
+  expect([await cluster.commands.merge(), await cluster.read(whole)]).toEqual([9, { defaults: { retries: 3 } }])
+})
