@@ -16,13 +16,14 @@ function pathOf(node) {
 const isOurs = (node) => node?.getSourceFile().fileName.includes('/dist/bundle/') === true
 
 /** @param {ts.Type} type */
-const isReference = (type) => /** @type {ts.ObjectType} */ (type.objectFlags & ts.ObjectFlags.Reference) !== 0
+const isReference = (type) => 'objectFlags' in type && (Number(type.objectFlags) & ts.ObjectFlags.Reference) !== 0
 
 /** @param {readonly string[]} skipped the exports and members to leave out, with all that only they lead to */
 export function publicCallbacks(skipped) {
   const files = ['index', 'keyv'].map((name) => join(root, `packages/balsa/dist/bundle/${name}.d.ts`))
   const program = ts.createProgram(files, { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.esnext.d.ts'], types: [] })
   const checker = program.getTypeChecker()
+  /** @type {Set<string>} */
   const found = new Set()
   const seen = new Set()
 

@@ -14,11 +14,10 @@ import { releasedBuild } from './released-build.mjs'
 const LIMIT = { timeout: 240_000 }
 const IDS = ['a', 'b', 'c']
 const OLD = pathToFileURL(releasedBuild('0.2.0').index).href
-const LATER = [3, 4].map((version) => ({
-  version,
-  name: `0.${version}.0`,
-  release: pathToFileURL(releasedBuild(`0.${version}.0`).index).href,
-}))
+const LATER = [
+  { version: 3, name: '0.3.0', release: pathToFileURL(releasedBuild('0.3.0').index).href },
+  { version: 4, name: '0.4.0', release: pathToFileURL(releasedBuild('0.4.0').index).href },
+]
 const NEW = 'balsa'
 
 /** An application that keeps sending counted commands in the background, and runs the call named on each line of its input. */

@@ -16,11 +16,13 @@ type WithEarlierFields<Value> = Value extends Date | Uint8Array | ReadonlySet<un
   ? Value
   : Value extends Map<infer Key, infer Item>
     ? Map<Key, WithEarlierFields<Item>>
-    : Value extends readonly unknown[]
-      ? { [At in keyof Value]: WithEarlierFields<Value[At]> }
-      : Value extends object
-        ? { [Key in keyof Value]: WithEarlierFields<Value[Key]> } & (string extends keyof Value ? unknown : EarlierFields)
-        : Value
+    : Value extends (infer Item)[]
+      ? WithEarlierFields<Item>[]
+      : Value extends readonly unknown[] | string | number
+        ? Value
+        : Value extends object
+          ? { [Key in keyof Value]: WithEarlierFields<Value[Key]> } & (string extends keyof Value ? unknown : EarlierFields)
+          : Value
 
 /** `CallableFunction` admits a migration that declares the earlier state's type for its parameter. */
 type Migrate<State> = ((state: WithEarlierFields<Uninferred<State>> & Uninferred<State>) => unknown) | CallableFunction
@@ -150,7 +152,7 @@ function flawOf(initial: object): string | undefined {
 
 function readMigrations(given: object): Map<string, Migration> {
   const migrations = new Map<string, Migration>()
-  for (const [name, migration] of types.isMap(given) ? (given as Map<unknown, unknown>) : Object.entries(given)) {
+  for (const [name, migration] of types.isMap(given) ? given : Object.entries(given)) {
     if (typeof name !== 'string') throw configError(`the name of a migration must be a string, not ${typeof name}`)
     const isHoisted = !types.isMap(given) && String(Number(name) >>> 0) === name
     migrations.set(name, { ...readMigration(`migrations.${name}`, migration), isHoisted })

@@ -18,8 +18,9 @@ interface Release {
 }
 
 const RELEASES = 10
+const present = <Value>(value: Value | undefined): Value => value ?? expect.unreachable('a value is missing')
 const commands = {
-  set: (state: State, group: string, key: string, value: number) => void ((state[group] as Group)[key] = value),
+  set: (state: State, group: string, key: string, value: number) => void Object.assign(present(state[group]), { [key]: value }),
   drop: (state: State, group: string, key: string) => void delete state[group]?.[key],
 }
 const fieldsIn = (state: State) => Object.entries(state).flatMap(([name, group]) => Object.keys(group).map((key) => [name, key] as const))
@@ -36,13 +37,13 @@ function nextRelease(random: SeededRandom, last: Release, number: number): Relea
   const fresh = `${random.pick(['d', 'f', '400638133393'])}${number}`
   const isCareless = !isDeletable(key) && random.bool()
   const edit = (run: (fields: Group) => unknown) => (state: State) => {
-    if (isCareless || state[group]?.[key] !== undefined) run(state[group] as Group)
+    if (isCareless || state[group]?.[key] !== undefined) run(present(state[group]))
   }
   const additions = [(state: State) => commands.set(state, group, fresh, number), (state: State) => (state[`g${number}`] = { [fresh]: 1 })]
   const migrations = [
-    edit((fields) => ((fields[key] as number) *= 100)),
+    edit((fields) => (fields[key] = Number(fields[key]) * 100)),
     edit((fields) => rename(fields, key, `${key}r`)),
-    edit((fields) => (isCareless ? (fields[`sum${number}`] = (fields[key] as number) + 1) : key !== 'kept' && delete fields[key])),
+    edit((fields) => (isCareless ? (fields[`sum${number}`] = Number(fields[key]) + 1) : key !== 'kept' && delete fields[key])),
     (state: State) => (isCareless || group in state) && rename(state, group, `g${number}`),
   ]
   const migrates = random.bool(0.55)
@@ -111,7 +112,7 @@ class Run {
   }
 
   #release(at: number): Release {
-    return this.#releases[at] as Release
+    return present(this.#releases[at])
   }
 
   async #start(release: number, backup?: Uint8Array[]): Promise<void> {

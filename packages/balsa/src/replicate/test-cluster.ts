@@ -31,7 +31,7 @@ export interface ReplicatedTestCluster<State, Defined> extends Omit<AnyCluster, 
   /** Returns a member's status, as `replicate` does. Throws UNAVAILABLE while the member is down. */
   status(member: number): ReplicatedStatus
   /**
-   * Restarts the members, or those listed, one at a time with another release of the program. Returns this cluster with that release's types.
+   * Restarts the members, or those listed, one at a time with another release of the program. Returns this cluster with its types.
    * @throws The error of a migration that fails, or INVALID if a field of `initial` needs a migration.
    */
   deploy<Next extends object, NextDefined extends Commands<Next>>(

@@ -47,6 +47,21 @@ describe('a migration and a new field', () => {
     expect([await cluster.read(whole), cluster.warnings]).toEqual([expected, []])
   })
 
+  it('a migration compiles for a state with recursive types and tuples', async () => {
+    type Json = number | Json[] | { [key: string]: Json }
+    const from: { initial: { json: Json; pair: [number, string] }; commands: typeof commands } = {
+      initial: { json: 1, pair: [2, ''] },
+      commands,
+    }
+    const cluster = await testCluster({
+      ...from,
+      size: 1,
+      from,
+      migrations: { wrap: (state) => (state.json = [state.json, state.pair[0]]) },
+    })
+    expect(await cluster.read(({ json }) => json)).toEqual([1, 2])
+  })
+
   it('a sum over an object with a new key fails only if the versions show a skipped release', async () => {
     const migrations = { count: (state: { stock: object; kinds: number }) => (state.kinds = Object.keys(state.stock).length) }
     const from = { version: 1, initial: { stock: { a: 1 } }, commands }
@@ -62,7 +77,8 @@ describe('a migration and a new field', () => {
     const coupons: Record<string, number> = { WELCOME: 10 }
     const cluster = await testCluster({ size: 1, initial: { coupons }, commands: { use: (state) => delete state.coupons['WELCOME'] } })
     await cluster.commands.use()
-    const rename = (state: Record<string, object>) => (state['vouchers'] = convert(state['coupons'] as object)) && delete state['coupons']
+    const rename = (state: { coupons?: object; vouchers: object }) =>
+      (state.vouchers = convert(state.coupons ?? {})) && delete state.coupons
     await cluster.deploy({ initial: { vouchers: { WELCOME: 10, SUMMER: 5 } }, commands, migrations: { rename } }).catch(() => undefined)
     expect([await cluster.read(whole), cluster.status(1).missingFields]).toEqual([{ vouchers }, missing])
   })
@@ -113,8 +129,8 @@ describe('a new key of initial', () => {
     ],
   ])('%s by an old member', async (_, close, day, missing) => {
     const both = { close, get: (state: Day) => state.day }
-    const cluster = await testCluster({ version: 1, initial: { day: { sold: 1 } } as Day, commands: both })
-    await cluster.deploy({ version: 2, initial: { day: { sold: 1, revenue: 0 } } as Day, commands: both }, { members: [1] })
+    const cluster = await testCluster({ version: 1, initial: { day: { sold: 1 } }, commands: both })
+    await cluster.deploy({ version: 2, initial: { day: { sold: 1, revenue: 0 } }, commands: both }, { members: [1] })
     await Promise.all([cluster.commandsWith({ member: 2 }).close(), cluster.commandsWith({ member: 2 }).get()])
     expect([await cluster.read(whole, { member: 1 }), await cluster.commandsWith({ member: 1 }).get()]).toEqual([{ day }, day])
     expect(cluster.status(1).missingFields).toEqual(missing)

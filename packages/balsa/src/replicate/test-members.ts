@@ -78,7 +78,7 @@ class TestMembers {
   async deploy(cluster: AnyCluster, release: Release, options: { readonly members?: readonly number[] }): Promise<void> {
     checkOptions('deploy', options, { members: 'any' })
     const { members = cluster.members } = options
-    if (!Array.isArray(members as unknown) || !members.every((id) => cluster.members.includes(id))) {
+    if (!Array.isArray(options.members ?? []) || !members.every((id) => cluster.members.includes(id))) {
       throw new BalsaError('INVALID', `deploy: members must list some of ${cluster.members.join(', ')}`)
     }
     const program = this.#read(release)
