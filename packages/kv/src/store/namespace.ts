@@ -67,7 +67,7 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
     keepLeaseAlive: (id, options) => store.keepLeaseAlive(id, options),
     leases: (options) => store.leases(options),
     namespace: (inner) => namespaceOf(store, prefix.join(inner), jobsIn, mirrors),
-    json: <T>(parse?: (value: unknown) => T) => jsonStore(view, parse),
+    json: (parse) => jsonStore(view, parse),
   }
   return view
 }

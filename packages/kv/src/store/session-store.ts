@@ -288,7 +288,7 @@ export class SessionStore implements Store {
     return namespaceOf(this, prefix, this.#jobs.in, this.#mirrors)
   }
 
-  json<T>(this: IfJsonChanges<T>): ConvertingJsonStore<T>
+  json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): ConvertingJsonStore<T>
   json<T = unknown>(parse?: (value: unknown) => T): JsonStore<T>
   json<T>(parse?: (value: unknown) => T): JsonStore<T> {
     return jsonStore(this, parse)

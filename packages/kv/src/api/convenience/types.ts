@@ -115,7 +115,7 @@ export interface Store extends KeyValueStore, Jobs {
    */
   namespace(prefix: BytesLike): Namespace
   /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
-  json<T>(this: IfJsonChanges<T>): ConvertingJsonStore<T>
+  json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): ConvertingJsonStore<T>
   /**
    * Returns a view with text keys and JSON values of type `T`. `parse` validates each read and write; without it `T` is not checked.
    * @example

@@ -105,7 +105,7 @@ export class ByteMirror extends MirrorView<MirrorChange> implements Mirror {
     return this.all()
   }
 
-  json<T>(this: IfJsonChanges<T>): JsonMirror<JsonOf<T>> & JsonMirror<T>
+  json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): JsonMirror<JsonOf<T>> & JsonMirror<T>
   json<T = unknown>(parse?: (value: unknown) => T): JsonMirror<T>
   json<T>(parse: (value: unknown) => T = (value) => value as T): JsonMirror<T> {
     return new ParsedMirror(this.follower, this.clock, parse)

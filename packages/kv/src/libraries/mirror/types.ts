@@ -57,7 +57,7 @@ export interface Mirror extends MirrorBase<MirrorChange> {
   /** Returns all entries in key order. */
   entries(): KeyValue[]
   /** The view for a `T` that JSON changes, such as one with a `Date`. Its reads return {@link JsonOf} `T`. */
-  json<T>(this: IfJsonChanges<T>): JsonMirror<JsonOf<T>> & JsonMirror<T>
+  json<T = unknown>(this: IfJsonChanges<T>, parse?: undefined): JsonMirror<JsonOf<T>> & JsonMirror<T>
   /** Returns a view of this mirror with text keys and JSON values. `parse` validates each value; without it `T` is not checked. */
   json<T = unknown>(parse?: (value: unknown) => T): JsonMirror<T>
 }
