@@ -101,7 +101,7 @@ const TEST_CLUSTER_CALLBACKS = {
 /** Callbacks outside the tables. */
 const OTHERS = [
   // The tests below check these options.
-  /^(Logger|Definition\.(commands|migrations)|WithFactory\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
+  /^(Logger|GivenMigration|Definition\.(commands|migrations)|WithFactory\.stateMachine|TestClusterOptions\.(machine|opened|fingerprint))\b/,
   // The parts of a state machine, which only the member's own loops call.
   /^(StateMachine|ResultCodec|DurableState|StateTransfer|IncomingState|SharedState)\./,
   // Needs a disk that hangs. It is guarded like every method of a replica.

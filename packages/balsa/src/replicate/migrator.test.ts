@@ -1,4 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { ByteWriter } from '@balsa/raft'
+import { writeRecord } from './entries.js'
+import { encodeValue } from './values.js'
 import { simulate } from './simulation/simulate.js'
 import type { Commands, Definition } from './program.js'
 
@@ -56,6 +59,13 @@ describe('a field added to the `initial` option', () => {
     expect(errors).toEqual([expect.stringContaining('state.visits')])
     expect(await deploy({ initial: { n: 0, visits: 0, max: 3 } })).toEqual({ n: 0, max: 3 })
   })
+})
+
+it('a full disk admits a step that only writes a schema, so that an upgraded member can start and delete data', async () => {
+  const { machine, migrator } = (await deployed({})).instance(1)
+  const writer = new ByteWriter()
+  for (const record of migrator.nextStep().records) writeRecord(writer, record)
+  expect(machine.freesSpace(encodeValue(['batch', machine.data.version, 1, 0, 1, writer.detach()]))).toBe(true)
 })
 
 describe('a member without a quorum', () => {

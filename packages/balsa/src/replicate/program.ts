@@ -17,7 +17,9 @@ type WithEarlierFields<Value> = Value extends Date | Uint8Array | ReadonlySet<un
   : Value extends Map<infer Key, infer Item>
     ? Map<Key, WithEarlierFields<Item>>
     : Value extends (infer Item)[]
-      ? WithEarlierFields<Item>[]
+      ? Item[] extends Value
+        ? WithEarlierFields<Item>[]
+        : Value
       : Value extends readonly unknown[] | string | number
         ? Value
         : Value extends object
