@@ -35,6 +35,7 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
       size: 3,
       core,
       limits,
+      storeThinkMs: 400,
       rates: { ...plan.rates, bridge: 0.3 },
       snapshots: { maxLogBytes: 100_000, trailingEntries: 100 },
     }
