@@ -2,7 +2,7 @@
 /** Tests every entry point on a tmpfs too small for its usual log. The log is compacted early, and a full member can shrink its state. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -32,6 +32,20 @@ function newDisk() {
   assert.ok(mount(path))
   mounted.push(path)
   return path
+}
+
+/** Erases the log's last sync marker, as a power loss does, and leaves 1 MiB free. @param {string} dataDir */
+function losePowerWhenFull(dataDir) {
+  const path = join(
+    dataDir,
+    readdirSync(dataDir)
+      .sort()
+      .findLast((name) => name.startsWith('wal-')) ?? '',
+  )
+  const bytes = readFileSync(path)
+  writeFileSync(path, bytes.fill(0, 512 * Math.floor(bytes.findLastIndex((byte) => byte !== 0) / 512)))
+  const { bavail, bsize } = statfsSync(dataDir)
+  writeFileSync(join(dataDir, 'ballast'), Buffer.alloc(bavail * bsize - 2 ** 20))
 }
 
 const ignore = () => undefined
@@ -114,8 +128,9 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
       async fill() {
         for (const key = () => `key${site.added.length}`; ; site.added.push(key())) await site.app.set(key())
       },
-      async restart() {
+      async restart(/** @type {(dataDir: string) => void} */ meanwhile = ignore) {
         await site.app.close()
+        meanwhile(dataDir)
         site.app = await open(dataDir, port)
       },
       resumes: () => until(() => site.app.set('same').then(() => true, ignore), { what: 'writes to resume', timeoutMs: 60_000 }),
@@ -128,6 +143,13 @@ for (const [name, open] of Object.entries(ENTRY_POINTS)) {
     const site = await start(context)
     for (let at = 0; at < 250; at++) await site.app.set('same')
     await site.restart()
+    assert.deepEqual(await site.app.keys(), ['same'])
+  })
+
+  test(`${name} serves reads after a power loss on a nearly full disk`, OPTIONS, async (context) => {
+    const site = await start(context)
+    await site.app.set('same')
+    await site.restart(losePowerWhenFull)
     assert.deepEqual(await site.app.keys(), ['same'])
   })
 
@@ -201,3 +223,15 @@ for (const [name, open] of Object.entries(STORES)) {
     }
   })
 }
+
+test('a store serves reads after a power loss on a nearly full disk', OPTIONS, async (context) => {
+  const dataDir = newDisk()
+  const first = await openStore({ dataDir, logger })
+  await first.put('key', 'value')
+  await first.close()
+  losePowerWhenFull(dataDir)
+  const store = await openStore({ dataDir, logger })
+  context.after(() => store.close())
+  assert.equal((await store.get('key'))?.text(), 'value')
+  assert.equal(readdirSync(dataDir).filter((name) => name.startsWith('wal-')).length, 2)
+})

@@ -1,6 +1,6 @@
 /** Opens a member's on-disk tables, logs their progress, and provides their repair operations. */
 import { type DataDirectory, openTables, ValuePatcher, verifyTables } from '@balsa/host'
-import { dropDamagedHistory, quarantineTables, rewindTables } from '@balsa/host/internal'
+import { dropDamagedHistory, quarantineTables, rewindTables, tablesPath } from '@balsa/host/internal'
 import { type Backend, KvStateMachine } from '@balsa/kv'
 import type { Clock, FileSystem } from '@balsa/raft'
 import type { MemberPorts, RunContext } from '@balsa/raft/internal'
@@ -34,7 +34,7 @@ export async function openMemberTables(
 }
 
 export const tableRepairs = (fileSystem: FileSystem, path: string): MemberPorts['repair'] => ({
-  stateDirectory: `${path}/tables`,
+  stateDirectory: tablesPath(path),
   statePatcher: new ValuePatcher(path),
   quarantineState: () => quarantineTables(path, fileSystem),
   rewindState: () => rewindTables(path, { fileSystem }),
