@@ -130,5 +130,5 @@ it('schedules that are due together share their writes', async () => {
   const before = (await site.done(store.range('any'))).revision
   await site.pass(3000)
   expect(ticks).toBe(100)
-  expect((await site.done(store.range('any'))).revision - before).toBeLessThan(50)
+  expect((await site.done(store.range('any'))).revision - before).toBeLessThan(20)
 })

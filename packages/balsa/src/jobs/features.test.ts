@@ -1,7 +1,7 @@
 /** Tests keys, priorities, listeners, listings and conditional commits. */
-import type { Job } from '@balsa/kv'
+import type { Job, Queue } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, expectTypeOf, it } from 'vitest'
 import { type TestStore, testStore } from '../test-store/test-store.js'
 import { all, DAY_MS, nextRun, QUIET, START_MS } from './queue.test-support.js'
 
@@ -290,4 +290,14 @@ it('an add that waits for its turn can be aborted, and a closing store sends the
   await expect(queue.add(1, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ABORTED' })
   await store.close()
   expect(await Promise.all(added)).toHaveLength(100)
+})
+
+it('types a payload as JSON returns it', async () => {
+  const queue = store.queue<{ at: Date }>('q')
+  const { id } = await queue.add({ at: new Date(0) })
+  const at = (await queue.get(id))?.data.at
+  expectTypeOf(at).toEqualTypeOf<string | undefined>()
+  expect(at).toBe('1970-01-01T00:00:00.000Z')
+  queue.work((job) => expectTypeOf(job.data.at).toEqualTypeOf<string>())
+  expectTypeOf(queue).toExtend<Queue<{ at: Date }>>()
 })

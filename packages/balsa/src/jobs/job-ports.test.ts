@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { NODE_JOB_PORTS } from './job-ports.js'
 
 it.each([
+  ['30 1,2 * * *', 'UTC', '2027-03-28', ['01:30', '02:30']],
   ['30 2,14 * * *', 'Europe/Berlin', '2027-03-28', ['01:00', '12:30']],
   ['30 2,14 * * *', 'Europe/Berlin', '2027-10-31', ['00:30', '13:30']],
   ['30 2-3 * * *', 'Europe/Berlin', '2027-03-28', ['01:00', '01:30']],

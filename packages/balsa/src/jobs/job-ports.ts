@@ -4,15 +4,37 @@ import { loadCroner } from './cron-library.js'
 
 let croner: typeof Croner | undefined
 
+/** croner takes about a millisecond per date in a time zone. So equal schedules share one parsed pattern, and its last results. */
+const parsed = new Map<string, (afterMs: number) => number>()
+const MAX_PARSED = 1000
+const MAX_RESULTS = 4
+
+function parse(pattern: string, timeZone: string): (afterMs: number) => number {
+  // Reject a pattern with a colon, which croner would parse as a date.
+  if (pattern.includes(':')) throw new Error('a pattern has five or six fields; for a single date, add a job with `at`')
+  if (timeZone === '') throw new Error('the time zone is empty')
+  croner ??= loadCroner() as typeof Croner
+  // croner sets no timer, because it is given no callback.
+  const cron = new croner.Cron(pattern, {
+    ...(timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: timeZone }),
+    fixedTimeRule: 'no-wildcard',
+  })
+  const results: (readonly [afterMs: number, nextMs: number])[] = []
+  return (afterMs) => {
+    const known = results.find(([fromMs, nextMs]) => fromMs <= afterMs && afterMs < nextMs)
+    const nextMs = known?.[1] ?? cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity
+    if (known === undefined && results.push([afterMs, nextMs]) > MAX_RESULTS) results.shift()
+    return nextMs
+  }
+}
+
 const calendar: Calendar = {
   parse(pattern, timeZone) {
-    // Reject a pattern with a colon, which croner would parse as a date.
-    if (pattern.includes(':')) throw new Error('a pattern has five or six fields; for a single date, add a job with `at`')
-    if (timeZone === '') throw new Error('the time zone is empty')
-    croner ??= loadCroner() as typeof Croner
-    // croner sets no timer, because it is given no callback.
-    const cron = new croner.Cron(pattern, { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
-    return (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity
+    const key = JSON.stringify([pattern, timeZone])
+    const next = parsed.get(key) ?? parse(pattern, timeZone)
+    if (parsed.size >= MAX_PARSED) parsed.clear()
+    parsed.set(key, next)
+    return next
   },
   date: (timeMs) => new Date(timeMs),
 }

@@ -74,7 +74,7 @@ describe('a schedule', () => {
     const schedule = store.cron('tick', '@daily', () => undefined)
     await store.advance(DAY_MS)
     await schedule.close()
-    expect(await keys()).toEqual(['_jobs/1/cron:tick/schedule', '_jobs/1/cron:tick/started'])
+    expect(await keys()).toEqual(['_jobs/1/cron:tick/schedule'])
     await store.advance(31 * DAY_MS)
     expect((await store.range({ prefix: '' })).count).toBe(0)
   })

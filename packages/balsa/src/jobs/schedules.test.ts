@@ -173,6 +173,18 @@ describe('dead instances that still have their leases', () => {
     expect(Math.min(...lateMs)).toBeGreaterThanOrEqual(0)
   })
 
+  it('a survivor keeps up with many schedules', async () => {
+    const site = new Deployment(undefined, 1)
+    const instances = [site.start(), site.start(), site.start()]
+    let ticks = 0
+    for (const { store } of instances) for (let n = 0; n < 10; n++) store.cron(`s${n}`, '* * * * * *', () => ++ticks)
+    await site.pass(5900)
+    for (const instance of instances.slice(1)) instance.kill()
+    ticks = 0
+    await site.pass(10_000)
+    expect(ticks).toBe(100)
+  })
+
   it('an embedded instance resumes a schedule at once although it died during a tick', async () => {
     const site = new Deployment(undefined, 1)
     const first = site.start(0, { member: 'a' })
@@ -217,11 +229,11 @@ it('with missed: skip, a tick that has waited behind a long run is dropped', asy
   expect(minutes).toEqual([3, 9])
 })
 
-it('with missed: skip, an instance with a fast clock drops no tick', async () => {
+it.each([0, 3_600_000])('with missed: skip, an instance with a fast clock drops no tick (the first is %i ms ahead)', async (aheadMs) => {
   const { ticks, start, passTo } = schedule(new Deployment(undefined, 1), { missed: 'skip' })
-  start()
+  start(undefined, aheadMs)
   await passTo(4)
-  start(undefined, 3_600_000)
+  start(undefined, 3_600_000 - aheadMs)
   await passTo(85)
   expect(ticks).toEqual([10, 20, 30, 40, 50, 60, 70, 80])
 })

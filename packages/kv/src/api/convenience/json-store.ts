@@ -8,8 +8,6 @@ import { stringify } from '../../model/json.js'
 import { isInternal } from './internal-keys.js'
 import { checkUpdater, type EntriesUpdater } from './update-many.js'
 
-export { stringify }
-
 const ALL = { prefix: '' }
 
 export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): JsonStore<T> {

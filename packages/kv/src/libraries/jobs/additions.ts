@@ -3,9 +3,9 @@ import { Waiting } from '../../api/calls/waiting.js'
 import type { CallOptions, OperationResult } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
-import { entriesIn, groupOf, holderPath, type Layout, resultsIn, succeeded } from './layout.js'
+import { entriesIn, groupOf, holderPath, type Layout, resultsIn, succeeded, when } from './layout.js'
 import { QueueManager, type Transact } from './manage.js'
-import { addJob, type NewJob, storeJob } from './moves.js'
+import { addJob, enqueue, type NewJob, storeJob } from './moves.js'
 import type { AddedJob, AddOptions } from './types.js'
 import type { QueueWorker, Reservation } from './worker.js'
 
@@ -62,7 +62,7 @@ export class Additions {
           reservation?.settle(sent)
           if (reservation !== null) break
         }
-        return reservation?.operation ?? addJob(layout, job, true)
+        return reservation === null ? addJob(layout, job, true) : when(reservation.compare, reservation.success, enqueue(layout, job))
       },
     })
     return sent

@@ -4,6 +4,7 @@ import { hasCode } from '../../api/convenience/budget.js'
 import type { KeyValueStore } from '../../api/key-value-store.js'
 import { Batcher } from './batcher.js'
 import { SharedLeases } from './leases.js'
+import type { TickRound } from './tick-round.js'
 import type { JobPorts } from './types.js'
 
 /** The maximum timer delay while waiting for a wall-clock time, because the clock may jump. Rechecking makes no store call. */
@@ -27,6 +28,8 @@ export class JobEnvironment {
   hasSuspect = false
   /** Callbacks to run when the suspect job has ended. */
   readonly onSuspectEnd: Set<() => void> = new Set()
+  /** The rounds that have members, by key. */
+  readonly rounds: Map<string, TickRound> = new Map()
   #idTimeMs = 0
   #idSequence = 0
   #idSuffix = ''
@@ -86,6 +89,9 @@ export class JobEnvironment {
     waiting.close()
   }
 }
+
+/** Returns the part of an id from `newId` that identifies its store. */
+export const storeOf = (id: string): string => id.slice(-10)
 
 /** Whether the error is permanent: no later call on this store can succeed. */
 export const isFinal = (error: unknown): error is BalsaError =>

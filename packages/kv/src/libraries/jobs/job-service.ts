@@ -39,7 +39,8 @@ export class JobService {
 
   readonly in = (namespace: KeyPrefix | null): Jobs => {
     return {
-      queue: (name, options = {}) => this.#queue(new Layout(checkName('queue', name), namespace), options),
+      queue: <T>(name: string, options: QueueOptions = {}): Queue<T> =>
+        this.#queue(new Layout(checkName('queue', name), namespace), options),
       cron: (name: string, pattern: string, options: CronOptions | ((tick: Tick) => unknown), handler?: (tick: Tick) => unknown) => {
         if (typeof pattern !== 'string') throw invalid("cron: give a name and then a pattern, as in cron('report', '30 2 * * *', handler)")
         const layout = new Layout(CRON_PREFIX + checkName('cron', name), namespace)
@@ -137,7 +138,7 @@ export class JobService {
     const [policy, settings] = [policyOf('cron', options), settingsOf('cron', options)]
     const run = (job: Job<unknown>, isRepeat: boolean): unknown => schedule.run(job as Job<TickData>, isRepeat, handler)
     const worker = this.#work(() => new QueueWorker(environment, layout, policy, settings, run))
-    const schedule = new Schedule(environment, layout, calendar, rule, settings)
+    const schedule = new Schedule(environment, worker, calendar, rule, settings)
     const replaced = this.#schedules.get(layout.id)
     if (replaced !== undefined) {
       environment.ports.warn?.(

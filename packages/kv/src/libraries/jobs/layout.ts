@@ -17,7 +17,7 @@
  *     dead/ID              A {@link DeadRecord}. It expires.
  *     schedule             The {@link ScheduleState} of a queue named `cron:NAME`.
  *     schedule/INSTANCE    A live instance's pattern and clock reading, on its lease.
- *     started              The {@link TickData} of the last tick that started. It expires.
+ *     started              The {@link TickData} of the last tick that started after it had waited. It expires.
  *
  * Nested conditions see the state before their transaction, so two additions to an idle group in one transaction create two tokens.
  * The one with the lowest name is valid, and workers drop the others.
@@ -81,6 +81,8 @@ export interface ScheduleState {
   readonly instances: number
   /** The time on which the instances agreed when this state was written. Absent if 0.4.0 wrote it. */
   readonly clockMs?: number
+  /** The last tick that was claimed by the write that enqueued it. */
+  readonly started?: TickData | undefined
 }
 
 /** The payload of a tick's job. */

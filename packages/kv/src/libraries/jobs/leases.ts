@@ -61,7 +61,7 @@ export class SharedLeases {
   /** Joins the current lease, which is granted first if there is none or it has ended. */
   async join(ttlMs: number, onEnd: () => void): Promise<SharedLease> {
     let current = this.#current.get(ttlMs)
-    if (current === undefined || (current instanceof SharedLease && current.lease.remainingMs === 0)) {
+    if (current === undefined || (current instanceof SharedLease && current.lease.signal.aborted)) {
       current = this.#grant(ttlMs).then((lease) => new SharedLease(lease, this.#clock))
       this.#current.set(ttlMs, current)
       current.then(

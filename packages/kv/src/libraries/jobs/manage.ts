@@ -19,12 +19,11 @@ import {
   recordOf,
   ROOT,
   type ScheduleState,
-  type TickData,
   type Token,
   type TokenEntry,
 } from './layout.js'
 import { addJob, dropIfEmpty, dropToken, enqueue, freeKey, ifHeld, indexJob, type NewJob, park, unindexJob } from './moves.js'
-import { FIRST_KEYS, overdueSince } from './oldest.js'
+import { FIRST_KEYS, lastStarted, overdueSince } from './oldest.js'
 import type { JobInfo, JobKey, QueueCounts } from './types.js'
 
 export type Transact = (transaction: Transaction) => Promise<TransactionOutcome>
@@ -69,7 +68,7 @@ export class QueueManager {
     let step = search.next()
     while (step.done !== true) step = search.next(await this.#readOne(first(layout.between(...step.value))))
     const state = recordOf<ScheduleState>(firstOf('schedule'))
-    const lastMs = recordOf<TickData>(firstOf('started'))?.scheduledAtMs ?? state?.lastMs ?? null
+    const lastMs = state && (lastStarted(state, firstOf('started'))?.scheduledAtMs ?? state.lastMs)
     return {
       name: layout.name,
       waiting: Math.max(0, countIn(jobs) - countIn(running)),

@@ -1,5 +1,5 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
-import type { Operation } from '../../api/store-types.js'
+import type { Condition, Operation } from '../../api/store-types.js'
 import {
   endOf,
   firstPlaceOf,
@@ -24,6 +24,8 @@ export interface NewJob {
 
 export const storeJob = (layout: Layout, { id, value }: NewJob): Operation => layout.put(`job/${id}`, value)
 
+export const isIdle = (layout: Layout, group: string): Condition => ({ key: layout.under(`line/${group}`), createRevision: 0 })
+
 /** Returns operations that store the job and create a token unless its group has one. They need no prior read. */
 export function enqueue(layout: Layout, job: NewJob): Operation[] {
   const { id } = job
@@ -32,8 +34,7 @@ export function enqueue(layout: Layout, job: NewJob): Operation[] {
   const token = layout.put(`todo/${place}/${id}`, priority === undefined ? '{}' : JSON.stringify({ priority } satisfies Token))
   const group = groupOf(id)
   if (group === '') return [storeJob(layout, job), token]
-  const isIdle = { key: layout.under(`line/${group}`), createRevision: 0 }
-  return [storeJob(layout, job), when([isIdle], [token, layout.put(`line/${id}`, place)])]
+  return [storeJob(layout, job), when([isIdle(layout, group)], [token, layout.put(`line/${id}`, place)])]
 }
 
 export const indexJob = (layout: Layout, { id, record }: NewJob): Operation[] => indexPaths(id, record).map((path) => layout.put(path, ''))

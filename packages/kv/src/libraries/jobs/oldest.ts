@@ -8,6 +8,12 @@ const MAX_PRIORITIES = 32
 /** The prefixes whose first keys `overdueSince` starts from. */
 export const FIRST_KEYS = ['todo/now/', 'todo/at/', 'working/', 'worker/', 'schedule', 'started'] as const
 
+export function lastStarted({ started, lastMs }: ScheduleState, entry: KeyValue | undefined): TickData | undefined {
+  // A tick after `lastMs` was recorded before the schedule was rewound.
+  const ticks = [started, recordOf<TickData>(entry)].flatMap((tick) => (tick && tick.scheduledAtMs <= (lastMs ?? 0) ? [tick] : []))
+  return ticks.sort((a, b) => b.scheduledAtMs - a.scheduledAtMs)[0]
+}
+
 /** Returns the time since which the oldest work could have started, or Infinity. It yields ranges of paths, and takes their first keys. */
 export function* overdueSince(
   layout: Layout,
@@ -27,7 +33,7 @@ export function* overdueSince(
   if (state !== null && first('worker/') !== undefined) {
     times.push(state.nextMs ?? Infinity)
     // A tick waits behind an earlier one. Its own time says nothing, because it may have replaced many others.
-    if (jobs > 1) times.push(recordOf<TickData>(first('started'))?.nextMs ?? recordOf<Token>(first('working/'))?.startedMs ?? Infinity)
+    if (jobs > 1) times.push(lastStarted(state, first('started'))?.nextMs ?? recordOf<Token>(first('working/'))?.startedMs ?? Infinity)
   }
   return Math.min(...times)
 }

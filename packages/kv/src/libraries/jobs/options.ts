@@ -2,7 +2,7 @@
 import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { MAX_LEASE_TTL_MS, MIN_LEASE_TTL_MS } from '../../model/limits.js'
 import { invalid, toBytes } from '../../api/calls/selection.js'
-import { stringify } from '../../api/convenience/json-store.js'
+import { stringify } from '../../model/json.js'
 import type { CallOptions } from '../../api/store-types.js'
 import type { JobEnvironment } from './environment.js'
 import { type JobRecord, linePrefix, MAX_PRIORITY, MAX_TIME_MS } from './layout.js'

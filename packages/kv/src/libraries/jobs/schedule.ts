@@ -1,15 +1,18 @@
 import { BalsaError, messageOf, type Timer } from '@balsa/raft'
 import { MAX_LEASE_TTL_MS } from '../../model/limits.js'
 import { invalid } from '../../api/calls/selection.js'
-import type { KeyValue, Operation } from '../../api/store-types.js'
-import type { JobEnvironment } from './environment.js'
+import type { Condition, KeyValue, Operation } from '../../api/store-types.js'
+import type { BatchResult } from './batcher.js'
+import { type JobEnvironment, storeOf } from './environment.js'
 import { hashOf, type Layout, linePrefix, recordOf, type ScheduleState, succeeded, type TickData, when } from './layout.js'
 import { enqueue, storeJob } from './moves.js'
 import { newJob, type WorkSettings } from './options.js'
 import { Presence } from './presence.js'
 import { Reporter } from './reporter.js'
+import { TickRound } from './tick-round.js'
 import { type Instance, LATE_MS, MEMORY_MS, nextStep, type Reading, type TickInput, type TickStep } from './ticks.js'
 import type { Calendar, Job, Tick } from './types.js'
+import type { QueueWorker } from './worker.js'
 
 export interface Rule extends Pick<TickInput, 'missed'> {
   readonly pattern: string
@@ -26,10 +29,14 @@ interface Session {
   revision: number
   /** The next step waits until the watch has reached this revision. */
   awaitedRevision: number
-  /** Identifies the current step, and says since when it has been due. */
-  step: { readonly name: string; readonly sinceMs: number }
-  /** The result of the last comparison with the store's clock. It holds until this instance publishes again or the state changes. */
-  check: { readonly revision: number; readonly confirmedMs: number | null }
+  /**
+   * The wait for the other instances since `revision`, at which this instance published or the state changed. `confirmedMs` is absent until
+   * this instance has compared its clock with the store's.
+   */
+  poll: { readonly revision: number; readonly sinceMs: number; confirmedMs?: number | null }
+  /** Null unless a tick is due. */
+  round: TickRound | null
+  readonly wake: () => void
   timer: Timer | null
 }
 
@@ -37,8 +44,6 @@ interface Session {
 const TICKS = 'ticks'
 /** If the schedule last had several instances, a lone instance waits this long for the others before it trusts its own clock. */
 const ALONE_MS = 5000
-/** Normally one instance enqueues a tick and the others publish their clocks. After this delay, each also does the other's part. */
-const BACKUP_MS = 250
 /** An instance that has not responded for this long is silent. */
 const SILENT_MS = 500
 /** The store confirms a clock that is at most this far ahead of its own. That allows for a slow write, and for etcd's whole seconds. */
@@ -65,6 +70,7 @@ export function checkRule(calendar: Calendar, { pattern, timeZone, missed }: Rul
 export class Schedule {
   readonly #environment: JobEnvironment
   readonly #layout: Layout
+  readonly #worker: QueueWorker
   readonly #calendar: Calendar
   readonly #rule: Rule
   readonly #ttlMs: number
@@ -72,9 +78,13 @@ export class Schedule {
   readonly #reporter: Reporter
   readonly #presence: Presence
   readonly #patterns = new Map<string, (afterMs: number) => number>()
+  /** The id of the last job that this instance has claimed while enqueuing it. */
+  #reservedJob = ''
 
-  constructor(environment: JobEnvironment, layout: Layout, calendar: Calendar, rule: Rule, settings: WorkSettings) {
+  constructor(environment: JobEnvironment, worker: QueueWorker, calendar: Calendar, rule: Rule, settings: WorkSettings) {
     const { ttlMs } = settings
+    const { layout } = worker
+    this.#worker = worker
     this.#environment = environment
     this.#layout = layout
     this.#calendar = calendar
@@ -112,7 +122,8 @@ export class Schedule {
       ttlMs: ttlOf(scheduledAtMs, nextMs),
     }
     // Only monitoring reads this key, so the tick does not depend on the write.
-    environment.writes.send({ lane: layout.id, line: `${layout.id}started`, build: () => started }).catch(() => undefined)
+    if (job.id !== this.#reservedJob)
+      environment.writes.send({ lane: layout.id, line: `${layout.id}started`, build: () => started }).catch(() => undefined)
     const { id, attempt, signal } = job
     return handler({ id, attempt, signal, scheduledAt: this.#calendar.date(scheduledAtMs), commit: (...given) => job.commit(...given) })
   }
@@ -144,8 +155,9 @@ export class Schedule {
       startMs: clock.now(),
       revision: page.revision,
       awaitedRevision: 0,
-      step: { name: '', sinceMs: 0 },
-      check: { revision: 0, confirmedMs: null },
+      poll: { revision: 0, sinceMs: 0 },
+      round: null,
+      wake: () => this.#step(session),
       timer: null,
     }
     try {
@@ -160,6 +172,8 @@ export class Schedule {
       }
     } finally {
       session.timer?.cancel()
+      session.awaitedRevision = Infinity
+      this.#enterRound(session, null)
     }
   }
 
@@ -169,54 +183,113 @@ export class Schedule {
     if (session.signal.aborted || session.revision < session.awaitedRevision) return
     const nowMs = environment.clock.now()
     const aloneMs = session.startMs + Math.min(ALONE_MS, this.#ttlMs) - nowMs
-    const input = this.#inputOf(session, aloneMs > 0)
-    if (input === null) return this.#presence.lose()
+    const found = this.#inputOf(session, aloneMs > 0)
+    if (found === null) return this.#presence.lose()
+    const { instances, self, wallMs } = found
+    const nextMs = found.state?.nextMs ?? Infinity
+    const round = this.#enterRound(
+      session,
+      nextMs <= wallMs ? `${nextMs} ${instances.length} ${[...session.keys.keys()].map(storeOf).sort().join()}` : null,
+    )
+    const input = { ...found, sharedMs: round?.agreedMs ?? null }
     const step = nextStep(input)
-    const wakeIn = (delayMs: number): void => void (session.timer = environment.wakeIn(delayMs, () => this.#step(session)))
-    const revision = Math.max(input.stateRevision, input.self.modRevision)
-    const name = `${step.type} ${revision}`
-    if (session.step.name !== name) session.step = { name, sinceMs: nowMs }
-    if (step.type === 'sleep') return wakeIn(step.untilMs - input.wallMs)
-    const waitMs = session.step.sinceMs + (step.type === 'poll' ? SILENT_MS : this.#delayOf(step, input)) - nowMs
-    if (waitMs > 0) return wakeIn(waitMs)
-    if (step.type === 'poll' && session.check.revision === revision) {
-      if (input.wallMs - (input.state?.nextMs ?? Infinity) > 2 * this.#ttlMs + LATE_MS)
+    const wakeIn = (delayMs: number): void => void (session.timer = environment.wakeIn(delayMs, session.wake))
+    if (step.type === 'sleep') return wakeIn(step.untilMs - wallMs)
+    if (round !== null && step.type === 'advance' && step.state.clockMs !== undefined && step.state.clockMs >= nextMs) {
+      round.agree(step.state.clockMs, nowMs, input.confirmedMs !== null || environment.isTest)
+      const rank = instances.filter(({ createRevision }) => createRevision < self.createRevision).length
+      const delayMs = hashOf(this.#layout.id) % instances.length === rank ? 0 : round.backupDelayMs(nowMs)
+      if (delayMs > 0) return wakeIn(delayMs)
+    }
+    // Leave the vote to the round's first member, unless an instance has started one here.
+    if (
+      step.type === 'publish' &&
+      round?.agreedMs === null &&
+      round.first !== session.wake &&
+      instances.every(({ clockMs }) => clockMs < nextMs)
+    )
+      return wakeIn(LATE_MS)
+    if (step.type === 'poll') {
+      const revision = Math.max(input.stateRevision, self.modRevision)
+      if (session.poll.revision !== revision) session.poll = { revision, sinceMs: nowMs }
+      if (wallMs - nextMs > 2 * this.#ttlMs + LATE_MS && session.poll.confirmedMs !== undefined)
         this.#reporter.storeError(invalid("a tick is overdue on this instance's clock, but not on those of the others"))
-      return wakeIn(aloneMs > 0 ? aloneMs : LATE_MS)
+      if (session.poll.confirmedMs !== undefined) return wakeIn(aloneMs > 0 ? aloneMs : LATE_MS)
+      if (nowMs < session.poll.sinceMs + SILENT_MS) return wakeIn(session.poll.sinceMs + SILENT_MS - nowMs)
     }
-    const act = async (): Promise<void> => {
-      if (step.type === 'poll')
-        session.check = { revision, confirmedMs: input.wallMs <= (await this.#storeTimeMs()) + CONFIRMED_MS ? input.wallMs : null }
-      session.awaitedRevision = step.type === 'poll' ? 0 : await this.#write(session, step, input)
-      this.#step(session)
-    }
-    session.awaitedRevision = Infinity
-    act().catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
+    this.#act(session, step, input).catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
   }
 
-  /** See {@link BACKUP_MS}. */
-  #delayOf(step: WriteStep, { instances, self, state, wallMs, confirmedMs }: TickInput): number {
-    if (this.#environment.isTest || confirmedMs !== null || (state?.nextMs ?? Infinity) > wallMs) return 0
-    const rank = instances.filter(({ createRevision }) => createRevision < self.createRevision).length
-    const enqueues = hashOf(this.#layout.id) % instances.length === rank
-    return enqueues === (step.type === 'advance') ? 0 : BACKUP_MS
+  async #act(session: Session, step: Exclude<TickStep, { readonly type: 'sleep' }>, input: TickInput): Promise<void> {
+    const { round, poll } = session
+    session.awaitedRevision = Infinity
+    if (round !== null) round.writes += 1
+    try {
+      if (step.type === 'poll') poll.confirmedMs = input.wallMs <= (await this.#storeTimeMs()) + CONFIRMED_MS ? input.wallMs : null
+      session.awaitedRevision = step.type === 'poll' ? 0 : await this.#write(session, step, input)
+    } finally {
+      if (round !== null) round.writes -= 1
+    }
+    this.#step(session)
+  }
+
+  #enterRound(session: Session, key: string | null): TickRound | null {
+    const { rounds, clock } = this.#environment
+    const { round, wake } = session
+    if (round?.key === key) return round
+    round?.leave(wake, clock.now())
+    if (round !== null && round.first === undefined) rounds.delete(round.key)
+    session.round = key === null ? null : (rounds.get(key) ?? new TickRound(key))
+    if (session.round !== null) rounds.set(session.round.key, session.round)
+    session.round?.join(wake)
+    return session.round
   }
 
   /** Returns the revision that the watch must reach to show this write or, if its condition failed, the competing write. */
-  async #write(session: Session, step: WriteStep, input: TickInput): Promise<number> {
+  async #write(session: Session, step: WriteStep, input: TickInput, mayReserve = true): Promise<number> {
     const layout = this.#layout
     const before = session.revision
     const isObsolete = (): boolean => session.signal.aborted || (session.keys.get('schedule')?.modRevision ?? 0) !== input.stateRevision
-    const { result, revision } = await this.#environment.writes.send({
+    let reserved: Operation | null = null
+    const sent: Promise<BatchResult> = this.#environment.writes.send({
       lane: layout.id,
       line: layout.id + linePrefix({ addedMs: 0, group: TICKS }),
-      build: () => (isObsolete() ? layout.read('schedule') : this.#writeOf(step, input)),
+      build: () => {
+        if (isObsolete()) return layout.read('schedule')
+        if (mayReserve) reserved ??= this.#reserve(step, input, sent)
+        return reserved ?? this.#writeOf(step, input)
+      },
     })
-    return succeeded(result) ? revision : before + 1
+    const { result, revision } = await sent
+    if (succeeded(result)) return revision
+    return reserved === null ? before + 1 : this.#write(session, step, input, false)
+  }
+
+  /** Returns a write that enqueues a tick and claims it for this instance, or null. It fails if an earlier tick is still there. */
+  #reserve(step: WriteStep, { stateRevision }: TickInput, sent: Promise<BatchResult>): Operation | null {
+    if (step.type !== 'advance' || step.ticks.length !== 1) return null
+    const started: TickData = { scheduledAtMs: step.state.fromMs, nextMs: step.state.nextMs }
+    const job = newJob(this.#environment, 'adding', started, { group: TICKS })
+    const reservation = this.#worker.reserve(job)
+    if (reservation === null) return null
+    reservation.settle(sent)
+    this.#reservedJob = job.id
+    return this.#advance(stateRevision, { ...step.state, lastJob: job.id, started }, reservation.compare, reservation.success)
+  }
+
+  #advance(stateRevision: number, state: ScheduleState, compare: readonly Condition[], writes: readonly Operation[]): Operation {
+    const layout = this.#layout
+    const put: Operation = {
+      type: 'put',
+      key: layout.key('schedule'),
+      value: JSON.stringify(state),
+      ttlMs: ttlOf(state.fromMs, state.nextMs),
+    }
+    return when([layout.unchanged('schedule', stateRevision), ...compare], [...writes, put])
   }
 
   /** Builds the input of `nextStep` from the schedule's keys. Returns null if this instance's key is gone. */
-  #inputOf({ keys, check }: Session, expectsOthers: boolean): TickInput | null {
+  #inputOf({ keys, poll }: Session, expectsOthers: boolean): Omit<TickInput, 'sharedMs'> | null {
     const instances: Instance[] = []
     let self: Instance | undefined
     for (const [path, entry] of keys) {
@@ -234,7 +307,7 @@ export class Schedule {
     return {
       state: state !== null && Number.isFinite(state.fromMs) && this.#patternOf(state) !== null ? state : null,
       stateRevision,
-      confirmedMs: check.revision === Math.max(stateRevision, self.modRevision) ? check.confirmedMs : null,
+      confirmedMs: poll.revision === Math.max(stateRevision, self.modRevision) ? (poll.confirmedMs ?? null) : null,
       instances,
       self,
       wallMs: this.#environment.wallMs(),
@@ -262,7 +335,7 @@ export class Schedule {
     }
     const replaces = this.#rule.missed !== 'all'
     const options = replaces ? { group: TICKS, coalesce: TICKS } : { group: TICKS }
-    const { lastJob, nextMs, fromMs } = step.state
+    const { lastJob, nextMs } = step.state
     const jobs = step.ticks.map((scheduledAtMs, at) =>
       newJob(this.#environment, 'adding', { scheduledAtMs, nextMs: step.ticks[at + 1] ?? nextMs } satisfies TickData, options),
     )
@@ -273,8 +346,6 @@ export class Schedule {
       if (lastJob !== null) success.push(when([{ key: layout.key(`pending/${TICKS}`), value: lastJob }], [layout.delete(`job/${lastJob}`)]))
       success.push(layout.put(`pending/${TICKS}`, newest.id))
     }
-    const value = JSON.stringify({ ...step.state, lastJob: newest?.id ?? lastJob })
-    success.push({ type: 'put', key: layout.key('schedule'), value, ttlMs: ttlOf(fromMs, nextMs) })
-    return when([layout.unchanged('schedule', input.stateRevision)], success)
+    return this.#advance(input.stateRevision, { ...step.state, lastJob: newest?.id ?? lastJob }, [], success)
   }
 }

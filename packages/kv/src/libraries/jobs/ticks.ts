@@ -27,6 +27,8 @@ export interface TickInput {
   readonly wallMs: number
   /** A reading of this instance's clock that the store's clock has confirmed since this instance last published, or null. */
   readonly confirmedMs: number | null
+  /** A time on which the same instances have agreed for another schedule, or null. */
+  readonly sharedMs: number | null
   readonly missed: NonNullable<CronOptions['missed']>
   /** Returns the first tick after a time. */
   next(rule: Pick<Reading, 'pattern' | 'timeZone'>, afterMs: number): number
@@ -68,7 +70,7 @@ export function nextStep(input: TickInput): TickStep {
   const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
   const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
   const nextMs = state?.nextMs ?? Infinity
-  const reachedMs = agreedMs(instances, instances.length)
+  const reachedMs = Math.max(agreedMs(instances, instances.length), input.sharedMs ?? -Infinity)
   const votes = nextMs <= wallMs && self.clockMs < nextMs && reachedMs < nextMs
   // Contradict an instance that finds the tick due too early. Otherwise it would take this one for dead.
   const objects =
@@ -79,7 +81,7 @@ export function nextStep(input: TickInput): TickStep {
   const advance = (rule: Pick<Reading, 'pattern' | 'timeZone'>, clockMs: number, fromMs: number, ticks: readonly number[]): TickStep => {
     const { pattern, timeZone } = rule
     const after = input.next(rule, fromMs)
-    const last = { lastMs: ticks.at(-1) ?? state?.lastMs ?? null, lastJob: state?.lastJob ?? null }
+    const last = { lastMs: ticks.at(-1) ?? state?.lastMs ?? null, lastJob: state?.lastJob ?? null, started: state?.started }
     return {
       type: 'advance',
       ticks,

@@ -22,7 +22,14 @@ it('counts jobs without reading them, even while expired keys wait for their del
 
 it('counts the age of a tick that waits behind a hung one', () => {
   const machine = new DrivenMachine()
-  const keys = { 'job/a': '{}', 'job/b': '{}', 'working/a': '{}', 'worker/w': '', schedule: '{"nextMs":61000}', started: '{"nextMs":2000}' }
+  const keys = {
+    'job/a': '{}',
+    'job/b': '{}',
+    'working/a': '{}',
+    'worker/w': '',
+    schedule: '{"lastMs":60000,"nextMs":61000}',
+    started: '{"scheduledAtMs":1000,"nextMs":2000}',
+  }
   for (const [path, value] of Object.entries(keys)) machine.run(put(`_jobs/1/cron:t/${path}`, value))
   expect(jobTotals((query) => machine.query(query), 60_000)).toEqual({ waiting: 1, running: 1, dead: 0, oldestMs: 58_000 })
 })

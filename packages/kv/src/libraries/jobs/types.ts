@@ -1,8 +1,11 @@
 import type { BalsaError } from '@balsa/raft'
 import type { CallOptions, Condition, Operation, OperationResult } from '../../api/store-types.js'
+import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
 /** Background jobs and schedules. They are stored in ordinary keys under `_jobs/`. */
 export interface Jobs {
+  /** Returns a queue for payloads that JSON changes. Handlers get them as they are stored, such as a string for a `Date`. */
+  queue<T = unknown>(this: IfJsonChanges<T>, name: string, options?: QueueOptions): Queue<JsonOf<T>> & Queue<T>
   /**
    * Returns the queue with this name, for JSON payloads of type `T`. It holds no resources until `work` is called.
    * @throws INVALID for bad options, or a name that is empty or contains a slash.

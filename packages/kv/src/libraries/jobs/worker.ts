@@ -7,6 +7,7 @@ import { type JobEnvironment, MAX_BACKOFF_MS } from './environment.js'
 import { Heads } from './heads.js'
 import {
   entriesIn,
+  firstPlaceOf,
   groupOf,
   type JobRecord,
   type Layout,
@@ -17,7 +18,7 @@ import {
   type TokenEntry,
   when,
 } from './layout.js'
-import { claim, enqueue, ifHeld, type NewJob, storeJob } from './moves.js'
+import { claim, ifHeld, isIdle, type NewJob, storeJob } from './moves.js'
 import { graceOf, type Policy, type WorkSettings } from './options.js'
 import { isSuspect, pick, STEAL_AFTER_MS } from './picker.js'
 import { Presence } from './presence.js'
@@ -30,7 +31,8 @@ import { type Candidate, candidateOf } from './window.js'
 
 /** A worker slot reserved for a job that this instance is adding. One transaction both adds and claims the job. */
 export interface Reservation {
-  readonly operation: Operation
+  readonly compare: readonly Condition[]
+  readonly success: readonly Operation[]
   settle(sent: Promise<BatchResult>): void
 }
 
@@ -162,12 +164,15 @@ export class QueueWorker implements Worker {
     const path = `working/${job.id}`
     this.#busy += 1
     const start = ({ result, revision }: BatchResult): void => {
-      if (!succeeded(result)) throw lostLease()
+      if (!succeeded(result)) return this.#release(1)
       const record = JSON.parse(job.value) as JobRecord
       this.#start({ path, name: job.id, revision, token }, { id: job.id, createRevision: revision, record, isLast: true })
     }
+    const group = groupOf(job.id)
+    const success = [storeJob(layout, job), layout.put(path, JSON.stringify(token))]
     return {
-      operation: when([isRegistered], [storeJob(layout, job), layout.put(path, JSON.stringify(token))], enqueue(layout, job)),
+      compare: group === '' ? [isRegistered] : [isRegistered, isIdle(layout, group)],
+      success: group === '' ? success : [...success, layout.put(`line/${job.id}`, firstPlaceOf(job.record))],
       settle: (sent) => this.#track(sent.then(start), (error) => this.#claimFailed([], 1, error)),
     }
   }
