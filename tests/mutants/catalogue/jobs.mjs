@@ -3,6 +3,7 @@
 
 const swarm = ['jobs']
 const SCENARIOS = ['packages/balsa/src/jobs/scenarios.test.ts']
+const SCHEDULES = ['packages/balsa/src/jobs/schedules.test.ts']
 const COST = ['packages/balsa/src/jobs/cost.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -34,7 +35,7 @@ export const jobs = [
   {
     key: 'J5',
     title: 'an instance enqueues a tick although another has done so',
-    patches: [['kv/libraries/jobs/schedule', "[layout.unchanged('schedule', input.stateRevision)]", '[]']],
+    patches: [['kv/libraries/jobs/schedule', "layout.unchanged('schedule', stateRevision), ", '']],
     swarm,
   },
   {
@@ -78,5 +79,71 @@ export const jobs = [
     title: 'a worker that lost its lease during a recovery runs jobs without a claim',
     patches: [['kv/libraries/jobs/worker', 'if (signal.aborted)', 'if (false)']],
     tests: SCENARIOS,
+  },
+  {
+    key: 'J13',
+    title: 'jobs with one coalesce key have no common line',
+    patches: [['kv/libraries/jobs/layout', 'coalesce === undefined ? null :', 'true ? null :']],
+    swarm,
+  },
+  {
+    key: 'J14',
+    title: 'a commit ignores its conditions',
+    patches: [['kv/libraries/jobs/run', '[...isHeld, ...conditions]', 'isHeld']],
+    swarm,
+  },
+  {
+    key: 'J15',
+    title: 'a worker reports a completion that it has not recorded',
+    patches: [['kv/libraries/jobs/run', '(await this.#finish(job)))', '(await this.#finish(job), true))']],
+    swarm,
+  },
+  {
+    key: 'J16',
+    title: 'every job that has crashed once runs alone',
+    patches: [['kv/libraries/jobs/picker', 'crashes === maxCrashes - 1', 'maxCrashes < Infinity']],
+    swarm,
+  },
+  {
+    key: 'J17',
+    title: 'dead instances hold a schedule back until their leases end',
+    patches: [['kv/libraries/jobs/ticks', 'confirmedMs !== null &&', 'false &&']],
+    swarm,
+  },
+  {
+    key: 'J18',
+    title: 'an instance trusts its own clock when the others are silent',
+    patches: [['kv/libraries/jobs/schedule', '+ CONFIRMED_MS', '+ Infinity']],
+    swarm,
+  },
+  {
+    key: 'J19',
+    title: 'cancel leaves the once key',
+    patches: [['kv/libraries/jobs/manage', 'path !== kept', 'false']],
+    swarm,
+  },
+  {
+    key: 'J20',
+    title: 'an outage counts as a crash',
+    patches: [['kv/libraries/jobs/worker', "hasStalled ? 'stalled' : 'outage'", "'stalled'"]],
+    tests: SCENARIOS,
+  },
+  {
+    key: 'J21',
+    title: "the first worker back from an outage counts the others' jobs as crashed",
+    patches: [['kv/libraries/jobs/worker', 'if (!hasStalled)', 'if (false)']],
+    tests: SCENARIOS,
+  },
+  {
+    key: 'J22',
+    title: 'instances do not contradict a fast clock',
+    patches: [['kv/libraries/jobs/ticks', 'votes || objects', 'votes']],
+    tests: SCHEDULES,
+  },
+  {
+    key: 'J23',
+    title: 'all additions share one lane',
+    patches: [['kv/libraries/jobs/additions', '`${layout.id}add`', "'add'"]],
+    tests: COST,
   },
 ]

@@ -7,6 +7,8 @@ import { Violation } from '../world/violation.js'
 import { outcomeWithin, sleep } from '../world/waiting.js'
 import type { World } from '../world/world.js'
 import { AppInstance } from './app-instance.js'
+import { restartDrill } from './job-restart.js'
+import { KeyedJobs } from './keyed-jobs.js'
 
 interface Payload {
   readonly n: number
@@ -36,7 +38,6 @@ const PERIOD_MS = 700
 const TTL_MS = 1500
 const FAST_BY_MS = 20_000
 const DRAIN_MS = 180_000
-const QUEUE = '_jobs/1/work/'
 
 /** A calendar whose cron patterns are periods in ms, because the simulator has no dates. */
 const CALENDAR: Calendar = {
@@ -72,6 +73,9 @@ export class JobWorkload {
   readonly #running = new Set<Running>()
   /** The jobs whose add call is still pending, each with the instance that made the call. */
   readonly #adding = new Map<number, AppInstance>()
+  readonly #keyed: KeyedJobs
+  /** The instances that may still add keyed jobs. */
+  readonly #producing = new Set<AppInstance>()
   #lives = 0
   #isRunning = true
 
@@ -81,6 +85,7 @@ export class JobWorkload {
     this.#random = world.random.fork()
     this.#limit = this.#random.pick([2, 4, Infinity, Infinity])
     this.#hasFastClock = seed % 3 === 0
+    this.#keyed = new KeyedJobs(world)
   }
 
   start(): void {
@@ -101,6 +106,13 @@ export class JobWorkload {
     const wrong = ticks.findIndex((tick, at) => at > 0 && tick !== (ticks[at - 1] ?? 0) + PERIOD_MS)
     if (wrong >= 0) violate(this.#world, 'tick-once', `tick ${ticks[wrong]} follows tick ${ticks[wrong - 1]}`)
     if ((ticks.at(-1) ?? 0) < ticksUntilMs) violate(this.#world, 'tick-once', `the last tick is ${ticks.at(-1)}, before ${ticksUntilMs}`)
+    this.#keyed.check(logs)
+    const drill = await outcomeWithin(
+      this.#world,
+      DRAIN_MS,
+      restartDrill(this.#world, (member) => this.#open(WALL_START_MS, member)),
+    )
+    if (drill.state !== 'fulfilled') throw drill.error ?? new Violation('job-slots', 'the restart drill does not end')
   }
 
   #checkJobs(logs: ReadonlyMap<string, string>): void {
@@ -133,23 +145,25 @@ export class JobWorkload {
     const options = { deadlineMs: Infinity }
     const ticksUntilMs = WALL_START_MS + this.#world.nowMs
     const isBusy = async (): Promise<boolean> =>
-      (await store.range({ prefix: QUEUE }, options)).entries.some((entry) => !entry.keyText().includes('/worker/'))
+      (await store.range({ prefix: '_jobs/1/' }, options)).entries.some((entry) =>
+        /^_jobs\/1\/(work|keyed)\/(?!worker|session)/.test(entry.keyText()),
+      )
     const lastTick = async (): Promise<number> => numbersIn((await store.get('log/ticks', options))?.text()).at(-1) ?? 0
     for (let left = 100; left > 0 && (await lastTick()) < ticksUntilMs; left--) await sleep(this.#world, 500)
     await Promise.all(this.#instances.map(async (instance) => this.#schedules.get(instance)?.close()))
     // Wait for pending add calls first, because they could refill an empty queue.
-    while ([...this.#adding.values()].some(({ alive }) => alive)) await sleep(this.#world, 100)
+    while ([...this.#adding.values(), ...this.#producing].some(({ alive }) => alive)) await sleep(this.#world, 100)
     while (await isBusy()) await sleep(this.#world, 500)
     const { entries } = await store.range({ prefix: 'log/' }, options)
     await Promise.all([store, ...this.#instances.map((instance) => instance.store)].map((each) => each.close()))
     return { logs: new Map(entries.map((entry) => [entry.keyText().slice('log/'.length), entry.text()])), ticksUntilMs }
   }
 
-  #open(wallStartMs: number): AppInstance {
+  #open(wallStartMs: number, member?: string): AppInstance {
     return new AppInstance(this.#world, this.#streams, {
       number: 200 + this.#lives++,
       wallStartMs,
-      jobs: { calendar: CALENDAR, describeError: messageOf },
+      jobs: { calendar: CALENDAR, describeError: messageOf, ...(member === undefined ? {} : { member }) },
     })
   }
 
@@ -158,7 +172,10 @@ export class JobWorkload {
     const instance = (this.#instances[at] = this.#open(WALL_START_MS + (isFast ? FAST_BY_MS : 0)))
     const retries = { attempts: Infinity, crashes: Infinity, backoffMs: 100 }
     const queue = instance.store.queue<Payload>('work', { ...retries, limit: this.#limit })
-    queue.work((job) => this.#handle(instance, queue, job), { concurrency: 4, ttlMs: TTL_MS })
+    queue.work((job) => this.#handle(instance, queue, job), { concurrency: 4, ttlMs: TTL_MS, onComplete: this.#keyed.onComplete })
+    this.#producing.add(instance)
+    const keyed = this.#keyed.run(instance, TTL_MS, () => this.#isRunning && this.#instances.includes(instance))
+    this.#guard(keyed.finally(() => this.#producing.delete(instance)))
     const schedule = async (): Promise<void> => {
       // The fast instance waits for the other two, and for the state that records their time.
       const others = { prefix: '_jobs/1/cron:tick/schedule' }
@@ -226,7 +243,7 @@ export class JobWorkload {
 
   #payload(group: string | undefined, isWitnessed: boolean): Payload {
     const n = this.#added.size
-    const commits = group !== undefined || this.#random.bool()
+    const commits = isWitnessed || this.#random.bool()
     this.#added.set(n, { group, commits, isWitnessed, outcome: 'unknown' })
     if (!isWitnessed || !this.#random.bool(0.4)) return { n, commits }
     this.#added.set(n + 1, { group, commits, isWitnessed, outcome: 'unknown' })
@@ -236,6 +253,15 @@ export class JobWorkload {
   async #handle(instance: AppInstance, queue: Queue<Payload>, job: Job<Payload>): Promise<void> {
     const { data, group, signal } = job
     const { n, next } = data
+    // Jobs without a commit leave no log, so check their order here.
+    const isOvertaken = (m: number): boolean => m > n && this.#added.get(m)?.group === group
+    if (
+      group?.startsWith('own') === true &&
+      this.#added.get(n)?.outcome === 'ok' &&
+      !this.#ran.has(n) &&
+      [...this.#returned].some(isOvertaken)
+    )
+      this.#world.fail(new Violation('job-order', `job ${n} of group ${group} started after a later one`))
     this.#ran.add(n)
     await this.#exclusively({ line: group ?? job.id, instance, signal })
     if (this.#random.bool(0.1)) throw new Error('the job has failed')
