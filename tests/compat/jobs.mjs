@@ -37,7 +37,10 @@ export async function run({ cluster, checks, directory }) {
     await killAll()
     servers = start()
   })
-  await checks.check('on etcd, once keys, groups, dead letters, retry and cancel work', () => features(etcd))
+  await checks.check('on etcd, once keys, groups, dead letters, retry, cancel, replace, priorities and conditions work', () =>
+    features(etcd),
+  )
+  await checks.check('on etcd, a schedule resumes beside a dead instance that still has its lease', () => resumes(etcd))
   await killAll()
 
   await check('balsad', { endpoints: cluster.endpoints }, async () => {
@@ -67,6 +70,43 @@ async function features(endpoints) {
     equal(await queue.retry(bad?.id ?? ''), true)
     await until(isDrained, { what: 'the retry' })
     equal([runs.length, runs.filter((n) => Number(n) % 2 === 1)], [304, numbers.filter((n) => n % 2 === 1)])
+    await keyedJobs(store)
+  } finally {
+    await store.close()
+  }
+}
+
+/** @param {import('balsa').Store} store */
+async function keyedJobs(store) {
+  const queue = store.queue('keyed', { backoffMs: 10 })
+  for (const key of [{ once: 'a' }, { coalesce: 'a' }]) {
+    await queue.add('cancelled', key)
+    equal(await queue.cancel(key), true)
+    equal((await queue.add('replaced', { ...key, delayMs: 3_600_000 })).added, true)
+    await queue.add(key, { ...key, replace: true, priority: 'once' in key ? 1 : -1 })
+    equal((await queue.get(key))?.data, key)
+  }
+  /** @type {unknown[]} */
+  const seen = []
+  for await (const { data } of queue.list('waiting')) seen.push(data)
+  equal(seen.splice(0), [{ coalesce: 'a' }, { once: 'a' }])
+  queue.work((job) => job.commit([], { compare: [{ key: 'absent', version: 2 - job.attempt }] }), {
+    onError: (error) => void seen.push(/** @type {{ code?: string }} */ (error).code),
+    onComplete: () => seen.push('complete'),
+  })
+  await until(() => seen.length >= 4, { what: 'the keyed jobs' })
+  equal(seen.map(String).sort(), ['COMPARE_FAILED', 'COMPARE_FAILED', 'complete', 'complete'])
+}
+
+/** @param {string[]} endpoints */
+async function resumes(endpoints) {
+  const store = await connect({ protocol: 'etcd', endpoints })
+  try {
+    const pattern = '* * * * * *'
+    await store.put('_jobs/1/cron:resumed/schedule/dead', JSON.stringify({ pattern, timeZone: 'UTC', clockMs: Date.now() }))
+    let ticks = 0
+    store.cron('resumed', pattern, () => ++ticks)
+    await until(() => ticks >= 3, { what: 'three ticks' })
   } finally {
     await store.close()
   }

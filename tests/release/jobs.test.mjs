@@ -1,0 +1,136 @@
+/** Jobs and schedules of 0.4.0 survive an upgrade, and workers of both releases share a queue. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { openStore } from 'balsa'
+import { until } from '../support/local-cluster.mjs'
+import { appDirectory } from '../process/apps.mjs'
+import { releasedBuild } from './released-build.mjs'
+
+const MODULES = { old: pathToFileURL(releasedBuild('0.4.0').index).href, new: 'balsa' }
+const LINES = ['alone', 'keyed', 'g0', 'g1']
+const PATIENT = { timeoutMs: 120_000, intervalMs: 200 }
+
+const APP = `
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const [module, release, options] = JSON.parse(process.argv[2])
+const store = await (await import(module)).openStore({ ...options, deadlineMs: 60_000 })
+const append = (key, value) => ({ type: 'append', key: 'log/' + key, value: value + ' ' })
+const patient = { attempts: Infinity, crashes: Infinity, backoffMs: 50 }
+
+const queue = store.queue('work', patient)
+queue.work(async (job) => {
+  const { line, name, from, fails } = job.data
+  await sleep(10)
+  if (fails && job.attempt === 1) throw new Error('not yet')
+  await job.commit([append('done/' + line, name), append(from + ' to ' + release + '/' + line, 'x')])
+}, { concurrency: 4, ttlMs: 3000 })
+store.cron('tick', '* * * * * *', { ...patient, missed: 'all', ttlMs: 3000 }, (tick) => tick.commit([append('ticks', tick.scheduledAt / 1000)]))
+
+let isAdding = true
+const producing = (async () => {
+  for (let n = 0; isAdding; await sleep(30)) {
+    if ((await queue.counts()).waiting > 40) continue
+    const name = process.pid + '.' + n++
+    const operations = ${JSON.stringify(LINES)}.flatMap((line) => {
+      const options = { alone: {}, keyed: { coalesce: name, once: name } }[line] ?? { group: line }
+      if (release === 'new') options.priority = (n % 3) - 1
+      return [append('added/' + line, name), queue.adding({ line, name, from: release, fails: n % 7 === 0 }, options)]
+    })
+    await store.transaction({ success: operations })
+  }
+})()
+for await (const command of createInterface(process.stdin)) {
+  if (command !== 'read') {
+    isAdding = false
+    await producing
+  }
+  if (command === 'close') await store.close().then(() => process.exit(0))
+  const { entries } = await store.namespace('log/').range({ prefix: '' })
+  console.log('logs', JSON.stringify(Object.fromEntries(entries.map((entry) => [entry.keyText(), entry.text().trim().split(' ')]))))
+}
+`
+
+/** Sends a command to an instance, and returns the logs that it then reads. */
+async function ask(app, command = 'read') {
+  const from = app.output().length
+  app.child.stdin.write(`${command}\n`)
+  const line = await until(() => /^logs (.*)\n/m.exec(app.output().slice(from))?.[1], { what: 'the logs', ...PATIENT, intervalMs: 50 })
+  return JSON.parse(line)
+}
+
+test('three instances go from 0.4.0 to this release under load, and no job or tick is lost, doubled or reordered', async (t) => {
+  const site = await appDirectory(t)
+  site.write('app.js', APP)
+  const start = (id, release) =>
+    site.start(['app.js', JSON.stringify([MODULES[release], release, { id, dataDir: id, members: site.members }])])
+  const apps = { a: start('a', 'old'), b: start('b', 'old'), c: start('c', 'old') }
+  const untilLogs = (id, what, holds) => until(async () => holds(await ask(apps[id])), { what, ...PATIENT })
+  const nextTick = (id, second = Date.now() / 1000) => untilLogs(id, 'a tick', ({ ticks = [] }) => Number(ticks.at(-1)) > second)
+
+  await Promise.all(Object.keys(apps).map((id) => nextTick(id)))
+  for (const id of Object.keys(apps)) {
+    if (id === 'b') apps[id].child.kill('SIGKILL')
+    else apps[id].child.stdin.write('close\n')
+    await apps[id].exited
+    apps[id] = start(id, 'new')
+    await nextTick(id)
+    const crossings = ['old to new', 'new to old'].flatMap((way) => ['alone', 'keyed'].map((line) => `${way}/${line}`))
+    await untilLogs(id, "each release to run the other's jobs", (logs) => crossings.every((key) => key in logs))
+  }
+  await Promise.all(Object.values(apps).map((app) => ask(app, 'stop')))
+  await untilLogs('a', 'the last jobs', (logs) => LINES.every((line) => logs[`done/${line}`].length >= logs[`added/${line}`].length))
+  await nextTick('a')
+
+  const logs = await ask(apps.a)
+  assert.deepEqual(
+    logs.ticks,
+    logs.ticks.map((_, at) => String(Number(logs.ticks[0]) + at)),
+  )
+  for (const line of LINES) {
+    const inOrder = (names) => (line.startsWith('g') ? names : names.toSorted())
+    assert.deepEqual(inOrder(logs[`done/${line}`]), inOrder(logs[`added/${line}`]), line)
+  }
+  for (const app of site.apps) assert.doesNotMatch(app.output(), /Warning: queue/)
+  t.diagnostic(`${LINES.length * logs['done/alone'].length} jobs, ${logs.ticks.length} ticks`)
+})
+
+const LEAVE = `
+const store = await (await import(process.argv[2])).openStore({ dataDir: 'data' })
+const queue = store.queue('q', { attempts: 1 })
+await queue.add('dead')
+await queue.add('running', { group: 'g' })
+await new Promise((running) => queue.work(({ data }) => (data === 'dead' ? Promise.reject(new Error('no')) : new Promise(() => running())), { ttlMs: 2000 }))
+await queue.add('waiting', { group: 'g' })
+await Promise.all([{ once: 'a' }, { once: 'b' }, { coalesce: 'c' }].map((key) => queue.add('reminder', { ...key, delayMs: 3_600_000 })))
+store.cron('tick', '0 0 29 2 *', { ttlMs: 3_600_000 }, () => {})
+while ((await store.get('_jobs/1/cron:tick/schedule')) === null || (await queue.counts()).dead === 0) await new Promise((go) => setTimeout(go, 20))
+process.kill(process.pid, 'SIGKILL')
+`
+
+test('the waiting, running and dead jobs, keys and schedules of a killed 0.4.0 work with this release', async (t) => {
+  const site = await appDirectory(t)
+  site.write('leave.js', LEAVE)
+  const old = site.start(['leave.js', MODULES.old])
+  assert.equal(await old.exited, null, old.output())
+  const store = await openStore({ dataDir: join(site.directory, 'data') })
+  try {
+    const queue = store.queue('q')
+    assert.equal(await queue.cancel((await queue.get({ once: 'b' })).id), true)
+    assert.deepEqual([(await queue.add('a', { once: 'a' })).added, (await queue.add('b', { once: 'b' })).added], [false, true])
+    await queue.add('c', { coalesce: 'c', replace: true })
+    for await (const { id } of queue.dead()) await queue.retry(id)
+    const done = []
+    queue.work(() => undefined, { onComplete: ({ data }) => done.push(data) })
+    let ticks = 0
+    store.cron('tick', '* * * * * *', () => ++ticks)
+    await until(() => done.length >= 5 && ticks > 0, { what: 'the jobs and a tick', ...PATIENT })
+    assert.deepEqual(done.toSorted(), ['b', 'c', 'dead', 'running', 'waiting'])
+    assert.deepEqual(await queue.counts(), { waiting: 1, running: 0, dead: 0, workers: 1, oldestMs: 0 })
+  } finally {
+    await store.close()
+  }
+})
