@@ -4,10 +4,10 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** @typedef {{ add(): Promise<unknown>, work(concurrency: number): () => Promise<unknown>, left(): Promise<number> }} Jobs */
+/** @typedef {{ store?: import('balsa').Store, add(group?: string): Promise<unknown>, work(concurrency: number): () => Promise<unknown>, left(): Promise<number> }} Jobs */
 
 const DATA = { padding: 'x'.repeat(100) }
-const { from, options } = JSON.parse(process.argv[2] ?? '')
+const { from, options, module = 'balsa' } = JSON.parse(process.argv[2] ?? '')
 let [isAdding, done] = [false, 0]
 
 function handle() {
@@ -17,9 +17,11 @@ function handle() {
 
 /** @returns {Promise<Jobs>} */
 async function balsa() {
-  const queue = (await (await import('balsa')).openStore(options)).queue('bench')
+  const store = await /** @type {typeof import('balsa')} */ (await import(module)).openStore(options)
+  const queue = store.queue('bench')
   return {
-    add: () => queue.add(DATA),
+    store,
+    add: (group) => queue.add(DATA, group === undefined ? {} : { group }),
     work(concurrency) {
       const worker = queue.work(handle, { concurrency })
       return () => worker.close()
@@ -44,13 +46,14 @@ function bullmq() {
 
 const jobs = from === undefined ? await balsa() : bullmq()
 
-const add = (/** @type {number} */ count) => Promise.all(Array.from({ length: count }, () => jobs.add()))
+/** @param {number} count @param {string} [group] */
+const add = (count, group) => Promise.all(Array.from({ length: count }, () => jobs.add(group)))
 
 async function untilEmpty() {
   while ((await jobs.left()) > 0) await sleep(20)
 }
 
-/** @typedef {{ seeds: number, concurrency: number, ms: number }} Turn */
+/** @typedef {{ seeds: number, concurrency: number, ms: number, atMs: number, group?: string }} Turn */
 
 /** Runs the jobs that `fill` has added. @param {Turn} turn */
 async function drain({ concurrency }) {
@@ -77,7 +80,25 @@ async function circulate({ seeds, concurrency, ms }) {
   return perSecond
 }
 
-const STEPS = { circulate, drain, fill: (/** @type {Turn} */ { seeds }) => add(seeds).then(() => 0) }
+/** Like `drain`, but returns the CPU time in ms. @param {Turn} turn */
+async function cost({ concurrency }) {
+  const before = process.cpuUsage()
+  const close = jobs.work(concurrency)
+  while ((await jobs.left()) > 0) await sleep(200)
+  const { user, system } = process.cpuUsage(before)
+  await close()
+  return (user + system) / 1000
+}
+
+/** Declares `seeds` schedules that are due at `atMs`, and reports how late each tick starts here. @param {Turn} turn */
+function schedule({ seeds, atMs }) {
+  const report = (/** @type {import('balsa').Tick} */ tick) => process.send?.({ lateMs: Date.now() - tick.scheduledAt.getTime() })
+  const pattern = `${new Date(atMs).getUTCSeconds()} * * * * *`
+  for (let n = 0; n < seeds; n++) jobs.store?.cron(`s${n}`, pattern, report)
+  return Promise.resolve(0)
+}
+
+const STEPS = { circulate, drain, cost, schedule, fill: (/** @type {Turn} */ { seeds, group }) => add(seeds, group).then(() => 0) }
 process.on(
   'message',
   (/** @type {Turn & { step: keyof typeof STEPS }} */ turn) => void STEPS[turn.step](turn).then((rate) => process.send?.(rate)),
