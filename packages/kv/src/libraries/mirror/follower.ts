@@ -58,6 +58,8 @@ export class Follower {
   readonly #noDeadline = { signal: this.#stop.signal, deadlineMs: Number.POSITIVE_INFINITY }
   /** Maps each lease that this store has revoked to the revision of the revocation, until the mirror reaches that revision. */
   readonly #revoked = new Map<bigint, number>()
+  /** The most entries and leases that one load has read. A load that keeps starting again does not raise it. */
+  #loadSteps = 0
   #watch: WatchCall | null = null
   #onClosed: (error: BalsaError | null) => void = () => undefined
 
@@ -81,7 +83,7 @@ export class Follower {
 
   /** Starts following the store, and resolves after the first load. */
   async start(options: CallOptions): Promise<void> {
-    const budget = new Budget(this.#environment, 'mirror', options)
+    let budget = new Budget(this.#environment, 'mirror', options)
     let isLoaded = false
     void this.#repeat(async () => {
       if (!isLoaded) await this.#load()
@@ -91,7 +93,15 @@ export class Follower {
         isLoaded = false
       })
     })
-    await this.reach(1, 'mirror', budget.remaining())
+    const hasOwnDeadline = options.deadlineMs !== undefined
+    // A load can take any number of requests, so the default deadline only ends one that has stopped making progress.
+    do {
+      const stepsBefore = this.#loadSteps
+      await this.reach(1, 'mirror', budget.remaining()).catch((error: unknown) => {
+        if (hasOwnDeadline || !hasCode(error, 'DEADLINE') || this.#loadSteps === stepsBefore) throw error
+      })
+      if (!hasOwnDeadline) budget = new Budget(this.#environment, 'mirror', options)
+    } while (this.contents.revision === 0)
     // Sync after a long load. Otherwise the mirror could already be too stale for its first read.
     if (this.#untilHeartbeatMs <= 0) await this.sync(budget.remaining())
     void this.#repeat(() => this.#heartbeat())
@@ -184,14 +194,19 @@ export class Follower {
     const startMs = mirrorClock.now()
     const revision = await this.#storeRevision(this.#noDeadline)
     const versions: Version[] = []
-    let bytes = 0
+    let [bytes, steps] = [0, 0]
+    const step = (): void => {
+      this.#loadSteps = Math.max(this.#loadSteps, ++steps)
+    }
     for await (const entry of this.#entriesAt(revision, mirrorClock.now() - startMs)) {
       const version = this.#versionOf(entry)
       bytes += bytesOf(version.entry)
       if (bytes > maxBytes) throw tooLarge(maxBytes)
       versions.push(version)
+      step()
     }
-    await this.ttls.measure(versions.flatMap(({ ttl }) => ttl ?? []))
+    const ttls = versions.flatMap(({ ttl }) => ttl ?? [])
+    await this.ttls.measure(ttls, step)
     if (this.error !== null) return
     this.currentAtMs = Math.max(this.currentAtMs, startMs)
     if (revision > this.contents.revision)

@@ -45,8 +45,8 @@ export class KeyTtls {
   }
 
   /** Looks up the expiry times of new key versions. Called before the mirror shows them. */
-  async measure(ttls: readonly KeyTtl[]): Promise<void> {
-    await Promise.all(ttls.map((ttl) => this.#lookUp(ttl)))
+  async measure(ttls: readonly KeyTtl[], onEach?: () => void): Promise<void> {
+    await Promise.all(ttls.map((ttl) => this.#lookUp(ttl).then(onEach)))
   }
 
   /** Looks up the lease of every key that may have expired, and returns the entries whose lease is gone. */

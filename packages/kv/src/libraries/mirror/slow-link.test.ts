@@ -51,3 +51,15 @@ it("keeps a lease while a load's lookups fill the store's queue", async () => {
   await log.run(store.mirror({ prefix: 's/' }))
   expect(lease.signal.aborted).toBe(false)
 })
+
+it('outlasts the default deadline while the first load makes progress, but not a deadline of its own or an outage', async () => {
+  const { log } = setup(4, 40)
+  const store = new LinkedStore(log, 4, { maxInFlight: 2, deadlineMs: 1000 })
+  store.link.roundTripMs = 150
+  const mirror = await log.run(store.mirror({ prefix: 's/' }))
+  expect(mirror.size).toBe(40)
+  await mirror.close()
+  await expect(log.run(store.mirror({ prefix: 's/' }, { deadlineMs: 1000 }))).rejects.toMatchObject({ code: 'DEADLINE' })
+  log.clock.setTimer(1500, () => store.link.responses.close())
+  await expect(log.run(store.mirror({ prefix: 's/' }), 3100)).rejects.toMatchObject({ code: 'DEADLINE' })
+})

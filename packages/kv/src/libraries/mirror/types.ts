@@ -2,7 +2,7 @@ import type { BalsaError } from '@balsa/raft'
 import type { BytesLike, CallOptions, JsonEvent, KeyValue } from '../../api/store-types.js'
 import type { IfJsonChanges, JsonOf } from '../../model/json.js'
 
-/** Options of `store.mirror`. `signal` and `deadlineMs` apply to the first load only. */
+/** Options of `store.mirror`. `signal` and `deadlineMs` apply to the first load only, which by default goes on while it progresses. */
 export interface MirrorOptions extends CallOptions {
   /** Reads throw TOO_STALE while `ageMs` exceeds this. Default: no limit, so reads continue during an outage. */
   readonly maxStaleMs?: number
