@@ -141,6 +141,21 @@ describe.skipIf(process.platform === 'win32')('the file watch', () => {
     expect(await readdir(directory)).toEqual(['identity'])
   })
 
+  it('holds back only the removed file while its rebuild waits for space', async () => {
+    const { directory, fileSystem, watch } = await watching()
+    const log = await watch.open(`${directory}/wal-1.wal`, 'create')
+    const spare = await watch.open(`${directory}/spare-1.tmp`, 'create')
+    const full = vi.spyOn(fileSystem, 'open').mockRejectedValue(new BalsaError('DISK_FULL', 'no space left (ENOSPC)'))
+    await rm(spare.path)
+    void watch.exists(spare.path)
+    const namesAtSync = spare.datasync()?.then(() => readdir(directory))
+    await log.datasync()
+    await watch.remove(`${directory}/peers`)
+    full.mockRestore()
+    expect(await namesAtSync).toEqual(['identity', 'spare-1.tmp', 'wal-1.wal'])
+    await Promise.all([log.close(), spare.close()])
+  })
+
   it('ignores a concurrent removal of the file that it is removing, but reports other removal errors', async () => {
     const { directory, fileSystem, watch, events, contents } = await watching()
     const remove = fileSystem.remove.bind(fileSystem)

@@ -50,13 +50,18 @@ export class FileWatch implements FileSystem {
   #handlers: FileWatchHandlers | null = null
   #timer: Timer | null = null
   #reaction: Promise<void> | null = null
+  /** The files that the reaction rebuilds. */
+  #rebuilding: readonly WatchedFile[] = []
+  /** Holds back the use of all other files. It opens early if the rebuild lacks space, because the member must be able to free some. */
+  #gate: Promise<void> | null = null
+  #openGate = (): void => undefined
   #losses: Promise<unknown> = Promise.resolve()
   #stopping: Promise<void> | null = null
 
   constructor(ports: Ports) {
     this.#ports = ports
     this.#inner = ports.fileSystem
-    this.#shortage = new Shortage(ports.clock, () => undefined, isShortage)
+    this.#shortage = new Shortage(ports.clock, () => this.#openGate(), isShortage)
   }
 
   start(handlers: FileWatchHandlers): void {
@@ -115,9 +120,20 @@ export class FileWatch implements FileSystem {
   /** Starts the reaction if one of `paths` needs it. Returns the reaction in progress, if any. Never rejects. */
   #check(paths: readonly string[] = [...this.#files.keys()]): Promise<void> | null {
     const handlers = this.#handlers
-    if (this.#reaction === null && handlers !== null && (paths.some(this.#isTouched) || [...this.#directories.keys()].some(this.#hasMoved)))
-      this.#reaction = this.#react(handlers).finally(() => (this.#reaction = null))
+    if (this.#reaction !== null || handlers === null) return this.#reaction
+    if (!paths.some(this.#isTouched) && ![...this.#directories.keys()].some(this.#hasMoved)) return null
+    this.#gate = new Promise((resolve) => (this.#openGate = () => resolve(void (this.#gate = null))))
+    this.#reaction = this.#react(handlers).finally(() => {
+      this.#reaction = null
+      this.#openGate()
+    })
     return this.#reaction
+  }
+
+  /** What a use of `paths` has to wait for. */
+  #pause(paths: readonly string[]): Promise<void> | null {
+    if (this.#reaction === null || this.#gate !== null) return this.#gate
+    return this.#rebuilding.some(({ path }) => paths.includes(path)) || paths.some(this.#isTouched) ? this.#reaction : null
   }
 
   async #react(handlers: FileWatchHandlers): Promise<void> {
@@ -140,6 +156,7 @@ export class FileWatch implements FileSystem {
 
   async #rebuild(files: readonly WatchedFile[], handlers: FileWatchHandlers): Promise<void> {
     const { logger } = this.#ports
+    this.#rebuilding = files
     for (const file of files) {
       const { path } = file
       const what = file.inspect() ?? 'changed'
@@ -159,7 +176,7 @@ export class FileWatch implements FileSystem {
   /** Runs an operation once `paths` are intact. If it fails because of another program, repeats it after the reaction. */
   async #use<Result>(paths: readonly string[], operation: () => Promise<Result>): Promise<Result> {
     for (let isFirst = true; ; isFirst = false) {
-      while (this.#check(paths) !== null) await this.#reaction
+      while (this.#check(paths) !== null && this.#pause(paths) !== null) await this.#pause(paths)
       const gone = this.#gone.find((directory) => paths.some((path) => `${path}/`.startsWith(`${directory}/`)))
       if (gone !== undefined) throw await Promise.resolve(this.#stopping).then(() => refusal(gone))
       try {
@@ -187,7 +204,7 @@ export class FileWatch implements FileSystem {
     const handle = await (mode === 'read' ? this.#use([path], open) : this.#change([path], open))
     if (mode === 'create') this.#forget(path)
     const file = this.watch(path)
-    return file === undefined || mode === 'read' ? handle : file.writeThrough(handle, () => this.#reaction)
+    return file === undefined || mode === 'read' ? handle : file.writeThrough(handle, () => this.#pause([file.path]))
   }
 
   rename(from: string, to: string): Promise<void> {
