@@ -1,8 +1,12 @@
 /** Directories that are opened with a member list of other addresses, as a copy for staging is. */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
+import { asMemberId } from '@balsa/raft'
+import { Member, parseConfig, SILENT_LOGGER } from '@balsa/server'
+import type { EmbeddingOptions } from '@balsa/server/internal'
 import { freePorts } from 'test-ports'
 import { expect, it, onTestFinished } from 'vitest'
+import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite, type Start } from './sites.js'
 
 it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s never dials the former addresses, even after a restart', async (entryPoint) => {
@@ -29,4 +33,47 @@ it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s never dials the former ad
   expect(await (await site.start('m3', { members })).add()).toBe(5)
   expect(dialed).toEqual([])
   expect(site.log()).toContain('shares no address with the log')
+})
+
+it('finds members by name in a list that is spelled differently, if their ids do not derive from their names', async () => {
+  const site = await nodeSite('replicate')
+  await (await site.start('m1', { single: true })).close()
+  const [m1, m2, m3] = await Promise.all([await site.start('m1'), site.start('m2'), site.start('m3')])
+  const roles = async () => (await (await fetch(`http://${site.members.m1}/members`)).text()).match(/"voter"|"learner"/g)?.join()
+  const allVote = () => expect.poll(roles, { timeout: 60_000 }).toBe('"voter","voter","voter"')
+  await allVote()
+  await m2.close()
+  await site.erase('m2')
+  const [, replacement] = await Promise.all([m1.replace?.('m2'), site.start('m2', { join: true })])
+  await allVote()
+  await replacement.add()
+  await Promise.all([m1, replacement, m3].map((node) => node.close()))
+
+  const members = Object.fromEntries(Object.entries(site.members).map(([name, at]) => [name, at.replace('127.0.0.1', 'localhost')]))
+  const [first] = await Promise.all([site.start('m1', { members }), site.start('m2', { members })])
+  expect(await first.add()).toBe(2)
+})
+
+it('does not send the clients of a copy to the client addresses in its log', async () => {
+  const site = await nodeSite('balsad')
+  const [m1, m2, moved] = Object.values(site.members) as [string, string, string]
+  const [clientPort] = await freePorts(1)
+  const start = (at: string) => {
+    const urls = [
+      `--initial-cluster=m1=http://${at}`,
+      `--listen-peer-urls=http://${at}`,
+      `--listen-client-urls=http://127.0.0.1:${clientPort}`,
+    ]
+    const config = parseConfig(['--name=m1', `--data-dir=${site.path('m1')}`, ...urls], {})
+    const embedding: EmbeddingOptions = { findPlace: () => startingPoint(config, { logger: SILENT_LOGGER }) }
+    return Member.start({ ...config, ...embedding })
+  }
+  await using original = await start(m1)
+  await original.whenReady()
+  const member = { id: asMemberId(2), name: 'm2', address: m2, clientAddress: site.spare }
+  await original.replica.changeMembership([{ type: 'add', member, promote: false, witness: false }])
+  expect(original.status().members).toContainEqual(expect.objectContaining(member))
+  await original.close()
+  await using copy = await start(moved)
+  expect(copy.status().members).toContainEqual(expect.objectContaining({ ...member, clientAddress: '' }))
 })

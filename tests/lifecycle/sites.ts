@@ -28,6 +28,8 @@ export interface Start {
   /** Shortens the open timeout, for entry points that would otherwise wait for a majority. */
   readonly givesUp?: boolean
   readonly single?: boolean
+  /** Passes `Replica.open` a state machine instead of a factory. */
+  readonly withoutFactory?: boolean
   readonly join?: boolean
   readonly waitForAllMembersMs?: number
   readonly waitForDataDirMs?: number
@@ -205,7 +207,7 @@ export const ENTRY_POINTS = {
   async Replica(options: Options): Promise<Node> {
     const { dataDir, logger, givesUp } = options
     const { openTimeoutMs = givesUp === true && options.join === true ? 200 : TIMEOUT_MS } = options
-    const stateMachine = () => new Counter()
+    const stateMachine = options.withoutFactory === true ? new Counter() : () => new Counter()
     const replica = await Replica.open({ ...clusterOf(options), dataDir, logger, core, openTimeoutMs, stateMachine, exactlyOnce: true })
     return {
       add: () => replica.waitFor('caught-up').then(async () => (await replica.propose(Uint8Array.of(1))).result),

@@ -129,6 +129,27 @@ it.each(['replicate', 'Replica'] as const)('%s: an empty member that started alo
   expect(await m2.add()).toBe(2)
 })
 
+it('a Replica without a factory that waits in the background joins the node with data', async () => {
+  const site = await siteWithData('Replica')
+  await site.start('m2')
+  const m3 = await site.start('m3', { withoutFactory: true })
+  await site.start('m1')
+  expect(await m3.add()).toBe(2)
+})
+
+it('a member that waits in the background stops when a cluster appears that knew it with data', async () => {
+  const site = await siteWithData('replicate')
+  const grown = await Promise.all([await site.start('m1'), site.start('m2'), site.start('m3')])
+  const roles = async () => (await (await fetch(`http://${site.members.m1}/members`)).text()).match(/"voter"/g)
+  await expect.poll(roles, LONG_TIMEOUT).toHaveLength(3)
+  await Promise.all(grown.map((node) => node.close()))
+  for (const name of ['m2', 'm3']) await site.erase(name)
+  await site.start('m2')
+  const m3 = await site.start('m3')
+  await site.start('m1')
+  expect(await Promise.race([m3.stopped, m3.add().catch(() => m3.stopped)])).toMatchObject({ code: 'DISK_REPLACED' })
+})
+
 describe.each(['replicate', 'Replica'] as const)('%s: members that are opened in turn', (entryPoint) => {
   it('form a cluster without sitting out the wait for all members', async () => {
     const site = await nodeSite(entryPoint)

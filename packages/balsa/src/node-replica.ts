@@ -94,6 +94,7 @@ export const Replica = {
         kind: isStoreMachine(first) ? 'store' : 'replica',
         // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
         reopens: typeof stateMachine === 'function' && (first.durable ?? null) === null,
+        keepsFiles: (first.durable ?? null) !== null,
         deadlineMs: MEMBERSHIP_DEADLINE_MS,
         settings: () => ({
           stateMachine: unused.pop() ?? create(),

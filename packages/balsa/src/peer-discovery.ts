@@ -17,6 +17,8 @@ export interface Search extends Pick<BootstrapOptions, 'kind' | 'aloneAfterMs' |
   readonly logger: Logger | undefined
   /** Whether the caller can reopen the member with another cluster id. */
   readonly mayRejoin?: boolean
+  /** Whether the wait for all members may continue in the background. A member that does so can always rejoin. */
+  readonly mayDeferWait?: boolean
   /** The election timeout. Set it only if the first election must also finish within `openTimeoutMs`. */
   readonly electionTimeoutMs?: number | undefined
 }
@@ -43,7 +45,7 @@ function waitsOf({ waitForAllMembersMs: given, joins }: Cluster, { aloneAfterMs,
  * with default flags.
  */
 export async function findPlace(ports: NodePorts, cluster: Cluster | null, given: Search): Promise<Place> {
-  const { opening, logger = SILENT_LOGGER, mayRejoin = false, ...search } = given
+  const { opening, logger = SILENT_LOGGER, mayRejoin = false, mayDeferWait = false, ...search } = given
   const common = { ...ports, ...search, logger }
   if (cluster === null) {
     const { name } = DEFAULT_IDENTITY
@@ -61,13 +63,13 @@ export async function findPlace(ports: NodePorts, cluster: Cluster | null, given
   const defer = (): void => {
     wait = async (isStopped) => (isWaitOver ||= await awaitMembers({ ...plan, onWaiting: (reason) => opening.report(reason) }, isStopped))
   }
-  const onWaitDeferred = mayRejoin && cluster.waitForAllMembersMs === undefined ? defer : undefined
+  const onWaitDeferred = mayDeferWait && cluster.waitForAllMembersMs === undefined ? defer : undefined
   return {
     ...(await findStartingPoint({ ...plan, onWaitDeferred, onWaiting: (reason) => opening.check(reason) })),
     name: own.name,
     awaitMembers: wait,
-    list: { clusterId, addresses: [own, ...peers].map(({ address }) => address) },
+    list: { clusterId, members: founding, addresses: [own, ...peers].map(({ address }) => address) },
     growth: { formerName: DEFAULT_IDENTITY.name, listedClusterId: clusterId },
-    discovery: { ...plan, findAgain: mayRejoin ? () => findStartingPoint(plan) : undefined },
+    discovery: { ...plan, findAgain: mayRejoin || wait !== undefined ? () => findStartingPoint(plan) : undefined },
   }
 }

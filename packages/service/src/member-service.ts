@@ -220,6 +220,7 @@ export class MemberService {
   #clientAddressOf(id: MemberId): string {
     const { replica, clientAddress, peerClientAddress } = this.#settings
     const announced = id === replica.id ? clientAddress() : peerClientAddress(id)
+    if (announced === null) return ''
     return announced || (replica.status().configuration.members.find((member) => member.id === id)?.clientAddress ?? '')
   }
 

@@ -24,10 +24,10 @@ export interface ServiceOptions extends Partial<RequestLimits> {
   readonly authenticator?: Authenticator
   readonly logger?: Logger
   readonly metrics?: ServiceMetrics
-  /** Returns this member's advertised client address. If that is empty, the address in the configuration is used. */
+  /** Returns this member's advertised client address. If empty, the configuration's is used; if null, none. */
   readonly clientAddress?: () => string
   /** Returns the client address that another member has announced. If that is empty, the address in the configuration is used. */
-  readonly peerClientAddress?: (id: MemberId) => string
+  readonly peerClientAddress?: (id: MemberId) => string | null
   /** Reaches the client ports of 0.1.0 members. Without it, nothing can be forwarded to such a member. */
   readonly dialer?: Dialer | null
   /** The time limit of a request on this member. Default 5000. */

@@ -3,7 +3,7 @@ export { type PeerAccess, PROBE_TIMEOUT_MS, probePeer, type Probes, probesOn } f
 export { retryAtClientPort } from '../legacy/client-port-probe.js'
 export { holdFile } from '../member/held-file.js'
 export { nodePorts } from '../member/node-ports.js'
-export { networkOf } from '../member/network.js'
+export { type MemberTransport, networkOf } from '../member/network.js'
 export { aloneAfterMs } from '../member/own-directory.js'
 export { type Place, planSearch } from '../member/place.js'
 export { type MemberPlan, type NodePorts, openMember } from '../member/open-member.js'

@@ -1,8 +1,8 @@
 /** The peer network of a member on Node.js. */
-import type { Lane, Member, MemberId, TransportHandlers } from '@balsa/raft'
+import type { BalsaError, Lane, Member, MemberId, TransportHandlers } from '@balsa/raft'
 import type { MemberNetwork, MemberPorts, TransportParts } from '@balsa/raft/internal'
 import { TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
-import { entryOf, formerAddresses } from './former-addresses.js'
+import { entryOf, type FormerAddresses, formerAddresses } from './former-addresses.js'
 import { aloneAfterMs } from './own-directory.js'
 import { emptyJson, type PeerAccess, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
@@ -14,7 +14,7 @@ interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'clock' | 'random'
   readonly address: string
   /** Returns the entry point's own settings for the next transport. */
   settings(): Pick<TcpTransportOptions, 'addressHints' | 'clientAddress' | 'limits' | 'onEvent' | 'onRoundTrip'>
-  onTransport?(transport: TcpTransport): void
+  onTransport?(transport: MemberTransport): void
 }
 
 export const networkOf = (plan: NetworkPlan): MemberNetwork => ({
@@ -27,10 +27,13 @@ export const networkOf = (plan: NetworkPlan): MemberNetwork => ({
 })
 
 /** Dials no former address, and stays silent while a new cluster waits for all its members. */
-class MemberTransport extends TcpTransport {
+export class MemberTransport extends TcpTransport {
   readonly #plan: NetworkPlan
   readonly #identity: TransportParts['identity']
-  #former: ReadonlySet<string> | undefined
+  readonly #hints: Map<MemberId, string | readonly string[]>
+  #former: FormerAddresses | undefined
+  /** The members that the configuration still lists at a former address. */
+  #outdated: readonly Member[] = []
   #state: 'waiting' | 'open' | 'closed'
 
   constructor(plan: NetworkPlan, { peers, view, ...parts }: TransportParts) {
@@ -38,18 +41,22 @@ class MemberTransport extends TcpTransport {
     // A waiting member counts as undecided, or a node that brings data would take the waiting majority for a second cluster.
     const port = access.port(() => (this.#state === 'waiting' ? emptyJson(place.clusterId, false) : viewJson(view())))
     const [listen, ...more] = access.listeners
+    const settings = plan.settings()
+    const addressHints = new Map(settings.addressHints)
     super({
       ...plan,
-      ...plan.settings(),
+      ...settings,
       ...parts,
+      addressHints,
       memory: peers,
       listen,
       sockets: port.socketsFor(listen),
       alsoListen: more.map((at) => ({ at, sockets: port.socketsFor(at) })),
       peerAddress: () => plan.address,
-      mayDial: (id, address) => this.#former?.has(entryOf({ id, address })) !== true,
+      mayDial: (id, address) => this.#former?.entries.has(entryOf({ id, address })) !== true,
     })
     this.#plan = plan
+    this.#hints = addressHints
     this.#identity = parts.identity
     this.#state = place.awaitMembers !== undefined && parts.identity.clusterId === place.clusterId ? 'waiting' : 'open'
   }
@@ -57,11 +64,28 @@ class MemberTransport extends TcpTransport {
   override async start(handlers: TransportHandlers): Promise<void> {
     await super.start(handlers)
     if (this.#state !== 'waiting') return
-    void this.#plan.place.awaitMembers?.(() => this.#state === 'closed').then((isOver) => isOver && (this.#state = 'open'))
+    const { awaitMembers } = this.#plan.place
+    awaitMembers?.(() => this.#state === 'closed').then(
+      (isOver) => isOver && (this.#state = 'open'),
+      (error: BalsaError) => this.#state !== 'closed' && handlers.onExpelled?.(error),
+    )
+  }
+
+  /** Like `clientAddressOf`, but null if the configuration's client address must not be used instead: clients would reach the original. */
+  announcedClientAddress(peer: MemberId): string | null {
+    return this.clientAddressOf(peer) || (this.#outdated.some(({ id }) => id === peer) ? null : '')
   }
 
   override setPeers(members: readonly Member[], removed?: readonly MemberId[]): void {
-    this.#former ??= formerAddresses(this.#plan, this.#identity, this.#plan.place.list, members)
+    const { list } = this.#plan.place
+    const { entries, save } = (this.#former ??= formerAddresses(this.#plan, this.#identity, list, members))
+    save()
+    this.#outdated = members.filter((member) => entries.has(entryOf(member)))
+    // Match by name, because the list cannot tell the id of a replacement or of a former single node.
+    for (const { id, name } of this.#outdated) {
+      const listed = list?.members.find((member) => member.name === name)
+      if (listed !== undefined) this.#hints.set(id, this.#hints.get(listed.id) ?? listed.address)
+    }
     super.setPeers(members, removed)
   }
 
@@ -71,6 +95,7 @@ class MemberTransport extends TcpTransport {
 
   override close(): Promise<void> {
     this.#state = 'closed'
+    this.#former?.save()
     return super.close()
   }
 }

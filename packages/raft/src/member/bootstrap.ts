@@ -12,7 +12,7 @@ import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { findLogDirectory } from '../log/wal-directory.js'
 import type { Clock } from '../ports/clock.js'
 import { type Configuration, formatId, foundingConfiguration, type Member } from '../base/types.js'
-import { type Decision, decide, type Peer, type StartingPoint, type StartPlan, waitsForAll } from './bootstrap-decision.js'
+import { type Decision, decide, type Peer, SETTLE_MS, type StartingPoint, type StartPlan, waitsForAll } from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
 import { requireKind } from './directory-kind.js'
 import type { Discovery, MemberLogger } from './options.js'
@@ -119,19 +119,26 @@ function warnOfUnheard({ logger, warn = (message) => logger.info({}, message) }:
 const probeAll = (options: BootstrapOptions) =>
   Promise.all(options.peers.map(async (peer) => ({ ...peer, state: await options.probe(peer.address) })))
 
-/** Continues a deferred wait for all members (see `onWaitDeferred`). Resolves to true when it is over, and to false if stopped. */
+/**
+ * Continues a deferred wait for all members (see `onWaitDeferred`). Resolves to true when it is over, and to false if stopped.
+ * @throws CONFIG or DISK_REPLACED, if a listed peer runs another cluster that this member cannot join.
+ */
 export async function awaitMembers(options: BootstrapOptions, isStopped: () => boolean): Promise<boolean> {
   const { clock, initial, waitForAllMs = 0, maxWaitForAllMs = Infinity } = options
-  for (const untilMs = clock.now() + Math.min(waitForAllMs, maxWaitForAllMs); !isStopped(); ) {
+  let unopposedMs = clock.now()
+  for (let untilMs = clock.now() + Math.min(waitForAllMs, maxWaitForAllMs); !isStopped(); ) {
     const peers = await probeAll(options)
     const unheard = peers.filter(({ state }) => !('clusterId' in state) || state.clusterId !== initial.clusterId)
     const hasElected = peers.some(({ state }) => state.type === 'running' && state.established && state.clusterId === initial.clusterId)
     if (unheard.length === 0 || hasElected) return true
-    // A node with data will invite this member into its own cluster (rivals.ts).
-    const bringsData = unheard.some(({ state }) =>
-      state.type === 'running' ? state.established && state.yields === true : state.type === 'starting' && state.hasData === true,
-    )
-    if (clock.now() >= untilMs && !bringsData) {
+    const hasRival = unheard.some(({ state }) => state.type === 'running' && state.established)
+    const { outcome, afterMs } = decide(options, peers)
+    if (!hasRival || !(outcome instanceof BalsaError)) unopposedMs = clock.now()
+    else if (clock.now() - unopposedMs >= afterMs) throw outcome
+    // A node with data may invite this member into its own cluster (rivals.ts). One failed probe does not show that it has gone.
+    if (hasRival || unheard.some(({ state }) => state.type === 'starting' && state.hasData === true))
+      untilMs = Math.max(untilMs, clock.now() + SETTLE_MS)
+    if (clock.now() >= untilMs) {
       warnOfUnheard(options, unheard)
       return true
     }

@@ -124,11 +124,8 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   reopensAfter(error: unknown): boolean {
     const { reopens, discovery } = this.#options
     const rejoins = error instanceof InvitedError && error.keepsId && discovery?.findAgain !== undefined
-    return (
-      reopens !== false &&
-      !this.#stop.aborted &&
-      (isDamage(error) || isOutOfDescriptors(error) || error instanceof LogReplacedError || rejoins)
-    )
+    const isCurable = isDamage(error) || isOutOfDescriptors(error) || error instanceof LogReplacedError
+    return !this.#stop.aborted && (rejoins || (reopens !== false && isCurable))
   }
 
   /** Resolves when the member takes part in consensus. Nothing stays open if it fails. */

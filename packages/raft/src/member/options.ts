@@ -146,7 +146,7 @@ export interface LifecycleOptions<Parts, Front extends MemberFront> extends Memb
   serve(parts: Parts, context: RunContext): Front | Promise<Front>
   /** Wraps each opening of the member, including any repairs. */
   whileOpening?<Result>(work: () => Promise<Result>): Promise<Result>
-  /** False if `open` can be called only once: corruption then stops the member. Default true. */
+  /** False if `open` cannot be called again once entries were applied: corruption then stops the member. Default true. */
   readonly reopens?: boolean
   /** Whether a repaired member catches up before it serves. Default false. */
   readonly hidesPartialState?: boolean

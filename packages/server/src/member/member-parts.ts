@@ -1,8 +1,17 @@
 /** Starts a store member: plugs the tables, state machine, listeners and metrics into the member lifecycle of `@balsa/raft`. */
 import { resolve } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
-import { crc32, type DataDirectory, NodeClock, type TcpTransport } from '@balsa/host'
-import { holdFile, type NodePorts, networkOf, openMember, type Place, type Probes, probesOn } from '@balsa/host/internal'
+import { crc32, type DataDirectory, NodeClock } from '@balsa/host'
+import {
+  holdFile,
+  type MemberTransport,
+  type NodePorts,
+  networkOf,
+  openMember,
+  type Place,
+  type Probes,
+  probesOn,
+} from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import { type Lifecycle, type MemberNetwork, type RunContext, StorageHealth, waitingForDescriptors } from '@balsa/raft/internal'
@@ -55,7 +64,7 @@ export interface Parts extends MemberHost {
   readonly backend: Backend | undefined
   readonly replica: KvReplica
   /** Undefined without a peer port. */
-  readonly transport: TcpTransport | undefined
+  readonly transport: MemberTransport | undefined
   readonly lateHeartbeats: LateHeartbeats
   readonly hooks: ReplicaHooks
   readonly peersUp: ReadonlySet<MemberId>
@@ -69,7 +78,7 @@ export interface StartedMember {
 /** The latest metrics and transport. The lifecycle creates the transport and the `Parts` in separate callbacks, which share this. */
 interface Newest {
   metrics?: MemberMetrics
-  transport?: TcpTransport
+  transport?: MemberTransport
 }
 
 export async function startMember(given: MemberOptions & StartOptions & EmbeddingOptions): Promise<StartedMember> {

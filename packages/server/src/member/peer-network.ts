@@ -22,7 +22,7 @@ export const accessOf = (options: MemberOptions, clock: Clock): PeerAccess => ({
 export function listOf(options: MemberOptions & { readonly hasMemberList?: boolean }): Place['list'] {
   const { members, peerAddresses, advertisePeer, hasMemberList = members.length > 1, clusterId } = options
   const addresses = [advertisePeer ?? [], ...members.map(({ id, address }) => [address, ...(peerAddresses?.get(id) ?? [])])].flat()
-  return hasMemberList ? { clusterId, addresses } : undefined
+  return hasMemberList ? { clusterId, members, addresses } : undefined
 }
 
 /** Returns the network options of the peer transport. `metrics` is absent while the transport runs without a replica. */

@@ -115,7 +115,7 @@ export class RunningMember implements MemberFront {
       authenticator: this.authenticator,
       clientLimits: limits,
       clientAddress: () => options.advertiseClient ?? this.clientAddress,
-      peerClientAddress: (id) => transport?.clientAddressOf(id) ?? '',
+      peerClientAddress: (id) => (transport === undefined ? '' : transport.announcedClientAddress(id)),
       dialer: dialerFor(clock, options.clientTls?.source ?? null),
     })
   }

@@ -10,8 +10,8 @@ export interface StatusParts {
   readonly version: string
   /** This member's advertised client address. */
   readonly clientAddress: string
-  /** The client address that another member has announced; empty if none. */
-  readonly peerClientAddress: (id: MemberId) => string
+  /** The client address that another member has announced; empty if none. Null also hides the one in the configuration. */
+  readonly peerClientAddress: (id: MemberId) => string | null
   readonly replica: ReplicaStatus
   readonly store: KvStats
 }
@@ -19,7 +19,9 @@ export interface StatusParts {
 /** Returns a member's client address. The announced address wins, because the bootstrap configuration is older and often has none. */
 const clientAddressOf = (configuration: Configuration, id: MemberId, parts: StatusParts): string => {
   if (id === parts.replica.id) return parts.clientAddress
-  return parts.peerClientAddress(id) || (configuration.members.find((member) => member.id === id)?.clientAddress ?? '')
+  const announced = parts.peerClientAddress(id)
+  if (announced === null) return ''
+  return announced || (configuration.members.find((member) => member.id === id)?.clientAddress ?? '')
 }
 
 /** Returns a member's role. A witness that is still catching up counts as a witness, and a voter being removed counts as a voter. */
