@@ -1,5 +1,5 @@
 // @ts-check
-/** seeds.json says what to try first for each mutant: a profile and a seed, or its tests. It is a hint, and no evidence about this build. */
+/** seeds.json says what to try first for each mutant: a profile and a seed, or its tests. It proves nothing about this build. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { catalogue } from './catalogue.mjs'
 

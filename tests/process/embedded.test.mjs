@@ -15,8 +15,18 @@ const LIMIT = { timeout: 150_000 }
 /** The snippet on free ports. @param {Record<string, string>} members */
 const snippetFor = (members) => SNIPPET.replace(/(?<=const members = ).*/, JSON.stringify(members))
 
+test("the README's single node keeps its data", LIMIT, async (context) => {
+  const { write, start } = await appDirectory(context)
+  write('app.js', codeOf('README.md', 'js', 0))
+  for (const visits of ['1', '2']) {
+    const app = start(['app.js'])
+    assert.equal((await app.prints(/ann (\d)/))[1], visits)
+    assert.equal(await app.exited, 0)
+  }
+})
+
 test("the README's cluster snippet runs as three instances, closes cleanly and keeps its data", LIMIT, async (context) => {
-  assert.equal(codeOf('README.md', 'js', 0), SNIPPET)
+  assert.equal(codeOf('README.md', 'js', 1), SNIPPET)
   const { members, write, start } = await appDirectory(context)
   write('app.js', snippetFor(members))
   for (const expected of ['123', '456']) {

@@ -41,8 +41,8 @@ export interface AllowedConnections {
 }
 
 /**
- * Lowers the connection limits to fit the descriptor limit. Connections must never use up the descriptors, because a member stops if it
- * cannot open its next log file.
+ * Lowers the connection limits to fit the descriptor limit. Connections must never use up the descriptors, because writes wait while a
+ * member cannot open its next log file.
  */
 export function withinOpenFiles(limits: ClientLimits, openFiles: number | null): AllowedConnections {
   const total = openFiles ?? Number.POSITIVE_INFINITY
