@@ -38,7 +38,7 @@ it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s never dials the former ad
 it('finds members by name in a list that is spelled differently, if their ids do not derive from their names', async () => {
   const site = await nodeSite('replicate')
   await (await site.start('m1', { single: true })).close()
-  const [m1, m2, m3] = await Promise.all([await site.start('m1'), site.start('m2'), site.start('m3')])
+  const [m1, m2, m3] = [await site.start('m1'), ...(await Promise.all([site.start('m2'), site.start('m3')]))]
   const roles = async () => (await (await fetch(`http://${site.members.m1}/members`)).text()).match(/"voter"|"learner"/g)?.join()
   const allVote = () => expect.poll(roles, { timeout: 60_000 }).toBe('"voter","voter","voter"')
   await allVote()

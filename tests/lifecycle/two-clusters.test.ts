@@ -139,7 +139,7 @@ it('a Replica without a factory that waits in the background joins the node with
 
 it('a member that waits in the background stops when a cluster appears that knew it with data', async () => {
   const site = await siteWithData('replicate')
-  const grown = await Promise.all([await site.start('m1'), site.start('m2'), site.start('m3')])
+  const grown = [await site.start('m1'), ...(await Promise.all([site.start('m2'), site.start('m3')]))]
   const roles = async () => (await (await fetch(`http://${site.members.m1}/members`)).text()).match(/"voter"/g)
   await expect.poll(roles, LONG_TIMEOUT).toHaveLength(3)
   await Promise.all(grown.map((node) => node.close()))
