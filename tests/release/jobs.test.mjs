@@ -128,7 +128,7 @@ test('the waiting, running and dead jobs, keys and schedules of a killed 0.4.0 w
     let ticks = 0
     store.cron('tick', '* * * * * *', () => ++ticks)
     await until(() => done.length >= 5 && ticks > 0, { what: 'the jobs and a tick', ...PATIENT })
-    assert.deepEqual(done.toSorted(), ['b', 'c', 'dead', 'running', 'waiting'])
+    assert.deepEqual(done.map(String).toSorted(), ['b', 'c', 'dead', 'running', 'waiting'])
     assert.deepEqual(await queue.counts(), { waiting: 1, running: 0, dead: 0, workers: 1, oldestMs: 0 })
   } finally {
     await store.close()

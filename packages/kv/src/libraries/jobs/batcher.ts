@@ -32,6 +32,11 @@ interface Pending {
   next: Pending | null
 }
 
+interface Lane {
+  first: Pending
+  last: Pending
+}
+
 /** The maximum items per batch: half of the default limit on operations, which leaves the other half for nested transactions. */
 const MAX_ITEMS = 64
 /** A flattened batch starts a new nested transaction once the current one has this many operations. */
@@ -52,7 +57,8 @@ export class Batcher {
   readonly #clock: Clock
   readonly #deadlineMs: number
   /** The lanes that have unsent items, in the order of their turns. */
-  readonly #lanes = new Map<string, { first: Pending; last: Pending }>()
+  readonly #turns: Lane[] = []
+  readonly #lanes = new Map<string, Lane>()
   #maxItems = MAX_ITEMS
   #sending: Promise<void> | null = null
 
@@ -72,8 +78,11 @@ export class Batcher {
     return new Promise((resolve, reject) => {
       const pending = { item, resolve, reject, next: null }
       const lane = this.#lanes.get(item.lane)
-      if (lane === undefined) this.#lanes.set(item.lane, { first: pending, last: pending })
-      else lane.last = lane.last.next = pending
+      if (lane === undefined) {
+        const created = { first: pending, last: pending }
+        this.#lanes.set(item.lane, created)
+        this.#turns.push(created)
+      } else lane.last = lane.last.next = pending
       // The loop starts in a callback of the clock, so that it does not inherit the async context of its first caller.
       this.#sending ??= new Promise((sent) => this.#clock.defer(() => sent(this.#sendAll())))
     })
@@ -92,23 +101,33 @@ export class Batcher {
     const operations: Operation[] = []
     const lines = new Map<string, BatchItem>()
     let [bytes, size] = [0, 0]
-    // A lane that has had its turn moves to the end, where the loop meets it again. A skipped lane is first in the next batch.
-    for (const [name, lane] of this.#lanes) {
+    const turns = this.#turns
+    const skipped: Lane[] = []
+    // A lane that has had its turn moves to the end. A skipped lane is first in the next batch.
+    for (let lane = turns[0]; lane !== undefined; lane = turns[0]) {
       const pending = lane.first
       const { item } = pending
       const first = item.line === undefined ? undefined : lines.get(item.line)
       const follow = first?.follow === undefined ? undefined : item.follow
-      if (first !== undefined && follow === undefined) continue
+      if (first !== undefined && follow === undefined) {
+        skipped.push(...turns.splice(0, 1))
+        continue
+      }
       bytes += item.bytes ?? 0
       if (bytes > MAX_BYTES && batch.length > 0) break
       if (item.line !== undefined) lines.set(item.line, item)
-      this.#lanes.delete(name)
-      if (pending.next !== null) this.#lanes.set(name, { first: pending.next, last: lane.last })
+      turns.shift()
+      if (pending.next === null) this.#lanes.delete(item.lane)
+      else {
+        lane.first = pending.next
+        turns.push(lane)
+      }
       const operation = follow?.() ?? item.build()
       operations.push(operation)
       size += sizeOf([operation])
       if (batch.push(pending) >= this.#maxItems || size >= MAX_OPERATIONS) break
     }
+    turns.unshift(...skipped)
     return [batch, operations]
   }
 
@@ -169,7 +188,7 @@ export class Batcher {
   /** Rejects all unsent items with DEADLINE. Otherwise each batch of a long queue would wait for its own deadline in turn. */
   #refuseQueued(cause: unknown): void {
     const error = new BalsaError('DEADLINE', 'the call was not sent, because the one before it timed out', { cause })
-    for (const { first } of this.#lanes.values())
+    for (const { first } of this.#turns.splice(0))
       for (let pending: Pending | null = first; pending !== null; pending = pending.next) pending.reject(error)
     this.#lanes.clear()
   }
