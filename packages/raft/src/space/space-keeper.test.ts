@@ -84,6 +84,22 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     await clock.advanceAsync(10_000)
     expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps: true })
   })
+
+  it.each([
+    [2 * LASTING_MS, 5000, true],
+    [2 * LASTING_MS, 2 * LASTING_MS, false],
+    [0, LASTING_MS - 5000, false],
+  ])('after a shortage of %i ms and a break of %i ms, lacks room at once: %s', async (fullMs, breakMs, expected) => {
+    const { clock, fileSystem, needs, keep, fill } = await member(100, figure)
+    await keep()
+    await fill()
+    await clock.advanceAsync(fullMs)
+    for (const name of ['ballast', 'own']) await fileSystem.remove(`data/${name}`)
+    await clock.advanceAsync(breakMs)
+    expect(needs.at(-1)?.lacksRoom).toBe(false)
+    await fill()
+    expect(needs.at(-1)?.lacksRoom).toBe(expected)
+  })
 })
 
 it('holds its reserve, and is not full, although the figure says that the reserve does not fit', async () => {
@@ -99,6 +115,16 @@ it('lacks room at once when its own history outgrows the free space', async () =
   Object.assign(sizes, { fileBytes: 70 * MIB, historyBytes: 60 * MIB })
   await clock.advanceAsync(100)
   expect(hasLackedRoom()).toBe(true)
+})
+
+it('does not count the time for which the process was suspended as a shortage', async () => {
+  const { clock, fileSystem, keep, write, hasLackedRoom } = await member(100)
+  await keep()
+  await write('ballast', fileSystem.freeBytes - MIB)
+  const now = clock.now.bind(clock)
+  clock.now = () => now() + 2 * LASTING_MS
+  await clock.advanceAsync(3000)
+  expect(hasLackedRoom()).toBe(false)
 })
 
 it('takes a disk that is full at the start for a passing fault', async () => {

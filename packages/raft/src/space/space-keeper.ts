@@ -5,6 +5,7 @@
  *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
  *    has it back, it stays full and accepts only commands that free space.
  *  - What cannot be undone goes by the lasting free space. The member's own growth lowers that at once, and anything else after LASTING_MS.
+ *    A lasting shortage that returns within LASTING_MS has not ended.
  */
 import { BalsaError } from '../base/errors.js'
 import type { Clock, Random, Timer } from '../ports/clock.js'
@@ -73,7 +74,9 @@ export class SpaceKeeper extends DiskSpace {
   #timer: Timer | null = null
   #storeBytes = 0
   /** The free space plus the member's own bytes, at each recent sample. */
-  #rooms: { readonly atMs: number; readonly bytes: number }[] = []
+  #rooms: { atMs: number; readonly bytes: number }[] = []
+  /** When the member was last full for a lasting cause. */
+  #lackedAtMs = -Infinity
   #reserving: Promise<unknown> | null = null
   /** When the reserve last gave space back, by a release or after it failed to grow. */
   #releasedAtMs = -Infinity
@@ -184,9 +187,12 @@ export class SpaceKeeper extends DiskSpace {
     const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
     // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
     const missing = this.isFull && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
+    const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
+    const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
+    if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
     user.onSample({
       garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
-      lacksRoom: !isAmple && historyBytes > Math.max(free, lasting),
+      lacksRoom,
       helps: !this.isStuck && historyBytes > Math.max(missing, this.leastBytes),
     })
   }
@@ -195,6 +201,9 @@ export class SpaceKeeper extends DiskSpace {
   #lastingBytes(free: number, ownBytes: number): number {
     const nowMs = this.clock.now()
     const bytes = free + ownBytes + (this.#reserve?.bytes ?? 0)
+    // A sample holds until the next one, or a suspended process would decide from a single sample.
+    const previous = this.#rooms.at(-1)
+    if (previous !== undefined) previous.atMs = nowMs
     this.#rooms = [...this.#rooms.filter((room) => room.bytes > bytes && nowMs - room.atMs < LASTING_MS), { atMs: nowMs, bytes }]
     return (this.#rooms[0]?.bytes ?? bytes) - ownBytes - this.#reserveBytes
   }
