@@ -1,3 +1,4 @@
+import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -16,5 +17,6 @@ it('distinguishes a full file system from one that reports no size', () => {
 it('counts blocks in frsize, and without it distrusts a bsize that is a transfer size', () => {
   const share = { bavail: 10, blocks: 100, bsize: 1024 * 1024 }
   expect(freeDiskBytes('', () => ({ ...share, frsize: 4096 }))).toBe(40_960)
-  expect(freeDiskBytes('', () => share)).toBeNull()
+  expect([freeDiskBytes('', () => share), freeDiskBytes('', () => share)]).toEqual([null, null])
+  if (process.platform === 'linux') expect(freeDiskBytes('/proc', () => share)).toBe(10 * statfsSync('/proc').bsize)
 })
