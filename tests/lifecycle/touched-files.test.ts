@@ -84,7 +84,7 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
     expect(site.log()).not.toContain('storage is corrupt')
   })
 
-  it('refuses to start a sole voter from an older copy of its log, until the loss is accepted', async () => {
+  it('opens a copy of a sole voter that was written to during the copying, and reports the missing writes', async () => {
     const { site, node: first, start } = await startSingle(entryPoint)
     await first.close()
     const rollBack = await site.copy('m1')
@@ -95,10 +95,9 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
     const record = await readFile(path)
     await rollBack()
     await writeFile(path, record)
-    for (let starts = 0; starts < 2; starts++)
-      await expect(start()).rejects.toMatchObject({ code: 'CORRUPT', message: expect.stringContaining(`delete ${path}`) })
-    await rm(path)
+    expect(site.log()).not.toContain('acknowledged writes are missing')
     expect(await (await start()).add()).toBe(3)
+    expect(site.log()).toContain('acknowledged writes are missing')
   })
 
   it('loses nothing when the logs of all members are removed', async () => {

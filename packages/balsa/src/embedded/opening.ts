@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BalsaError } from '@balsa/raft'
+import { LOST_WRITES } from '@balsa/raft/internal'
 import { type Logger, SILENT_LOGGER } from '@balsa/server'
 import { COMPACTED_EARLY } from '@balsa/service/internal'
 
@@ -16,6 +17,9 @@ export const repairsAsWarnings = (warn: (message: string) => void): Logger => ({
   ...SILENT_LOGGER,
   warn: (_, message) => {
     if (message.startsWith('repair:') || message === COMPACTED_EARLY) warn(message)
+  },
+  error: (_, message) => {
+    if (message === LOST_WRITES) warn(message)
   },
 })
 

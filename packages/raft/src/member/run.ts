@@ -13,7 +13,7 @@ import { waitingFileSystem } from '../space/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
 import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
 import type { SpaceKeeper } from '../space/space-keeper.js'
-import { APPLIED_RECORD } from '../replica/recovery.js'
+import { APPLIED_RECORD, RECOVERY } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../base/types.js'
 import { directoryGone, diskReplaced, InvitedError, removed, type Subject } from './advice.js'
@@ -56,6 +56,8 @@ const NO_NETWORK: Transport = {
 
 /** Returns a nonzero 48-bit random number. It uses two draws, because one draw may have only 32 bits. */
 const drawIncarnation = (random: Random): number => Math.floor(random.next() * 2 ** 24) * 2 ** 24 + Math.floor(random.next() * 2 ** 24) || 1
+
+export const LOST_WRITES = 'acknowledged writes are missing: the log is an older copy, or was copied while the member ran'
 
 export class Run implements RunContext {
   readonly fileSystem: FileSystem
@@ -161,9 +163,22 @@ export class Run implements RunContext {
     const replica = await Replica.open({ ...options, ...ports, id: identity.memberId, identity, core, [APPLIED_RECORD]: record })
     const { electionTimeoutMs = DEFAULT_ELECTION_TIMEOUT_MS } = core
     this.#consensus = { replica, storage, transport, peers, electionTimeoutMs }
+    this.#reportLostWrites(this.#consensus)
     this.#watch(this.#consensus)
     this.#watchRivals(this.#consensus)
     return { replica, storage }
+  }
+
+  /**
+   * A sole voter applies only what its own log has synced, so a shorter log lacks acknowledged writes. It still starts, because a copy of a
+   * running member looks the same. A log that was reset is exempt: it replays configurations from before the cluster grew.
+   */
+  #reportLostWrites({ replica, storage }: Consensus): void {
+    const { lastIndex, voteFloor } = storage.recovered
+    const { voters } = replica.status().configuration
+    const { recordedIndex } = replica[RECOVERY]
+    if (recordedIndex <= lastIndex || voteFloor !== undefined || voters.length !== 1 || voters[0] !== replica.id) return
+    this.#ports.logger.error({ appliedIndex: recordedIndex, lastIndex }, LOST_WRITES)
   }
 
   #view(): ClusterView | null {

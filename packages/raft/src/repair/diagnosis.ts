@@ -3,7 +3,6 @@ import type { BalsaError } from '../base/errors.js'
 import { LostLogError } from '../core/lost-log.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
 import { type StoreOptions, type StoreSurvey, surveyStore } from '../log/survey.js'
-import { AppliedRecord } from '../replica/applied-record.js'
 import { findIntactLog } from './fetch.js'
 import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
 import { nextPatch, restoreBatch } from './patch.js'
@@ -39,9 +38,6 @@ export async function diagnoseStore(
     const survey = await surveyStore(store)
     const isComplete = await verifySnapshot(files)
     const applied = (await verifyState(isComplete || !survey.holdsData ? 0 : survey.snapshotIndex)) ?? 0
-    const { memberId, incarnation, repair } = files.identity
-    const record = await AppliedRecord.read({ ...store, incarnation })
-    record.requireLog(memberId, survey.configuration, survey.lastIndex, repair?.stage === 'catchUp')
     if (applied <= survey.lastIndex) return { damage: null, survey }
     throw new LostLogError(`${store.directory}: the state is at index ${applied}, but the log ends at ${survey.lastIndex}`, 'local')
   } catch (damage) {

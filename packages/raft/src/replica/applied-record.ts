@@ -7,12 +7,10 @@
  *   u32 crc of the rest | u32 flags | u32 crc of the boot id | f64 incarnation | f64 index | f64 term | f64 the member's term then
  *   | f64 the log's last index at a clean stop, which shows whether an earlier release has run since
  */
-import { LostLogError } from '../core/lost-log.js'
-import { readFile } from '../log/replace-file.js'
 import type { Crc32 } from '../ports/checksum.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isDiskFull } from '../space/disk-space.js'
-import { asIndex, asTerm, type Configuration, type LogIndex, type MemberId, type Term } from '../base/types.js'
+import { asIndex, asTerm, type LogIndex, type Term } from '../base/types.js'
 import { ByteWriter } from '../base/bytes.js'
 
 const NAME = 'applied'
@@ -69,28 +67,6 @@ export class AppliedRecord {
       else throw await record.#release().then(() => error)
     }
     return record
-  }
-
-  /** Reads the record of a stopped member without changing it. */
-  static async read(options: AppliedRecordOptions): Promise<AppliedRecord> {
-    const record = new AppliedRecord(options)
-    if (await options.fileSystem.exists(record.#path))
-      record.recovered = record.#decode(await readFile(options.fileSystem, record.#path), 0)
-    return record
-  }
-
-  /**
-   * Throws CORRUPT if a sole voter has applied more than its log holds. It commits only what its own disk has synced, so it has lost
-   * acknowledged writes. That does not follow for a log that was reset: it replays configurations from before the cluster grew.
-   */
-  requireLog(id: MemberId, { voters, votersOutgoing }: Configuration, lastIndex: LogIndex, wasReset: boolean): void {
-    const index = this.recovered?.index ?? 0
-    if (index <= lastIndex || wasReset || voters.length === 0 || [...voters, ...votersOutgoing].some((voter) => voter !== id)) return
-    const remedy = `use the newer log, or delete ${this.#path} to continue without those writes`
-    throw new LostLogError(
-      `this member has acknowledged entry ${index}, but its log is an older copy that ends at ${lastIndex} (${remedy})`,
-      'local',
-    )
   }
 
   get last(): AppliedPoint {

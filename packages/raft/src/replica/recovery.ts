@@ -8,7 +8,7 @@
 import { BalsaError } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { Clock } from '../ports/clock.js'
-import { asIndex, type Entry, EntryType, type LogIndex, type MemberId } from '../base/types.js'
+import { asIndex, type Entry, EntryType, type LogIndex } from '../base/types.js'
 import type { AppliedPoint, AppliedRecord } from './applied-record.js'
 import type { LogPosition } from './apply-loop.js'
 import type { CallOptions } from './calls.js'
@@ -36,14 +36,8 @@ export interface RecoveryPlan {
   readonly shownIndex: number
 }
 
-export async function planRecovery(
-  id: MemberId,
-  record: AppliedRecord | null,
-  storage: Storage,
-  start: LogPosition,
-): Promise<RecoveryPlan> {
-  const { lastIndex, configurations, baseConfiguration, voteFloor } = storage.recovered
-  record?.requireLog(id, configurations.at(-1)?.configuration ?? baseConfiguration, lastIndex, voteFloor !== undefined)
+export async function planRecovery(record: AppliedRecord | null, storage: Storage, start: LogPosition): Promise<RecoveryPlan> {
+  const { lastIndex } = storage.recovered
   const point = record?.recovered ?? null
   const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity }
   if (point === null) return { ...plan, shownIndex: record === null ? 0 : await lastChangeAfter(storage, start.index) }
@@ -96,6 +90,11 @@ export class Recovery {
     if (committed !== null)
       driver.input({ type: 'commitHint', index: committed.index, term: committed.term, senderTerm: committed.memberTerm })
     if (shownIndex <= start.index) this.complete()
+  }
+
+  /** The last entry that the previous run is known to have applied. */
+  get recordedIndex(): number {
+    return this.#plan.record?.recovered?.index ?? 0
   }
 
   /** Whether the member may show its state. */

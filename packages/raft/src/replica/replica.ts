@@ -126,7 +126,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
       const machine = resolved.exactlyOnce ? new SessionMachine(stateMachine, EXACTLY_ONCE_TAG, codec) : stateMachine
       const start = await startMachine(machine, storage)
       if (recordOptions !== undefined) record = await AppliedRecord.open(recordOptions, storage.recovered.lastIndex)
-      const plan = await planRecovery(resolved.core.id, record, storage, start)
+      const plan = await planRecovery(record, storage, start)
       const create = options.createCore ?? ((core, recovered, nowMs) => new RaftCore(core, recovered, nowMs))
       const recovered = { ...storage.recovered, tail: storage.takeTail(), appliedIndex: start.index }
       const core = create(resolved.core, recovered, clock.now())
