@@ -8,7 +8,8 @@ import { isObject, isRecord } from './values.js'
 export function isNewState(returned: object, state: object, initial: object, hasChanged: boolean): boolean {
   if (typeOf(returned) !== typeOf(initial)) return false
   if (!isRecord(returned) || !isRecord(initial)) return !hasChanged && !isDeepStrictEqual(returned, state)
-  const fits = (key: string): boolean => Object.hasOwn(returned, key) && typeOf(returned[key]) === typeOf(initial[key])
+  const fits = (key: string): boolean =>
+    Object.hasOwn(returned, key) && [initial[key], Reflect.get(state, key)].map(typeOf).includes(typeOf(returned[key]))
   const keys = Object.keys(initial)
   const suppliesField = keys.some((key) => fits(key) && !Object.hasOwn(state, key))
   const stored = keys.filter((key) => Object.hasOwn(state, key) && initial[key] !== null)
@@ -18,8 +19,8 @@ export function isNewState(returned: object, state: object, initial: object, has
 }
 
 /** Describes a value that computing with `undefined` produces. */
-function flawOf(value: unknown): string | undefined {
-  if (typeof value === 'string') return /undefined|NaN/.test(value) ? TEXT_FLAW : undefined
+function flawOf(value: unknown, otherText?: string): string | undefined {
+  if (typeof value === 'string') return /undefined|NaN/.test(value) ? TEXT_FLAW : otherText
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'an invalid Date' : undefined
   return Number.isNaN(value) ? 'NaN' : undefined
 }
@@ -37,15 +38,15 @@ function nameOfPlace(place: Place): string {
   return nameOf(keys.reverse())
 }
 
-/** Lists the places of flawed values, by flaw. */
-export function findFlaws(root: object, contentsOf = (object: object): object => object): Map<string, Set<string>> {
+/** Lists the places of flawed values, by flaw. With `otherText`, it lists the remaining strings under that name. */
+export function findFlaws(root: object, contentsOf = (object: object): object => object, otherText?: string): Map<string, Set<string>> {
   const flaws = new Map<string, Set<string>>()
   // A work queue: the loop also visits entries that it adds, and each object only once.
   const pending = new Map<object, Place | null>([[root, null]])
   for (const [object, parent] of pending) {
     const contents = contentsOf(object)
     for (const [key, value] of isCollection(contents) ? contents.entries() : Object.entries(contents)) {
-      const flaw = flawOf(value)
+      const flaw = flawOf(value, otherText)
       if (flaw !== undefined) flaws.set(flaw, (flaws.get(flaw) ?? new Set<string>()).add(nameOfPlace({ parent, key })))
       if (isObject(value) && !ArrayBuffer.isView(value) && !pending.has(value)) pending.set(value, { parent, key })
     }

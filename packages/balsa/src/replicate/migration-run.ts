@@ -1,7 +1,7 @@
 /**
  * Runs the pending migrations on a draft, and checks their result. They run before new fields are added, because a default in `initial`
  * is already in the newest form. If the state has skipped the release that added a field, a migration therefore finds it missing. The
- * checks make that an error instead of a wrong value.
+ * checks make that an error instead of a wrong value. They find the cause of a value by running the migrations again on other input.
  */
 import { outsideContext } from '@balsa/host/internal'
 import { BalsaError, messageOf } from '@balsa/raft'
@@ -10,7 +10,7 @@ import type { BatchRecord } from './entries.js'
 import { type Field, nameOf, nameOfField, objectAt } from './fields.js'
 import { findFlaws, isNewState, TEXT_FLAW } from './migration-checks.js'
 import { type FieldPlan, NewFields } from './new-fields.js'
-import type { Program } from './program.js'
+import { isDigits, type Program } from './program.js'
 import { applyChanges, type Changes, newValuesOf } from './state/changes.js'
 import type { Draft } from './state/draft.js'
 import type { InspectingCode } from './state/transaction.js'
@@ -26,9 +26,11 @@ function failed(names: readonly string[], reason: string, advice = '', cause?: u
   return new BalsaError('STATE_MACHINE_FAILED', `migration "${names.join('" or "')}" failed: ${reason}`, { cause, hint })
 }
 
+type Property = readonly [object: object, key: string, value: unknown]
+
 export class MigrationRun {
-  /** The migrations that changed nothing, and returned an object with a field of `initial`. */
-  readonly ineffective = new Set<string>()
+  /** The reasons why the result may be wrong, each with a hint. */
+  readonly doubts = new Map<string, string>()
   readonly #machine: CommandMachine
   readonly #program: Program
   readonly #names: readonly string[]
@@ -52,17 +54,33 @@ export class MigrationRun {
   run(): { readonly records: BatchRecord[]; readonly plan: FieldPlan } {
     this.#requireOrder()
     const { records, plan } = this.#machine.withDraft((draft) => ({ records: this.#runAll(draft), plan: this.#newFields.plan(draft) }))
+    if (this.#hasSkipped === true && plan.added.size > 0) {
+      const names = [...plan.added.keys()].map(nameOfField).join(', ')
+      this.doubts.set(`the state has skipped a release, and got the newest default for ${names}`, 'Check whether that release had another.')
+    }
     this.#requireValues(records)
     this.#requireDefined(records)
     this.#requireIndependence(records, plan)
     return { records, plan }
   }
 
+  /** Undefined unless both the state's last program and this one count their releases. */
+  get #hasSkipped(): boolean | undefined {
+    const [from, to] = [this.#machine.data.schema?.version, this.#program.version]
+    return typeof from === 'number' && typeof to === 'number' ? to > from + 1 : undefined
+  }
+
+  /** Fails, except for a program without `version`. That may be one for release 0.4.0, whose right result must not be refused. */
+  #doubt(names: readonly string[], reason: string, advice: string): void {
+    if (this.#program.version !== undefined) throw failed(names, reason, advice)
+    this.doubts.set(`migration "${names.join('" or "')}" ran, but ${reason}`, `Check the state. ${advice.trim()}`)
+  }
+
   #requireOrder(): void {
     const moved = this.#names.filter((name) => this.#program.migrations.get(name)?.isHoisted)
-    if (moved.length === 0 || moved.length === this.#names.length) return
+    if (moved.length === 0 || this.#names.every(isDigits)) return
     const advice = 'Pass the migrations as a Map, which keeps the written order. '
-    throw failed(moved, 'its place among the others is unknown, because an object lists integer keys first', advice)
+    this.#doubt(moved, 'its place among the others is unknown, because an object lists integer keys first', advice)
   }
 
   #runAll(draft: Draft): BatchRecord[] {
@@ -82,7 +100,27 @@ export class MigrationRun {
     })
   }
 
-  #runOne(name: string, draft: Draft, observer: Observer): Changes {
+  /** Inspects what the migrations would make of a state with these properties. Returns undefined if they would throw. */
+  #tryWith<Value>(properties: readonly Property[], inspect: (draft: Draft) => Value): Value | undefined {
+    return this.#machine.withDraft((draft) => {
+      for (const [object, key, value] of properties) draft.set(object, key, cloneState(value))
+      try {
+        for (const name of this.#names) this.#runOne(name, draft)
+      } catch {
+        return undefined
+      }
+      return inspect(draft)
+    })
+  }
+
+  /** Null in place of each missing property. It passes tests such as `??` in the same way, but what is computed from it differs. */
+  get #nulls(): Property[] {
+    return [...this.#missed].flatMap(([object, keys]) =>
+      [...keys].filter((key) => !Object.hasOwn(object, key)).map((key): Property => [object, key, null]),
+    )
+  }
+
+  #runOne(name: string, draft: Draft, observer?: Observer): Changes {
     const { initial } = this.#machine
     let detached: object | undefined
     const code: InspectingCode = (view, isInState) => {
@@ -98,7 +136,9 @@ export class MigrationRun {
     if (isNewState(detached, draft.contentsOf(this.#state), initial, hasChanged)) {
       throw new Error('it returned a new state. Change its argument in place instead, for example with Object.assign(state, next)')
     }
-    if (!hasChanged && Object.keys(detached).some((key) => Object.hasOwn(initial, key))) this.ineffective.add(name)
+    if (observer !== undefined && !hasChanged && Object.keys(detached).some((key) => Object.hasOwn(initial, key))) {
+      this.doubts.set(`migration "${name}" changed nothing, and what it returned was ignored`, 'Change its argument in place.')
+    }
     return changes
   }
 
@@ -120,18 +160,27 @@ export class MigrationRun {
     })
   }
 
-  /** Refuses new flawed values. Those that the state already holds may move, and `initial` shows where one is intended. */
+  /** Refuses values that were computed from a missing property, and the first `NaN` or invalid Date of a program that has none. */
   #requireValues(records: readonly BatchRecord[]): void {
     const written = findFlaws(records.map(({ changes }) => newValuesOf(changes)))
     if (this.#unknownReads.length === 0) written.delete(TEXT_FLAW)
     if (written.size === 0) return
-    const [before, intended] = [findFlaws(this.#state), findFlaws(this.#machine.initial)]
-    // Text with such words may be a copy of a user's.
-    if (before.has(TEXT_FLAW)) written.delete(TEXT_FLAW)
-    for (const [flaw, places] of this.#after(records, (draft) => findFlaws(this.#state, draft.contentsOf))) {
+    const flawsIn = ({ contentsOf }: Draft) => findFlaws(this.#state, contentsOf)
+    const [before, intended, after] = [findFlaws(this.#state), findFlaws(this.#machine.initial), this.#after(records, flawsIn)]
+    const withNulls = this.#tryWith(this.#nulls, ({ contentsOf }) => findFlaws(this.#state, contentsOf, 'text'))
+    // Random text can contain "NaN", but hardly twice in one place.
+    const repeated = written.has(TEXT_FLAW) ? this.#tryWith([], flawsIn) : undefined
+    const isWrong = (flaw: string, place: string): boolean | undefined => {
+      if (flaw === TEXT_FLAW) return repeated?.get(flaw)?.has(place) && withNulls?.get('text')?.has(place)
+      return !(before.has(flaw) || intended.has(flaw)) || !withNulls?.get(flaw)?.has(place)
+    }
+    for (const [flaw, places] of after) {
       if (!written.has(flaw) || places.size <= (before.get(flaw)?.size ?? 0)) continue
-      const place = [...places].find((each) => !before.get(flaw)?.has(each) && !intended.get(flaw)?.has(each))
-      if (place !== undefined) throw this.#failed(`it would store ${flaw} in ${place}`)
+      const fresh = [...places].filter((each) => !before.get(flaw)?.has(each) && !intended.get(flaw)?.has(each))
+      const wrong = fresh.find((place) => isWrong(flaw, place))
+      if (wrong !== undefined) throw this.#failed(`it would store ${flaw} in ${wrong}`)
+      if ((flaw !== TEXT_FLAW || withNulls === undefined) && fresh.length > 0)
+        this.doubts.set(`a migration stored ${flaw} in ${fresh[0]}`, 'Check the state.')
     }
   }
 
@@ -144,25 +193,26 @@ export class MigrationRun {
         return object !== null && draft.has(object, key) && draft.get(object, key) === undefined
       })
     const before = new Set(this.#after([], undefinedIn))
-    const field = this.#after(records, undefinedIn).find((each) => !before.has(each))
+    const fresh = this.#after(records, undefinedIn).filter((each) => !before.has(each))
+    const intended = fresh.length === 0 ? [] : this.#tryWith(this.#nulls, undefinedIn)
+    const field = fresh.find((each) => !intended?.includes(each))
     if (field !== undefined) throw this.#failed(`it would store undefined in ${nameOfField(field)}`)
   }
 
   /** If the migrations looked for new fields and did not set them, runs them again with those fields, and requires the same result. */
   #requireIndependence(records: readonly BatchRecord[], { added }: FieldPlan): void {
-    const [from, to] = [this.#machine.data.schema?.version, this.#program.version]
-    const hasSkipped = typeof from === 'number' && typeof to === 'number' && to > from + 1
+    const hasSkipped = this.#hasSkipped
     const used = [...added].filter(([{ key }, object]) => this.#missed.get(object)?.has(key) || (hasSkipped && this.#listed.has(object)))
-    if (used.length === 0) return
-    const encode = ({ contentsOf }: Draft): Uint8Array => encodeWith(this.#state, { contentsOf })
-    const withFields = this.#machine.withDraft((draft) => {
-      for (const [{ key, value }, object] of used) draft.set(object, key, cloneState(value))
-      this.#runAll(draft)
-      for (const [{ key }, object] of used) draft.delete(object, key)
-      return encode(draft)
-    })
-    if (Buffer.compare(withFields, this.#after(records, encode)) === 0) return
+    if (used.length === 0 || hasSkipped === false) return
+    const fields = used.map(([{ key, value }, object]): Property => [object, key, value])
+    const encode = (draft: Draft): Uint8Array => {
+      for (const [object, key] of fields) if (draft.has(object, key)) draft.delete(object, key)
+      return encodeWith(this.#state, { contentsOf: draft.contentsOf })
+    }
+    const result = this.#after(records, encode)
+    const isSame = (draft: Draft): boolean => Buffer.compare(encode(draft), result) === 0
+    if (this.#tryWith(fields, isSame) === true) return
     const names = used.map(([field]) => nameOfField(field)).join(', ')
-    throw failed(this.#names, `its result depends on ${names}, which the state lacks`, MISSING_HINT)
+    this.#doubt(this.#names, `its result depends on ${names}, which the state lacks, or differs with each run`, MISSING_HINT)
   }
 }

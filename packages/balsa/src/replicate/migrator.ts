@@ -167,7 +167,7 @@ export class Migrator {
       const { logger } = ports
       this.#isRecorded ||= hasSchema
       for (const migration of pending) logger.info({ migration }, 'migration applied')
-      for (const migration of run.ineffective) logger.error({ migration }, 'a migration changed nothing, and what it returned was ignored')
+      for (const [doubt, hint] of run.doubts) logger.error({ hint }, doubt)
       if (added.length > 0) logger.info({ fields: added.map(nameOfField) }, 'fields added from initial')
       if (hasSchema && isFirst) this.warnOfMissingFields()
       for (const migration of !hasSchema && hasRule(ownVersion, 'guardedCommands') ? incompatible : []) {
@@ -177,14 +177,16 @@ export class Migrator {
     return { records, report }
   }
 
-  #nextSchema({ withheld, removed }: FieldPlan, retiresOldCode: boolean): Schema {
+  #nextSchema({ added, withheld, removed }: FieldPlan, retiresOldCode: boolean): Schema {
     const { machine, program } = this.#context
     const { migrated, inInitial = [], schema } = machine().data
-    const last = schema ?? { required: [], fields: null, optional: migrated.filter((name) => !inInitial.includes(name)) }
+    const last: Schema = schema ?? { required: [], fields: null, optional: migrated.filter((name) => !inInitial.includes(name)) }
     // Once older programs cannot run, the names that the migrations removed become reusable.
     const kept = last.fields?.filter((id) => !(retiresOldCode && removed.has(id))) ?? []
+    const hasDroppedField = [...(last.initial?.keys() ?? [])].some((id) => !this.#types.has(id) && !removed.has(id))
     return {
       ...last,
+      successors: hasDroppedField ? [...added.keys()].map(({ id }) => id) : [],
       required: this.#required(last),
       fields: union(kept, [...this.#types.keys()]),
       initial: this.#types,

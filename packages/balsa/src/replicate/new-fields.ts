@@ -77,7 +77,9 @@ export class NewFields {
   #replacementTest(editor: Editor): (field: Field, earlierId: string) => boolean {
     const previous = this.#schema?.initial ?? new Map([...this.#known].map((id) => [id, typeOf(this.#before.get(id))]))
     const own = new Set(this.#fields.map(({ id }) => id))
-    // The top level holds the program's variables, which come and go independently, unless none of them has stayed.
+    // The top level holds the program's variables, which come and go independently, unless none of them has stayed. A key that
+    // replaced another and is itself replaced at once is generated. So is one that release 0.4.0 would not have added.
+    const isGenerated = (id: string, key: string): boolean => this.#schema?.successors?.includes(id) === true || wasUnrecorded(key)
     const isTopStable = [...own].some((id) => previous.has(id))
     for (const field of this.#fields) own.add(this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id)
     const vacancyOf = (id: string, type: string): string => idOf([...pathOf(id).slice(0, -1), type])
@@ -88,7 +90,7 @@ export class NewFields {
       const key = parent.pop() as string
       const object = this.#before.get(idOf(parent)) as object
       if (!this.#before.has(id)) deletedKeys.add(key)
-      else if (!editor.has(object, key) || (parent.length === 0 && isTopStable)) continue
+      else if (!editor.has(object, key) || (parent.length === 0 && isTopStable && !isGenerated(id, key))) continue
       vacancies.add(vacancyOf(id, type))
     }
     // A schema of release 0.4.0 has no types, so the type of a deleted field is `undefined`, which stands for any.

@@ -152,11 +152,24 @@ function flawOf(initial: object): string | undefined {
   }
 }
 
+export const isDigits = (name: string): boolean => /^\d+$/.test(name)
+const isIntegerKey = (name: string): boolean => String(Number(name) >>> 0) === name
+
+/** An object lists '10' before '09'. Puts each integer key after the last name that is a lower number. */
+function orderedEntries(object: object): [string, unknown][] {
+  const entries = Object.entries(object)
+  const ordered = entries.filter(([name]) => !isIntegerKey(name))
+  for (const entry of entries.filter(([name]) => isIntegerKey(name))) {
+    ordered.splice(ordered.findLastIndex(([name]) => isDigits(name) && Number(name) < Number(entry[0])) + 1, 0, entry)
+  }
+  return ordered
+}
+
 function readMigrations(given: object): Map<string, Migration> {
   const migrations = new Map<string, Migration>()
-  for (const [name, migration] of types.isMap(given) ? given : Object.entries(given)) {
+  for (const [name, migration] of types.isMap(given) ? given : orderedEntries(given)) {
     if (typeof name !== 'string') throw configError(`the name of a migration must be a string, not ${typeof name}`)
-    const isHoisted = !types.isMap(given) && String(Number(name) >>> 0) === name
+    const isHoisted = !types.isMap(given) && isIntegerKey(name)
     migrations.set(name, { ...readMigration(`migrations.${name}`, migration), isHoisted })
   }
   return migrations

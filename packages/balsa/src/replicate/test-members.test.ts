@@ -17,7 +17,6 @@ describe('a migration and a new field', () => {
     ['store an invalid Date in state.at', (state) => (state.at = new Date(state.fee))],
     ['store text made from a missing value in state.label', (state) => (state.label += '!')],
     ['store undefined in state.total', (state) => (state.total = state.fee)],
-    ['depends on state.fee', (state) => state.fee > 0 && state.sales.pop()],
   ])('fails and changes nothing: %s', async (message, wrong) => {
     const cluster = await single({ sales: [20, 30] })
     const migrations = { first: (state: Shop) => state.sales.push(1), wrong }
@@ -83,13 +82,69 @@ describe('a migration and a new field', () => {
     expect([await cluster.read(whole), cluster.status(1).missingFields]).toEqual([{ vouchers }, missing])
   })
 
-  it('migrations whose written order is lost are refused, and a Map keeps it', async () => {
+  type Loose = Record<string, unknown>
+  it.each<[string, (state: Loose) => unknown, object]>([
+    ['a default', (state) => (state['fee'] ??= 0), { fee: 0 }],
+    ['a fallback', (state) => (state['a'] = state['old'] ?? 5), { a: 5 }],
+    ['text with "undefined"', (state) => (state['a'] = state['old'] ?? 'undefined term'), { a: 'undefined term' }],
+    ['text with "NaN"', (state) => 'list' in state || (state['list'] = ['NaN']), { list: ['NaN'] }],
+    ['a copy of a stored NaN', (state) => (state['a'] ??= state['mean']), { a: NaN }],
+    ['undefined', (state) => (state['a'] ??= 1) && (state['n'] = undefined), { a: 1, n: undefined }],
+    ['a random value', (state) => [state['fee'], (state['a'] = Math.random())], { a: expect.any(Number) }],
+  ])('a migration that looks for a missing field may store %s', async (_, migrate, stored) => {
+    const initial = { n: 1, mean: NaN, fee: 200 }
+    const cluster = await (await single({ n: 1, mean: NaN })).deploy({ initial, commands, migrations: { migrate } })
+    expect(await cluster.read(whole)).toEqual({ ...initial, ...stored })
+  })
+
+  it.each([(state: Shop) => (state.fee *= 100), (state: Shop) => (state.label += '!')])(
+    'flawed values in the state do not excuse one that is made from a missing field (%#)',
+    async (wrong) => {
+      const cluster = await single({ mean: NaN, name: 'undefined' })
+      await expect(cluster.deploy({ initial, commands, migrations: { wrong } })).rejects.toThrow('it would store')
+    },
+  )
+
+  it('a result that depends on a new field is reported without versions, and fails if they allow a skipped release', async () => {
+    const migrations = { cents: (state: { price: number; inCents?: true }) => state.inCents ?? (state.price *= 100) }
+    const deploy = async (version?: number) => {
+      const from = { version: version && 1, initial: { price: 2 }, commands }
+      const cluster = await testCluster({ size: 1, from, version, initial: { price: 0, inCents: true }, commands, migrations })
+      return [await cluster.read(({ price }) => price), ...cluster.warnings]
+    }
+    expect([await deploy(), await deploy(2)]).toEqual([[200, expect.stringContaining('depends on state.inCents')], [200]])
+    await expect(deploy(3)).rejects.toThrow('depends on state.inCents')
+  })
+
+  it('defaults that are added across a skipped release are reported', async () => {
+    const cluster = await testCluster({ size: 1, from: { version: 1, initial: {}, commands }, version: 3, initial: { fee: 3 }, commands })
+    expect(cluster.warnings).toEqual([expect.stringMatching(/skipped.*state\.fee/)])
+  })
+
+  const appending = (names: string[]) => new Map(names.map((name) => [name, (state: { ran: string }) => (state.ran += name)]))
+  it.each([
+    [['09', '10', '11'], 0],
+    [['1', 'fix'], 1],
+    [['init', '09', '10', 'fix'], 1],
+  ])('migrations named %j run in that order', async (names, warnings) => {
+    const migrations = Object.fromEntries(appending(names))
+    const cluster = await (await single({ ran: '' })).deploy({ initial: { ran: '' }, commands, migrations })
+    expect([await cluster.read(whole), cluster.warnings.length]).toEqual([{ ran: names.join('') }, warnings])
+  })
+
+  it('with a version, migrations whose written order is lost are refused, and a Map keeps it', async () => {
     const cluster = await single({ ran: '' })
-    const migrations = new Map(['09', '10', '11'].map((name) => [name, (state: { ran: string }) => (state.ran += name)]))
-    const unordered = { initial: { ran: '' }, commands, migrations: Object.fromEntries(migrations) }
+    const migrations = appending(['fix', '1'])
+    const unordered = { version: 1, initial: { ran: '' }, commands, migrations: Object.fromEntries(migrations) }
     await expect(cluster.deploy(unordered)).rejects.toThrow('lists integer keys first')
     for (const release of [{ ...unordered, migrations }, unordered]) await cluster.deploy(release)
-    expect(await cluster.read(whole)).toEqual({ ran: '091011' })
+    expect(await cluster.read(whole)).toEqual({ ran: 'fix1' })
+  })
+
+  it('a returned state is refused although a stored field has another type than in initial', async () => {
+    const migrations = { cents: (state: object) => ({ ...state, price: 200 }) }
+    const cluster = await single({ price: 2, owner: null })
+    await expect(cluster.deploy({ initial: { price: 0, owner: '' }, commands, migrations })).rejects.toThrow('returned a new state')
   })
 
   it.each([{ n: 1 }, { n: 1, list: [] }])('a migration may return a report (%j)', async (initial) => {
@@ -114,6 +169,17 @@ describe('a new key of initial', () => {
       expect([await cluster.read(whole), cluster.warnings.length]).toEqual([seed('ann'), 3])
     },
   )
+
+  it.each([
+    ['at the top level', () => ({ n: 0, [crypto.randomUUID()]: 'admin' }), 1],
+    ['at the top level, where the first change may be a new variable', () => ({ n: 0, [`u${Math.random()}`]: 'admin' }), 2],
+    ['in an object', () => ({ users: { root: 'owner', [`u${Math.random()}`]: 'admin' } }), 1],
+  ])('does not pile up if each member generates it beside a fixed one: %s', async (_, seed, admins) => {
+    const cluster = await testCluster({ initial: seed() as object, commands })
+    for (const id of [1, 2, 3, 1]) await cluster.deploy({ initial: seed(), commands }, { members: [id] }).catch(() => undefined)
+    expect(JSON.stringify(await cluster.read(whole)).match(/admin/g)).toHaveLength(admins)
+    expect(cluster.status(1).missingFields).toHaveLength(1)
+  })
 
   type Day = { day: Record<string, number> }
   it.each<[string, (state: Day) => unknown, object, string[]]>([
