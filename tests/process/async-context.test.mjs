@@ -193,6 +193,32 @@ for (const [kind, open] of Object.entries(STORES)) {
   })
 }
 
+test('a client from balsa/client follows the rule, and keeps its class and spies', LIMIT, async (context) => {
+  const [{ Client }, { crc32, dialerFor, NodeClock, NodeRandom }] = await Promise.all([import('balsa/client'), import('balsa/host')])
+  const { directory, members, keep } = await site(context)
+  keep(await openStore({ dataDir: join(directory, 'a'), clientAddress: members.a }))
+  const clock = new NodeClock()
+  const client = keep(Client.open({ endpoints: [members.a], clock, random: new NodeRandom(), crc32, dialer: dialerFor(clock, null) }))
+  await checkCallback('onChange', (spy, key) => STORE_CALLBACKS['MirrorBase.onChange.listener'](client, spy, key))
+  const spies = [Client.prototype, client].map((object) => context.mock.method(object, 'get').mock)
+  await client.get('k')
+  assert.deepEqual([client instanceof Client, ...spies.map((spy) => spy.callCount())], [true, 1, 1])
+})
+
+test('options may be an instance with private fields', LIMIT, async (context) => {
+  const store = (await site(context)).keep(await testStore())
+  const errors = []
+  class Options {
+    #concurrency = 2
+    get concurrency() {
+      return this.#concurrency
+    }
+    onError = (error) => errors.push(error)
+  }
+  await work(store.queue('q', { attempts: 1 }), fail, new Options())
+  await eventually('both failures', () => errors.length === 2)
+})
+
 test('a logger runs in the context of the opening call', LIMIT, async (context) => {
   const { directory, members } = await site(context)
   const seen = new Set()

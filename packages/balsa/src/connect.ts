@@ -1,9 +1,8 @@
 import { Client, EtcdStore, type Login } from '@balsa/client'
 import { crc32, dialerFor, formatAddress, NodeClock, NodeRandom, parseAddress, requireTls, type TlsOptions } from '@balsa/host'
-import { requireNetwork } from '@balsa/host/internal'
+import { outsideContext, requireNetwork } from '@balsa/host/internal'
 import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
-import { openGuarded } from './context-boundary.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
 
@@ -58,7 +57,7 @@ export function connect(options: ConnectOptions & { readonly protocol: 'etcd' })
 export function connect(options: ConnectOptions & { readonly protocol?: 'balsa' }): Promise<Client>
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore>
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore> {
-  return openGuarded(() => openClient(options))
+  return outsideContext(() => openClient(options))
 }
 
 async function openClient(options: ConnectOptions): Promise<Client | EtcdStore> {

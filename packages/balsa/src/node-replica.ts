@@ -1,4 +1,4 @@
-import { bindContext, boundLogger, outsideContext } from '@balsa/host/internal'
+import { bindContext, boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
 import {
   checkOptions,
   type MemberId,
@@ -9,7 +9,6 @@ import {
 } from '@balsa/raft'
 import { DEFAULT_IDENTITY, memberIdOf } from '@balsa/server'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError, readClusterOptions } from './cluster-options.js'
-import { guardMethods } from './context-boundary.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from './replica/operating-options.js'
 import { valueCodec } from './replicate/values.js'
 

@@ -1,6 +1,5 @@
-import { boundLogger } from '@balsa/host/internal'
+import { boundLogger, openGuarded } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
-import { openGuarded } from './context-boundary.js'
 import { ManagedStore, type MemberHandle } from './embedded/managed-store.js'
 import type { OpenContext } from './embedded/opening.js'
 import { type OpenStoreOptions, readStoreOptions, type StoreSettings } from './embedded/store-options.js'

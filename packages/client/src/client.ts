@@ -1,5 +1,6 @@
 import { BalsaError, type Clock, type Crc32, type Dialer, type Random } from '@balsa/raft'
 import { type CallOptions, type MemberStatus, SessionStore, type SessionStoreOptions } from '@balsa/kv'
+import { guardedBy } from '@balsa/raft/internal'
 import { Admin, changes } from './admin.js'
 import { ClusterBackend } from './cluster-backend.js'
 import { type Login, LoginMemory, type Prove } from './login.js'
@@ -60,7 +61,7 @@ export class Client extends SessionStore {
       connectTimeoutMs,
       attemptTimeoutMs,
     })
-    return new Client(backend, options)
+    return guardedBy(options.clock, new Client(backend, options))
   }
 
   /** The configured endpoints, followed by those learned from members. */

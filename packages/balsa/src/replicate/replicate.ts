@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { NodeClock, NodeRandom } from '@balsa/host'
-import { boundLogger, outsideContext } from '@balsa/host/internal'
+import { boundLogger, guardMethods, outsideContext } from '@balsa/host/internal'
 import {
   BalsaError,
   type CallOptions,
@@ -11,7 +11,6 @@ import {
   type ReplicaEventType,
 } from '@balsa/raft'
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
-import { guardMethods } from '../context-boundary.js'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest } from '../embedded/membership-calls.js'
 import { clusterOrSingle } from '../embedded/store-options.js'

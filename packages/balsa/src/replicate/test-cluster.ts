@@ -1,7 +1,6 @@
-import { outsideContext } from '@balsa/host/internal'
+import { bindOptions, guardMethods, outsideContext } from '@balsa/host/internal'
 import type { CallOptions } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
-import { bindOptions, guardMethods } from '../context-boundary.js'
 import type { CommandCalls, ReplicatedStatus } from './instance.js'
 import type { Commands, Definition } from './program.js'
 import { openReplicated } from './test-members.js'

@@ -1,6 +1,6 @@
+import { openGuarded } from '@balsa/host/internal'
 import { DEFAULT_TXN_OPERATIONS, MAX_LEASE_TTL_MS, MAX_SESSION_TTL_MS } from '@balsa/kv'
 import { BalsaError, checkOptions } from '@balsa/raft'
-import { openGuarded } from '../context-boundary.js'
 import { ManagedStore } from '../embedded/managed-store.js'
 import { type OpenStoreOptions, requirePositiveLimits } from '../embedded/store-options.js'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'

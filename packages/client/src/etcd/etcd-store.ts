@@ -1,4 +1,5 @@
 import { type CallOptions, SessionStore, type SessionStoreOptions } from '@balsa/kv'
+import { guardedBy } from '@balsa/raft/internal'
 import type { GrpcChannelOptions } from '../grpc/grpc-channel.js'
 import { EtcdBackend } from './etcd-backend.js'
 import { EtcdClient } from './etcd-client.js'
@@ -30,7 +31,7 @@ export class EtcdStore extends SessionStore {
    * @throws INVALID for bad options.
    */
   static open(options: EtcdStoreOptions): EtcdStore {
-    return new EtcdStore(EtcdClient.open(options), options)
+    return guardedBy(options.clock, new EtcdStore(EtcdClient.open(options), options))
   }
 
   /** The endpoints that the store connects to. */

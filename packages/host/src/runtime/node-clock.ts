@@ -1,7 +1,9 @@
 import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers'
 import type { Clock, Timer } from '@balsa/raft'
+import { GUARD_STORE } from '@balsa/raft/internal'
 import { outsideContext } from './async-context.js'
+import { guardStore } from './context-boundary.js'
 import { defer } from './deferred-work.js'
 
 /** The longest delay that setTimeout supports. A longer one would fire at once. */
@@ -14,6 +16,11 @@ const ROUND_UP_FROM_MS = 20
 export class NodeClock implements Clock {
   #awakeUntilMs = -Infinity
   #isAwake = false
+
+  constructor() {
+    // Not declared, so that it stays out of the public type.
+    Object.defineProperty(this, GUARD_STORE, { value: guardStore })
+  }
 
   now(): number {
     return performance.now()

@@ -1,9 +1,9 @@
 /**
- * Applies the rule of host/runtime/async-context.ts to the objects that an application holds, so that the deterministic packages need not
+ * Applies the rule of async-context.ts to the objects that an application holds, so that the deterministic packages need not
  * know of contexts. A guarded method runs in an empty context, and its function arguments are bound to the caller's.
  */
 import { types } from 'node:util'
-import { bindContext, outsideContext } from '@balsa/host/internal'
+import { bindContext, outsideContext } from './async-context.js'
 
 interface Rule {
   /** Runs the method in the caller's context, because it calls the `toJSON` and getters of the caller's values. */
@@ -44,7 +44,10 @@ export function bindOptions(options: unknown): unknown {
   if (names.length === 0) return options
   const bound = names.map((name) => [name, { value: bindContext(options[name]), enumerable: Object.hasOwn(options, name) }] as const)
   const properties = { ...Object.getOwnPropertyDescriptors(options), ...Object.fromEntries(bound) }
-  return Object.create(Reflect.getPrototypeOf(options), properties)
+  // A getter runs on the original, which has its private fields.
+  return new Proxy(Object.create(Reflect.getPrototypeOf(options), properties) as object, {
+    get: (copy, name): unknown => Reflect.get(copy, name, options),
+  })
 }
 
 /** Lists own and inherited methods, except those of `Object`. Calls no getter. */
@@ -80,6 +83,9 @@ function guard<Value>(object: Value, rules: Rules): Value {
 export const guardMethods = <Value extends object>(object: Value, rules: Rules = {}): Value =>
   guard(object, { ...Object.fromEntries(methodsOf(object).map((name) => [name, {}])), ...rules })
 
-/** Opens a store in an empty context, and guards it and all that it returns. */
+/** Guards a store and all that it returns. */
+export const guardStore = <Store extends object>(store: Store): Store => guardMethods(store, STORE)
+
+/** Opens a store in an empty context, and guards it. */
 export const openGuarded = <Store extends object>(open: () => Promise<Store>): Promise<Store> =>
-  outsideContext(async () => guardMethods(await open(), STORE))
+  outsideContext(async () => guardStore(await open()))
