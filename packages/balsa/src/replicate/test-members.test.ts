@@ -175,7 +175,7 @@ describe('a new key of initial', () => {
     ['at the top level, where the first change may be a new variable', () => ({ n: 0, [`u${Math.random()}`]: 'admin' }), 2],
     ['in an object', () => ({ users: { root: 'owner', [`u${Math.random()}`]: 'admin' } }), 1],
   ])('does not pile up if each member generates it beside a fixed one: %s', async (_, seed, admins) => {
-    const cluster = await testCluster({ initial: seed() as object, commands })
+    const cluster = await testCluster({ initial: seed(), commands })
     for (const id of [1, 2, 3, 1]) await cluster.deploy({ initial: seed(), commands }, { members: [id] }).catch(() => undefined)
     expect(JSON.stringify(await cluster.read(whole)).match(/admin/g)).toHaveLength(admins)
     expect(cluster.status(1).missingFields).toHaveLength(1)
