@@ -58,6 +58,11 @@ export class MigrationRun {
       const names = [...plan.added.keys()].map(nameOfField).join(', ')
       this.doubts.set(`the state has skipped a release, and got the newest default for ${names}`, 'Check whether that release had another.')
     }
+    for (const field of plan.successors)
+      this.doubts.set(
+        `${nameOfField(field)} was added as another field left initial`,
+        'If it is renamed or generated, it needs a migration.',
+      )
     this.#requireValues(records)
     this.#requireDefined(records)
     this.#requireIndependence(records, plan)

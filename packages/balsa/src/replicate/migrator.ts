@@ -177,16 +177,15 @@ export class Migrator {
     return { records, report }
   }
 
-  #nextSchema({ added, withheld, removed }: FieldPlan, retiresOldCode: boolean): Schema {
+  #nextSchema({ successors, withheld, removed }: FieldPlan, retiresOldCode: boolean): Schema {
     const { machine, program } = this.#context
     const { migrated, inInitial = [], schema } = machine().data
     const last: Schema = schema ?? { required: [], fields: null, optional: migrated.filter((name) => !inInitial.includes(name)) }
     // Once older programs cannot run, the names that the migrations removed become reusable.
     const kept = last.fields?.filter((id) => !(retiresOldCode && removed.has(id))) ?? []
-    const hasDroppedField = [...(last.initial?.keys() ?? [])].some((id) => !this.#types.has(id) && !removed.has(id))
     return {
       ...last,
-      successors: hasDroppedField ? [...added.keys()].map(({ id }) => id) : [],
+      successors: successors.map(({ id }) => id),
       required: this.#required(last),
       fields: union(kept, [...this.#types.keys()]),
       initial: this.#types,

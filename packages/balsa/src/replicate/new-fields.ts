@@ -10,6 +10,8 @@ export interface FieldPlan {
   readonly added: ReadonlyMap<Field, object>
   /** The fields that may be new, or may be data that was replaced or deleted. */
   readonly withheld: readonly Field[]
+  /** The added top-level fields that came as another of their type left `initial`. */
+  readonly successors: readonly Field[]
   /** The IDs of the fields that the migrations removed. */
   readonly removed: ReadonlySet<string>
 }
@@ -45,10 +47,10 @@ export class NewFields {
 
   plan(editor: Editor): FieldPlan {
     const removed = new Set([...this.#before.keys()].filter((id) => this.#find(id, editor) === null))
-    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], removed }
+    const plan = { added: new Map<Field, object>(), withheld: [] as Field[], successors: [] as Field[], removed }
     // Without a record, a command may have deleted any field.
     if ((this.#schema?.fields ?? null) === null) return plan
-    const replacesOther = this.#replacementTest(editor)
+    const [replacesOther, mayReplace] = [this.#replacementTest(editor, false), this.#replacementTest(editor, true)]
     for (const field of this.#fields) {
       const object = objectLacking(field, this.#state, editor)
       if (object === null) continue
@@ -57,7 +59,10 @@ export class NewFields {
       if (id !== null && this.#known.has(id) && !this.#before.has(id)) continue
       const isUnrecorded = this.#schema?.initial === undefined && pathOf(field.id).some(wasUnrecorded)
       if (id === null || this.#before.has(id) || isUnrecorded || replacesOther(field, id)) plan.withheld.push(field)
-      else plan.added.set(field, object)
+      else {
+        plan.added.set(field, object)
+        if (mayReplace(field, id)) plan.successors.push(field)
+      }
     }
     return plan
   }
@@ -72,15 +77,15 @@ export class NewFields {
 
   /**
    * Returns a test for whether a field takes the place of one that the previous `initial` had, as a generated key or an edited list of
-   * seeds does.
+   * seeds does. `isStrict` treats the top level like any other object.
    */
-  #replacementTest(editor: Editor): (field: Field, earlierId: string) => boolean {
+  #replacementTest(editor: Editor, isStrict: boolean): (field: Field, earlierId: string) => boolean {
     const previous = this.#schema?.initial ?? new Map([...this.#known].map((id) => [id, typeOf(this.#before.get(id))]))
     const own = new Set(this.#fields.map(({ id }) => id))
     // The top level holds the program's variables, which come and go independently, unless none of them has stayed. A key that
     // replaced another and is itself replaced at once is generated. So is one that release 0.4.0 would not have added.
     const isGenerated = (id: string, key: string): boolean => this.#schema?.successors?.includes(id) === true || wasUnrecorded(key)
-    const isTopStable = [...own].some((id) => previous.has(id))
+    const isTopStable = !isStrict && [...own].some((id) => previous.has(id))
     for (const field of this.#fields) own.add(this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id)
     const vacancyOf = (id: string, type: string): string => idOf([...pathOf(id).slice(0, -1), type])
     const [vacancies, deletedKeys] = [new Set<string>(), new Set<string>()]

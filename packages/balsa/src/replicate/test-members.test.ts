@@ -171,6 +171,15 @@ describe('a new key of initial', () => {
   )
 
   it.each([
+    [0, 1],
+    ['', 0],
+  ])('at the top level is logged if a field of its type goes (%j)', async (next, warnings) => {
+    const cluster = await (await single({ list: [], old: 1 })).deploy({ initial: { list: [], next }, commands })
+    expect(await cluster.read(whole)).toEqual({ list: [], old: 1, next })
+    expect(cluster.warnings).toEqual(Array(warnings).fill(expect.stringContaining('state.next was added as another field left')))
+  })
+
+  it.each([
     ['at the top level', () => ({ n: 0, [crypto.randomUUID()]: 'admin' }), 1],
     ['at the top level, where the first change may be a new variable', () => ({ n: 0, [`u${Math.random()}`]: 'admin' }), 2],
     ['in an object', () => ({ users: { root: 'owner', [`u${Math.random()}`]: 'admin' } }), 1],
