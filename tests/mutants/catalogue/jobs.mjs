@@ -34,8 +34,11 @@ export const jobs = [
   },
   {
     key: 'J5',
-    title: 'an instance enqueues a tick although another has done so',
-    patches: [['kv/libraries/jobs/schedule', "layout.unchanged('schedule', stateRevision), ", '']],
+    title: 'every instance enqueues a tick at once, although another has done so',
+    patches: [
+      ['kv/libraries/jobs/schedule', "layout.unchanged('schedule', stateRevision), ", ''],
+      ['kv/libraries/jobs/tick-round', 'BACKUP_MS = 250', 'BACKUP_MS = 0'],
+    ],
     swarm,
   },
   {

@@ -350,13 +350,16 @@ it('outages of the store count as no crash of the running jobs', async () => {
   const site = new Deployment(undefined, 1)
   const queue = site.start().store.queue('q')
   await site.done(Promise.all([1, 2, 3].map((n) => queue.add(n))))
-  for (const instance of [site.start(), site.start(), site.start()])
+  const instances = [site.start(), site.start(), site.start()]
+  for (const instance of instances)
     instance.store.queue('q', { crashes: 1, attempts: 1 }).work(({ signal }) => instance.sleep(3_600_000, signal), { ttlMs: 1000 })
   await site.pass(3000)
   for (let outages = 0; outages < 4; outages++) {
     site.world.crash(site.world.member(1), 'test')
     await site.pass(40_000)
     site.world.member(1).start()
+    // One instance reconnects only after its lease has expired.
+    instances[0]?.freeze(3000)
     await site.pass(15_000)
   }
   expect(await site.done(queue.counts())).toMatchObject({ running: 3, dead: 0 })
