@@ -1,7 +1,7 @@
 /** Tests keys, priorities, listeners, listings and conditional commits. */
 import type { Job, Queue } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
-import { afterEach, beforeEach, describe, expect, expectTypeOf, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { type TestStore, testStore } from '../test-store/test-store.js'
 import { all, DAY_MS, nextRun, QUIET, START_MS } from './queue.test-support.js'
 
@@ -98,6 +98,19 @@ describe('keys', () => {
       expect(done).toEqual([3])
       await store.advance(10 * DAY_MS)
       expect([done, await keys()]).toEqual([[3], []])
+    })
+
+    it.each(['get', 'cancel'] as const)('%s finds a job that is replaced during the call', async (call) => {
+      const queue = store.queue('q')
+      await queue.add(1, key)
+      const transaction = store.transaction.bind(store)
+      // The first two transactions look up the job's id.
+      vi.spyOn(store, 'transaction')
+        .mockImplementationOnce(transaction)
+        .mockImplementationOnce(transaction)
+        .mockImplementationOnce((...args) => queue.add(2, { ...key, replace: true }).then(() => transaction(...args)))
+      if (call === 'get') expect(await queue.get(key)).toMatchObject({ data: 2 })
+      else expect([await queue.cancel(key), await queue.get(key)]).toEqual([true, null])
     })
 
     it('replace aborts a running job only under a once key', async () => {
@@ -240,6 +253,16 @@ it('a dead letter keeps the codes and causes of its error, even of a long or cir
   expect((await queue.get(id))?.error).toMatch(
     /^TypeError: fetch.*Caused by: AggregateError.*port 443.*code: ECONNREFUSED\nCaused by: text$/s,
   )
+})
+
+it('a dead letter keeps the code of a cause that cannot be printed, and omits a null cause', async () => {
+  const queue = store.queue('q', { attempts: 1 })
+  const cause = { code: 'EPIPE', cause: null, socket: {} }
+  cause.socket = cause
+  queue.work(() => Promise.reject(new Error('failed', { cause })), QUIET)
+  const { id } = await queue.add(1)
+  await store.advance()
+  expect((await queue.get(id))?.error).toMatch(/^Error: failed.*cannot be printed\s+code: EPIPE$/s)
 })
 
 describe('conditions on commit', () => {

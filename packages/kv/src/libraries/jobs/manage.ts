@@ -82,7 +82,7 @@ export class QueueManager {
 
   async get(selector: string | JobKey): Promise<JobInfo<unknown> | null> {
     const layout = this.#layout
-    for (const id of await this.#idsOf(selector)) {
+    for await (const id of this.#search(selector)) {
       const [job, dead] = (await this.#read(layout.read(`job/${id}`), layout.read(`dead/${id}`))).map((result) => entriesIn(result)[0])
       if (dead !== undefined) return deadInfo(id, recordOf<DeadRecord>(dead))
       if (job === undefined) continue
@@ -140,7 +140,7 @@ export class QueueManager {
 
   async cancel(selector: string | JobKey): Promise<boolean> {
     let isCancelled = false
-    for (const id of await this.#idsOf(selector)) {
+    for await (const id of this.#search(selector, () => isCancelled)) {
       const found = await this.#find(id)
       if (found === null) continue
       if (await this.#remove(found)) isCancelled = true
@@ -167,6 +167,16 @@ export class QueueManager {
       }
       if (!(await this.#transact({ compare: [layout.unchanged(path, revision)], success })).succeeded) continue
       return found === null ? undefined : this.#tidy(found)
+    }
+  }
+
+  /** Yields the ids that a selector may name. Until `isFound`, it looks for new ones, because a job may have been replaced meanwhile. */
+  async *#search(selector: string | JobKey, isFound = (): boolean => false): AsyncGenerator<string> {
+    for (let before = ''; !isFound(); ) {
+      const ids = await this.#idsOf(selector)
+      if (ids.join() === before) return
+      before = ids.join()
+      yield* ids
     }
   }
 

@@ -61,16 +61,17 @@ export function describe(thrown: unknown): string {
   const found = new Set([thrown])
   const parts: string[] = []
   for (const error of found) {
+    let codeLine = ''
     try {
       const { stack, message, code, cause, errors } = Object(error) as Partial<AggregateError> & { readonly code?: unknown }
+      codeLine = typeof code === 'string' || typeof code === 'number' ? `\n    code: ${String(code).slice(0, 100)}` : ''
       for (const inner of [cause, ...(Array.isArray(errors) ? (errors as unknown[]) : [])])
-        if (inner !== undefined && found.size <= MAX_CAUSES) found.add(inner)
+        if (inner !== undefined && inner !== null && found.size <= MAX_CAUSES) found.add(inner)
       const summary = typeof error === 'object' ? (message ?? JSON.stringify(error)) : messageOf(error)
       const text = typeof stack === 'string' && stack.includes(message ?? '') ? stack : summary
-      const codeLine = typeof code === 'string' || typeof code === 'number' ? `\n    code: ${String(code).slice(0, 100)}` : ''
       parts.push(text.slice(0, parts.length === 0 ? MAX_ERROR_LENGTH : MAX_CAUSE_LENGTH) + codeLine)
     } catch {
-      parts.push('an error that cannot be printed')
+      parts.push(`an error that cannot be printed${codeLine}`)
     }
   }
   return parts.join('\nCaused by: ')
