@@ -4,7 +4,10 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** @typedef {{ store?: import('balsa').Store, add(group?: string): Promise<unknown>, work(concurrency: number): () => Promise<unknown>, left(): Promise<number> }} Jobs */
+/**
+ * @typedef {{ store?: import('balsa').Store, add(group?: string): Promise<unknown>, work(concurrency: number): () => Promise<unknown>,
+ * left(): Promise<number> }} Jobs
+ */
 
 const DATA = { padding: 'x'.repeat(100) }
 const { from, options, module = 'balsa' } = JSON.parse(process.argv[2] ?? '')

@@ -224,7 +224,7 @@ function touchedBy(operations: readonly TxnOperation[]): Touched | null {
       const success = touchedBy(operation.txn.success)
       const failure = touchedBy(operation.txn.failure)
       if (success === null || failure === null) return null
-      nested.push(union([success, failure]))
+      nested.push(operation.txn.failure.length === 0 ? success : union([success, failure]))
     }
   }
   const own = { puts, deletes: deletes.length === 0 ? deletes : merged(deletes) }

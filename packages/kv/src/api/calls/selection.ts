@@ -103,15 +103,13 @@ export function restOf(range: KeyRange, lastKey: Uint8Array, descending: boolean
 export function toRangeRequest(selection: Selection, options: RangeSelection, counted: boolean): RangeRequest {
   const { limit, sortBy = 'key', countOnly = false } = options
   if (!SORT_TARGETS.includes(sortBy)) throw invalid(`sortBy must be one of ${SORT_TARGETS.join(', ')}`)
-  return {
-    ...PLAIN_RANGE,
-    ...toKeyRange(selection),
-    ...cutOf(options),
+  // Faster than several spreads.
+  return Object.assign({ ...PLAIN_RANGE }, toKeyRange(selection), cutOf(options), {
     limit: limit === undefined ? 0 : toNumber(limit, 'limit', 1),
     sortTarget: sortBy,
     countOnly,
     counted,
-  }
+  })
 }
 
 export function cutOf(cut: Cut): Partial<RangeRequest> {

@@ -59,7 +59,7 @@ const TARGETS = ['version', 'createRevision', 'modRevision', 'lease', 'value'] a
 function toCompare(condition: Condition): Compare {
   const result = OPERATORS.get(condition.is ?? '=')
   if (result === undefined) throw invalid(`the operator of a condition must be one of ${[...OPERATORS.keys()].join(' ')}`)
-  const range = toKeyRange(condition.key)
+  const { key, rangeEnd } = toKeyRange(condition.key)
   const given = Object.entries(condition).filter(([name, value]) => name !== 'key' && name !== 'is' && value !== undefined)
   const [name, operand]: readonly [string?, unknown?] = given[0] ?? []
   const target = TARGETS.find((one) => one === name)
@@ -68,9 +68,9 @@ function toCompare(condition: Condition): Compare {
     throw invalid(
       `a condition must name exactly one of ${TARGETS.join(', ')}, not ${given.map(([other]) => other).join(' and ') || 'nothing'}`,
     )
-  if (target === 'value') return { ...range, result, target, operand: toBytes(operand as BytesLike, 'value to compare') }
-  if (target === 'lease') return { ...range, result, target, operand: toLease(operand as bigint) }
-  return { ...range, result, target, operand: toNumber(operand as number, target) }
+  if (target === 'value') return { key, rangeEnd, result, target, operand: toBytes(operand as BytesLike, 'value to compare') }
+  if (target === 'lease') return { key, rangeEnd, result, target, operand: toLease(operand as bigint) }
+  return { key, rangeEnd, result, target, operand: toNumber(operand as number, target) }
 }
 
 function toOperation(operation: Operation): TxnOperation {

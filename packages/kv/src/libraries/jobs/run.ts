@@ -42,8 +42,8 @@ export interface RunContext {
   /** Called when the store is too full to requeue the token. The worker keeps the token in memory, and retries it at `dueMs`. */
   keep(held: TokenEntry, dueMs: number): void
   /**
-   * Writes `removal` and claims the line's next job in one transaction. Resolves to the results of `removal`, or to null if the write may not
-   * have happened. Returns null if the token should go to the back of the queue instead.
+   * Writes `removal` and claims the line's next job in one transaction. Resolves to the results of `removal`, or to null if the write may
+   * not have happened. Returns null if the token should go to the back of the queue instead.
    */
   proceed(held: TokenEntry, job: HeadJob, removal: readonly Operation[]): Promise<readonly OperationResult[] | null> | null
 }
@@ -134,7 +134,8 @@ export class Run {
     const stored = this.held.token
     // The token's failure counts belong to a cancelled job. Requeue the token without them, or a crash now would count for that job.
     if (stored.job !== undefined && stored.job !== job.id) return this.#park(job, { after: stored.after })
-    const token: Token = { ...stored, job: job.id }
+    // V8 is many times slower at adding properties to a spread copy.
+    const token: Token = Object.assign({}, stored, { job: job.id })
     if (token.isDead === true) return this.#markDead(job, token, new Error(token.error))
     if ((token.crashes ?? 0) >= policy.crashes)
       return this.#markDead(job, token, new BalsaError('LEASE_LOST', token.error ?? 'the worker died'))
@@ -337,8 +338,8 @@ export class Run {
   }
 
   /**
-   * Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. If the store is too full,
-   * the worker holds the token `kept` in memory.
+   * Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. If the store is too
+   * full, the worker holds the token `kept` in memory.
    */
   async #settle(
     operations: readonly Operation[],

@@ -43,7 +43,9 @@ export class TickRound {
     for (const member of this.#members) void Promise.resolve().then(member)
   }
 
-  /** How much longer to leave a tick to its assigned instance. A slow round waits longer, because competing writes would slow it further. */
+  /**
+   * How much longer to leave a tick to its assigned instance. A slow round waits longer, because competing writes would slow it further.
+   */
   backupDelayMs(nowMs: number): number {
     if (this.writes > 0) this.#progressMs = nowMs
     const delayMs = this.#progressMs + BACKUP_MS + (this.#progressMs - this.#startMs) / 2 - nowMs

@@ -185,7 +185,7 @@ export class QueueWorker implements Worker {
     const next = heads.second(job.id)
     if (isRegistered === null || next === null || this.#hasSuspect || !this.#isMine(held) || !this.#isNothingDue(wallMs)) return null
     const [createRevision, id] = next.position
-    const token: Token = { ...afterJob(job), worker: this.#id, startedMs: wallMs }
+    const token: Token = Object.assign(afterJob(job), { worker: this.#id, startedMs: wallMs })
     const moves = [...removal, ...claim(layout, held, token), layout.read(`job/${id}`)]
     const build = (): Operation => when([isRegistered, layout.unchanged(held.path, held.revision)], moves)
     this.#busy += 1
@@ -387,7 +387,7 @@ export class QueueWorker implements Worker {
     if (isRegistered === null) return this.#runUnclaimed(candidates)
     const startedMs = this.#environment.wallMs()
     const claimOf = (candidate: Candidate): Claim => {
-      const token = { ...candidate.token, worker: this.#id, startedMs }
+      const token = Object.assign({}, candidate.token, { worker: this.#id, startedMs })
       const { name } = candidate
       return {
         candidate,
