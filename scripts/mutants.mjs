@@ -30,7 +30,7 @@ import { buildHash, Ledger } from '../tests/mutants/ledger.mjs'
 import { SeedRunner } from '../tests/mutants/processes.mjs'
 import { Progress } from '../tests/mutants/progress.mjs'
 import { checkProvedBy } from '../tests/mutants/proofs.mjs'
-import { budgetOf, Control, hunt } from '../tests/mutants/runner.mjs'
+import { Control, hunt } from '../tests/mutants/runner.mjs'
 import { hasHint, recordSeeds } from '../tests/mutants/seeds.mjs'
 import { document } from '../tests/mutants/table.mjs'
 import { build, tool } from './processes.mjs'
@@ -106,7 +106,8 @@ async function huntAll() {
     for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
       const { key } = mutant
       // The quick run only tests the runner itself, so it neither reads nor writes cached results.
-      const known = values.again || values.quick ? undefined : ledger.get(mutant, budgetOf(mutant, limits.seeds))
+      const cached = values.again || values.quick ? undefined : ledger.get(mutant)
+      const known = cached?.caught === 'survivor' ? undefined : cached
       const result = known ?? (await hunt(mutant, control, limits, (runs) => progress.at(key, runs)))
       fresh.push(result)
       if (known === undefined && !values.quick) ledger.put(mutant, result)

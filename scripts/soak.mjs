@@ -8,10 +8,16 @@ import { root } from './processes.mjs'
 
 /** @typedef {{ folder: string, seed: string }} Progress The first seed differs for each state of the checkout. */
 
+/** @type {Buffer | undefined} */
+let firstState
+
 /** @returns {Progress} */
 function progressOfCheckout() {
   const git = (/** @type {string[]} */ ...args) => execFileSync('git', args, { cwd: root, maxBuffer: 2 ** 28 })
-  const state = createHash('sha256').update(git('rev-parse', 'HEAD^{tree}')).update(git('diff', 'HEAD')).digest()
+  const hash = createHash('sha256').update(git('rev-parse', 'HEAD^{tree}')).update(git('diff', 'HEAD'))
+  const state = hash.update(git('status', '--porcelain')).digest()
+  firstState ??= state
+  if (!state.equals(firstState)) throw new Error('the checkout has changed since the soak built it: start it again')
   const folder = join(root, 'node_modules/.cache/balsa-soak', state.toString('hex', 0, 6))
   mkdirSync(folder, { recursive: true })
   return { folder, seed: String(1_000_000 + (state.readUInt32BE() % 999_000_000)) }

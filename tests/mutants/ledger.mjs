@@ -1,5 +1,6 @@
 // @ts-check
 /** Caches mutant results in one file per build, so that an interrupted run can resume. */
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +14,7 @@ const folder = new URL('node_modules/.cache/balsa-mutants/', root)
 
 const short = (/** @type {import('node:crypto').Hash} */ hash) => hash.digest('hex').slice(0, 12)
 
-/** Hashes the built code of the packages that mutants run in. */
+/** Hashes the built code of the packages that mutants run in, and the tests that may catch them. */
 export function buildHash() {
   const hash = createHash('sha256')
   for (const name of ['raft', 'kv', 'engine', 'client', 'host', 'service', 'server', 'sim', 'balsa']) {
@@ -21,6 +22,8 @@ export function buildHash() {
     const files = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((file) => /^(?!bundle).*\.js$/.test(file))
     for (const file of files.sort()) hash.update(`${name}/${file}\0`).update(readFileSync(new URL(file, dist)))
   }
+  const tests = execFileSync('git', ['ls-files', '*.test.ts', '*.test-support.ts'], { cwd: root, encoding: 'utf8' }).trim().split('\n')
+  for (const file of tests.map((path) => new URL(path, root))) if (existsSync(file)) hash.update(readFileSync(file))
   return short(hash)
 }
 
@@ -42,13 +45,12 @@ export class Ledger {
   }
 
   /**
-   * Returns the cached result, unless the mutant has changed or it survived fewer runs than `budget`.
-   * @param {import('./catalogue.mjs').Mutant} mutant @param {number} budget
+   * Returns the cached result, unless the mutant has changed.
+   * @param {import('./catalogue.mjs').Mutant} mutant
    */
-  get(mutant, budget) {
+  get(mutant) {
     const kept = this.#kept.get(mutant.key)
-    if (kept === undefined || kept.plan !== planOf(mutant)) return undefined
-    return kept.caught === 'survivor' && !kept.timedOut && kept.runs < budget ? undefined : kept
+    return kept?.plan === planOf(mutant) ? kept : undefined
   }
 
   /** @param {import('./catalogue.mjs').Mutant} mutant @param {Result} result */
@@ -63,7 +65,7 @@ export class Ledger {
   results() {
     return new Map(
       catalogue.flatMap((mutant) => {
-        const kept = this.get(mutant, 0)
+        const kept = this.get(mutant)
         return kept === undefined ? [] : [[mutant.key, kept]]
       }),
     )

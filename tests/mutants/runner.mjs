@@ -87,7 +87,7 @@ export class Control {
 }
 
 /** Returns the number of simulator runs for a mutant. @param {import('./catalogue.mjs').Mutant} mutant @param {number | null} seeds */
-export function budgetOf(mutant, seeds) {
+function budgetOf(mutant, seeds) {
   if ((mutant.swarm ?? []).length === 0) return 0
   const maxRuns = FIRST.includes(mutant.key) ? DEFAULT_BUDGET : (mutant.budget ?? DEFAULT_BUDGET)
   return seeds === null ? maxRuns : Math.min(seeds, maxRuns)
