@@ -19,23 +19,35 @@ export function absolute(operation: Operation): Operation {
   return operation
 }
 
-/** Adds a prefix to the keys of requests, and strips it from the keys of results. */
-export class KeyPrefix {
-  readonly #bytes: Uint8Array
-  readonly #end: Uint8Array | null
+/** Adds a prefix to a key, or strips it. The console's page needs only this part of a `KeyPrefix`. */
+export class BytePrefix {
+  protected readonly bytes: Uint8Array
 
   constructor(prefix: BytesLike) {
-    this.#bytes = toBytes(prefix, 'prefix')
-    const { rangeEnd } = prefixRange(this.#bytes)
-    this.#end = isOpenEnd(rangeEnd) ? null : rangeEnd
+    this.bytes = toBytes(prefix, 'prefix')
   }
 
   join(name: BytesLike): Uint8Array {
     const bytes = toBytes(name, 'name')
-    const joined = new Uint8Array(this.#bytes.length + bytes.length)
-    joined.set(this.#bytes)
-    joined.set(bytes, this.#bytes.length)
+    const joined = new Uint8Array(this.bytes.length + bytes.length)
+    joined.set(this.bytes)
+    joined.set(bytes, this.bytes.length)
     return joined
+  }
+
+  strip(key: Uint8Array): Uint8Array {
+    return key.slice(this.bytes.length)
+  }
+}
+
+/** Adds a prefix to the keys of requests, and strips it from the keys of results. */
+export class KeyPrefix extends BytePrefix {
+  readonly #end: Uint8Array | null
+
+  constructor(prefix: BytesLike) {
+    super(prefix)
+    const { rangeEnd } = prefixRange(this.bytes)
+    this.#end = isOpenEnd(rangeEnd) ? null : rangeEnd
   }
 
   key(key: BytesLike): Uint8Array {
@@ -62,10 +74,6 @@ export class KeyPrefix {
     if (operation.type === 'transaction') return { type: 'transaction', ...this.transaction(operation) }
     if (operation.type === 'put' || operation.type === 'append') return { ...operation, key: this.key(operation.key) }
     return { ...operation, key: this.selection(operation.key) }
-  }
-
-  strip(key: Uint8Array): Uint8Array {
-    return key.slice(this.#bytes.length)
   }
 
   /** Strips the prefix from the key of a KeyValue. Returns null and plain metadata unchanged. */
@@ -99,7 +107,7 @@ export class KeyPrefix {
 
   /** Returns the keys that are inside the prefix, with the prefix stripped. */
   keys(keys: readonly Uint8Array[]): Uint8Array[] {
-    const inside = keys.filter((key) => key.length > this.#bytes.length && this.#bytes.every((byte, at) => key[at] === byte))
+    const inside = keys.filter((key) => key.length > this.bytes.length && this.bytes.every((byte, at) => key[at] === byte))
     return inside.map((key) => this.strip(key))
   }
 }

@@ -4,7 +4,8 @@ import type { CallOptions, OperationResult } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
 import { entriesIn, groupOf, holderPath, type Layout, resultsIn, succeeded, when } from './layout.js'
-import { QueueManager, type Transact } from './manage.js'
+import { KeyedManager } from './keyed-manager.js'
+import type { Transact } from './manage.js'
 import { addJob, enqueue, type NewJob, storeJob } from './moves.js'
 import type { AddedJob, AddOptions } from './types.js'
 import type { QueueWorker, Reservation } from './worker.js'
@@ -38,7 +39,7 @@ export class Additions {
     if (options.replace === true) {
       const [kind, key] = once === undefined ? (['coalesce', coalesce] as const) : (['once', once] as const)
       const replace = (transact: Transact): Promise<void> =>
-        new QueueManager(transact, layout, () => this.#environment.wallMs()).replace(job, kind, key)
+        new KeyedManager(transact, layout, () => this.#environment.wallMs()).replace(job, kind, key)
       await this.#unbatched(layout, holderPath(kind, key), options, replace)
     } else if (signal === undefined && deadlineMs === undefined) result = (await this.#batched(layout, job)).result
     else

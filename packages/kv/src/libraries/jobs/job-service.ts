@@ -11,7 +11,7 @@ import type { CallOptions } from '../../api/store-types.js'
 import { Additions } from './additions.js'
 import { JobEnvironment } from './environment.js'
 import { CRON_PREFIX, Layout, type TickData } from './layout.js'
-import { QueueManager } from './manage.js'
+import { KeyedManager } from './keyed-manager.js'
 import { addJob } from './moves.js'
 import { callbackOf, checkJobCall, checkName, graceOf, newJob, policyOf, settingsOf } from './options.js'
 import { checkRule, Schedule } from './schedule.js'
@@ -77,12 +77,12 @@ export class JobService {
     return close()
   }
 
-  #queue<T>(layout: Layout, options: QueueOptions): Queue<T> {
+  #queue<T>(layout: Layout<KeyPrefix>, options: QueueOptions): Queue<T> {
     const environment = this.#environment
     checkJobCall('queue', options)
     const policy = policyOf('queue', options)
-    const manager = (call: CallOptions = {}): QueueManager =>
-      new QueueManager(
+    const manager = (call: CallOptions = {}): KeyedManager =>
+      new KeyedManager(
         (transaction) => environment.store.transaction(transaction, call),
         layout,
         () => environment.wallMs(),
@@ -126,7 +126,7 @@ export class JobService {
     return worker
   }
 
-  #cron(layout: Layout, pattern: string, options: CronOptions, handler: (tick: Tick) => unknown): Worker {
+  #cron(layout: Layout<KeyPrefix>, pattern: string, options: CronOptions, handler: (tick: Tick) => unknown): Worker {
     const environment = this.#environment
     checkJobCall('cron', options)
     callbackOf('cron', 'the handler', handler)

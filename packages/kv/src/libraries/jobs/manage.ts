@@ -1,6 +1,6 @@
 /** Inspects, retries and cancels jobs. It needs only transactions, so that the library, `balsactl` and the console share it. */
 import { invalid } from '../../api/calls/selection.js'
-import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
+import type { BytePrefix } from '../../api/convenience/key-prefix.js'
 import type { BytesLike, KeyValue, Operation, OperationResult, Selection, Transaction, TransactionOutcome } from '../../api/store-types.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {
@@ -10,9 +10,7 @@ import {
   firstPlaceOf,
   groupOf,
   holderPath,
-  indexPrefix,
   type JobRecord,
-  type KeyKind,
   lastPart,
   Layout,
   queueAt,
@@ -22,9 +20,9 @@ import {
   type Token,
   type TokenEntry,
 } from './layout.js'
-import { addJob, dropIfEmpty, dropToken, enqueue, freeKey, ifHeld, indexJob, type NewJob, park, unindexJob } from './moves.js'
+import { dropIfEmpty, dropToken, enqueue, freeKey, ifHeld, indexJob, park, unindexJob } from './moves.js'
 import { FIRST_KEYS, lastStarted, overdueSince } from './oldest.js'
-import type { JobInfo, JobKey, QueueCounts } from './types.js'
+import type { JobInfo, QueueCounts } from './types.js'
 
 export type Transact = (transaction: Transaction) => Promise<TransactionOutcome>
 
@@ -46,18 +44,18 @@ const READS_AT_ONCE = 16
 const countIn = (result: OperationResult | undefined): number => (result?.type === 'range' ? result.count : 0)
 
 export class QueueManager {
-  readonly #transact: Transact
-  readonly #layout: Layout
+  protected readonly transact: Transact
+  protected readonly layout: Layout
   readonly #wallMs: () => number
 
   constructor(transact: Transact, layout: Layout, wallMs: () => number) {
-    this.#transact = transact
-    this.#layout = layout
+    this.transact = transact
+    this.layout = layout
     this.#wallMs = wallMs
   }
 
   async summary(): Promise<QueueSummary> {
-    const layout = this.#layout
+    const layout = this.layout
     const first = (key: Selection): Operation => ({ type: 'range', key, limit: 1 })
     const [jobs, running, dead, workers, ...firsts] = await this.#read(
       ...['job/', 'working/', 'dead/', 'worker/'].map((path): Operation => ({ type: 'range', key: layout.under(path), countOnly: true })),
@@ -66,7 +64,7 @@ export class QueueManager {
     const firstOf = (prefix: (typeof FIRST_KEYS)[number]): KeyValue | undefined => entriesIn(firsts[FIRST_KEYS.indexOf(prefix)])[0]
     const search = overdueSince(layout, countIn(jobs), firstOf)
     let step = search.next()
-    while (step.done !== true) step = search.next(await this.#readOne(first(layout.between(...step.value))))
+    while (step.done !== true) step = search.next(await this.readOne(first(layout.between(...step.value))))
     const state = recordOf<ScheduleState>(firstOf('schedule'))
     const lastMs = state && (lastStarted(state, firstOf('started'))?.scheduledAtMs ?? state.lastMs)
     return {
@@ -80,24 +78,23 @@ export class QueueManager {
     }
   }
 
-  async get(selector: string | JobKey): Promise<JobInfo<unknown> | null> {
-    const layout = this.#layout
-    for await (const id of this.#search(selector)) {
-      const [job, dead] = (await this.#read(layout.read(`job/${id}`), layout.read(`dead/${id}`))).map((result) => entriesIn(result)[0])
-      if (dead !== undefined) return deadInfo(id, recordOf<DeadRecord>(dead))
-      if (job === undefined) continue
-      const record = recordOf<JobRecord>(job)
-      const [held] = await this.#tokens(id, record)
-      return infoOf(id, record, held !== undefined && (await this.#firstJob(held)) === id ? held.token : {})
-    }
-    return null
+  async get(id: string): Promise<JobInfo<unknown> | null> {
+    const layout = this.layout
+    const [job, dead] = (await this.#read(layout.read(`job/${checkId(id)}`), layout.read(`dead/${id}`))).map(
+      (result) => entriesIn(result)[0],
+    )
+    if (dead !== undefined) return deadInfo(id, recordOf<DeadRecord>(dead))
+    if (job === undefined) return null
+    const record = recordOf<JobRecord>(job)
+    const [held] = await this.tokens(id, record)
+    return infoOf(id, record, held !== undefined && (await this.#firstJob(held)) === id ? held.token : {})
   }
 
   /** Yields the jobs that are in `state`. Without `isWhole`, it yields only the first job of each line. */
   async *list(state: JobInfo<unknown>['state'], isWhole = false): AsyncGenerator<JobInfo<unknown>> {
     if (!['waiting', 'running', 'dead'].includes(state)) throw invalid(`list: the state must be waiting, running or dead, not ${state}`)
     const read = async ([id, token]: readonly [string, Token]): Promise<JobInfo<unknown>[]> => {
-      const entry = await this.#readOne(this.#layout.read(`${state === 'dead' ? 'dead' : 'job'}/${id}`))
+      const entry = await this.readOne(this.layout.read(`${state === 'dead' ? 'dead' : 'job'}/${id}`))
       return entry === undefined ? [] : [state === 'dead' ? deadInfo(id, recordOf(entry)) : infoOf(id, recordOf(entry), token)]
     }
     const page: (readonly [string, Token])[] = []
@@ -111,11 +108,11 @@ export class QueueManager {
     const lines = new Set<string>()
     for (const prefix of { waiting: [...(isWhole ? ['working/'] : []), 'todo/now/', 'todo/at/'], running: ['working/'], dead: [] }[state]) {
       for await (const entry of this.#entries(prefix, false)) {
-        const held = this.#layout.tokenOf(entry)
+        const held = this.layout.tokenOf(entry)
         const line = groupOf(held.name)
         if (lines.has(line)) continue
         if (line !== '') lines.add(line)
-        const [first = null, ...rest] = isWhole && line !== '' ? await this.#idsUnder(`job/${line}`) : [await this.#firstJob(held)]
+        const [first = null, ...rest] = isWhole && line !== '' ? await this.idsUnder(`job/${line}`) : [await this.#firstJob(held)]
         if (first !== null && (state === 'running' || prefix !== 'working/')) yield [first, held.token]
         for (const id of rest) if (id !== null) yield [id, {}]
       }
@@ -123,86 +120,38 @@ export class QueueManager {
   }
 
   async *deadIds(): AsyncGenerator<string> {
-    for await (const { key } of this.#entries('dead/', true)) yield lastPart(this.#layout.pathOf(key))
+    for await (const { key } of this.#entries('dead/', true)) yield lastPart(this.layout.pathOf(key))
   }
 
   async retry(id: string): Promise<boolean> {
-    const layout = this.#layout
+    const layout = this.layout
     const path = `dead/${checkId(id)}`
-    const entry = await this.#readOne(layout.read(path))
+    const entry = await this.readOne(layout.read(path))
     if (entry === undefined) return false
     const { group, coalesce, once, priority, data } = recordOf<DeadRecord>(entry) ?? {}
     const record: JobRecord = { addedMs: this.#wallMs(), group, coalesce, once, priority }
     const job = { id, record, value: JSON.stringify({ ...record, data }) }
     const success = [layout.delete(path), ...enqueue(layout, job), ...indexJob(layout, job)]
-    return (await this.#transact({ compare: [layout.unchanged(path, entry.modRevision)], success })).succeeded
+    return (await this.transact({ compare: [layout.unchanged(path, entry.modRevision)], success })).succeeded
   }
 
-  async cancel(selector: string | JobKey): Promise<boolean> {
-    let isCancelled = false
-    for await (const id of this.#search(selector, () => isCancelled)) {
-      const found = await this.#find(id)
-      if (found === null) continue
-      if (await this.#remove(found)) isCancelled = true
-      await this.#tidy(found)
-    }
+  async cancel(id: string): Promise<boolean> {
+    const found = await this.find(checkId(id))
+    if (found === null) return false
+    const isCancelled = await this.#remove(found)
+    await this.tidy(found)
     return isCancelled
   }
 
-  /** Adds a job with one de-duplication key, and in the same transaction cancels the job that has that key. */
-  async replace(job: NewJob, kind: KeyKind, key: string): Promise<void> {
-    const layout = this.#layout
-    const path = holderPath(kind, key)
-    for (;;) {
-      const holder = await this.#readOne(layout.read(path))
-      const id = holder?.text() ?? (kind === 'once' ? (await this.#idsUnder(indexPrefix(kind, key))).at(-1) : undefined)
-      const found = id === undefined ? null : await this.#find(id)
-      const revision = holder?.modRevision ?? 0
-      const success = [addJob(layout, job, false, revision)]
-      if (found !== null) {
-        // The new job may inherit the line's token. Wake it now, so that it does not keep the old time if this process dies.
-        const inherited = groupOf(job.id) !== '' && groupOf(job.id) === groupOf(found.id) ? await this.#tokens(found.id, found.record) : []
-        const wakes = inherited.map((held) => ifHeld(layout, held, this.#wake(held, found.id, job.record.priority)))
-        success.push(...this.#removal(found, path), ...wakes)
-      }
-      if (!(await this.#transact({ compare: [layout.unchanged(path, revision)], success })).succeeded) continue
-      return found === null ? undefined : this.#tidy(found)
-    }
-  }
-
-  /** Yields the ids that a selector may name. Until `isFound`, it looks for new ones, because a job may have been replaced meanwhile. */
-  async *#search(selector: string | JobKey, isFound = (): boolean => false): AsyncGenerator<string> {
-    for (let before = ''; !isFound(); ) {
-      const ids = await this.#idsOf(selector)
-      if (ids.join() === before) return
-      before = ids.join()
-      yield* ids
-    }
-  }
-
-  /** Returns the ids that a selector may name, newest first. Some may belong to finished jobs. */
-  async #idsOf(selector: string | JobKey): Promise<string[]> {
-    if (typeof selector !== 'object' || selector === null) return [checkId(selector)]
-    const [[kind, key] = [], ...more] = Object.entries<unknown>(selector)
-    if ((kind !== 'once' && kind !== 'coalesce') || typeof key !== 'string' || more.length > 0)
-      throw invalid('select a job by its id, by { once: key } or by { coalesce: key }')
-    const [holder, indexed] = await Promise.all([
-      this.#readOne(this.#layout.read(holderPath(kind, key))),
-      this.#idsUnder(indexPrefix(kind, key)),
-    ])
-    return [...new Set([...(holder === undefined ? [] : [holder.text()]), ...indexed.reverse()])]
-  }
-
   /** Returns the ids at the end of the paths under a prefix, oldest first. */
-  async #idsUnder(prefix: string): Promise<string[]> {
+  protected async idsUnder(prefix: string): Promise<string[]> {
     const found: [number, string][] = []
-    for await (const { key, createRevision } of this.#entries(prefix, true))
-      found.push([createRevision, lastPart(this.#layout.pathOf(key))])
+    for await (const { key, createRevision } of this.#entries(prefix, true)) found.push([createRevision, lastPart(this.layout.pathOf(key))])
     return found.sort((a, b) => a[0] - b[0]).map(([, id]) => id)
   }
 
-  async #find(id: string): Promise<Found | null> {
-    const layout = this.#layout
+  protected async find(id: string): Promise<Found | null> {
+    const layout = this.layout
     const [entry] = (await this.#read(layout.read(`job/${id}`), layout.read(`dead/${id}`))).flatMap(entriesIn)
     if (entry === undefined) return null
     const record = recordOf<JobRecord>(entry) ?? { addedMs: 0 }
@@ -221,13 +170,13 @@ export class QueueManager {
 
   /** Returns false if the job has completed meanwhile. Its `once` key must then stay. */
   async #remove(found: Found): Promise<boolean> {
-    const isGone = ['job', 'dead'].map((kind) => this.#layout.unchanged(`${kind}/${found.id}`, 0))
-    return !(await this.#transact({ compare: isGone, failure: this.#removal(found, null) })).succeeded
+    const isGone = ['job', 'dead'].map((kind) => this.layout.unchanged(`${kind}/${found.id}`, 0))
+    return !(await this.transact({ compare: isGone, failure: this.removal(found, null) })).succeeded
   }
 
   /** Returns operations that delete a job and free its de-duplication keys, except the one at the path `kept`. */
-  #removal({ id, record }: Found, kept: string | null): Operation[] {
-    const layout = this.#layout
+  protected removal({ id, record }: Found, kept: string | null): Operation[] {
+    const layout = this.layout
     const keys = (['once', 'coalesce'] as const).flatMap((kind) =>
       typeof record[kind] === 'string' ? [holderPath(kind, record[kind])] : [],
     )
@@ -236,32 +185,32 @@ export class QueueManager {
   }
 
   /** Cleans up after a removed job: notifies the worker that may be running it, and drops or wakes the tokens that wait for it. */
-  async #tidy({ id, record }: Found): Promise<void> {
-    const layout = this.#layout
+  protected async tidy({ id, record }: Found): Promise<void> {
+    const layout = this.layout
     const tidy = (held: TokenEntry): Operation => {
       const { worker, priority } = held.token
       if (worker !== undefined) return { type: 'put', key: layout.key(`worker/${worker}`), value: id, lease: 'keep' }
       return ifHeld(
         layout,
         held,
-        groupOf(id) === '' ? dropToken(layout, held) : [dropIfEmpty(layout, held, null, this.#wake(held, id, priority))],
+        groupOf(id) === '' ? dropToken(layout, held) : [dropIfEmpty(layout, held, null, this.wake(held, id, priority))],
       )
     }
     // Ignore errors: the job is already deleted, so its worker cannot commit it, and workers drop tokens that have no job.
-    const tokens = await this.#tokens(id, record).catch(() => [])
-    await Promise.allSettled(tokens.map((held) => this.#transact({ success: [tidy(held)] })))
+    const tokens = await this.tokens(id, record).catch(() => [])
+    await Promise.allSettled(tokens.map((held) => this.transact({ success: [tidy(held)] })))
   }
 
   /** Returns operations that make a line's token due at once with `priority`, if it may be waiting for the removed job `id`. */
-  #wake(held: TokenEntry, id: string, priority: number | undefined): Operation[] {
+  protected wake(held: TokenEntry, id: string, priority: number | undefined): Operation[] {
     const { job = id, after, worker } = held.token
     const isOutdated = job === id && worker === undefined && (held.path.startsWith('todo/at/') || priority !== held.token.priority)
-    return isOutdated ? park(this.#layout, held, { after, priority }, this.#wallMs()) : []
+    return isOutdated ? park(this.layout, held, { after, priority }, this.#wallMs()) : []
   }
 
   /** Finds the valid token of the job's line, and then a surplus one that the job has created. A token that moves meanwhile is left out. */
-  async #tokens(id: string, record: JobRecord | null): Promise<TokenEntry[]> {
-    const layout = this.#layout
+  protected async tokens(id: string, record: JobRecord | null): Promise<TokenEntry[]> {
+    const layout = this.layout
     const valid: Operation[] = groupOf(id) === '' ? [] : [{ type: 'range', key: layout.under(`line/${groupOf(id)}`), limit: 1 }]
     const pointers = (await this.#read(...valid, layout.read(`line/${id}`))).flatMap(entriesIn)
     const places = new Map(pointers.map((pointer) => [lastPart(layout.pathOf(pointer.key)), pointer.text()]))
@@ -271,7 +220,7 @@ export class QueueManager {
   }
 
   async #firstJob({ name }: TokenEntry): Promise<string | null> {
-    const layout = this.#layout
+    const layout = this.layout
     if (groupOf(name) === '') return name
     const [first] = await this.#read({
       type: 'range',
@@ -284,7 +233,7 @@ export class QueueManager {
   }
 
   async *#entries(prefix: string, keysOnly: boolean): AsyncGenerator<KeyValue> {
-    const layout = this.#layout
+    const layout = this.layout
     for (let from = prefix; ; ) {
       const [page] = await this.#read({ type: 'range', key: layout.between(from, endOf(prefix)), limit: 100, keysOnly })
       const last = entriesIn(page).at(-1)
@@ -295,10 +244,10 @@ export class QueueManager {
   }
 
   async #read(...success: Operation[]): Promise<readonly OperationResult[]> {
-    return (await this.#transact({ success })).results
+    return (await this.transact({ success })).results
   }
 
-  async #readOne(operation: Operation): Promise<KeyValue | undefined> {
+  protected async readOne(operation: Operation): Promise<KeyValue | undefined> {
     return entriesIn((await this.#read(operation))[0])[0]
   }
 }
@@ -310,7 +259,7 @@ function checkId(id: string): string {
 
 export async function summarize(
   transact: Transact,
-  namespace: KeyPrefix | null,
+  namespace: BytePrefix | null,
   wallMs: () => number,
   limit = Infinity,
 ): Promise<QueueSummary[]> {

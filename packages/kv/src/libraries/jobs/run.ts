@@ -1,4 +1,5 @@
 import { BalsaError, type Timer } from '@balsa/raft'
+import type { KeyPrefix } from '../../api/convenience/key-prefix.js'
 import { invalid } from '../../api/calls/selection.js'
 import { toTxn } from '../../api/calls/transactions.js'
 import { settledWithin } from '../../api/calls/waiting.js'
@@ -29,7 +30,7 @@ import type { Job } from './types.js'
 /** What a run needs from its worker. */
 export interface RunContext {
   readonly environment: JobEnvironment
-  readonly layout: Layout
+  readonly layout: Layout<KeyPrefix>
   readonly policy: Policy
   readonly heads: Heads
   readonly reporter: Reporter
@@ -430,7 +431,10 @@ export class Run {
   }
 }
 
-const isStored = (layout: Layout, { id, createRevision }: HeadJob): Condition => ({ key: layout.key(`job/${id}`), createRevision })
+const isStored = (layout: Layout<KeyPrefix>, { id, createRevision }: HeadJob): Condition => ({
+  key: layout.key(`job/${id}`),
+  createRevision,
+})
 
 const fenced = ({ id }: HeadJob): BalsaError =>
   new BalsaError('FENCED', `commit: job ${id} was cancelled, handed back or taken over by another worker`, {
