@@ -16,8 +16,10 @@ type Ports = MemberPorts & { readonly discovery: Discovery }
 export class RivalWatch {
   readonly #ports: Ports
   readonly #ownCluster: () => OwnCluster
-  /** The peers that connected as members of the other cluster, by name, with the number of probes that have failed since. */
+  /** For each peer that has connected from another cluster: how many probes it has missed since. */
   readonly #callers = new Map<string, { silences: number }>()
+  /** The names of the peers that responded to their last probe. */
+  #responding: readonly string[] = []
   #timer: Timer | null = null
   #onVerdict: ((verdict: Verdict) => void) | null = null
 
@@ -56,7 +58,8 @@ export class RivalWatch {
     const { growth, members } = this.#ports
     const name = members.find(({ id }) => id === memberId)?.name
     if (clusterId !== growth?.listedClusterId || name === undefined || this.#callers.has(name) || !this.yields) return
-    this.#callers.set(name, { silences: 0 })
+    // If a peer that can be probed falls silent, it has closed its port, perhaps to join this cluster. Otherwise it connects again.
+    if (!this.#responding.includes(name)) this.#callers.set(name, { silences: 0 })
     if (this.#timer !== null) this.#schedule(0)
   }
 
@@ -65,6 +68,7 @@ export class RivalWatch {
     const callers = new Map(this.#callers)
     const peers = await probe(ports, this.#ownCluster())
     const verdict = verdictOf(ports, this.#ownCluster(), peers)
+    this.#responding = peers.flatMap(({ name, state }) => (state?.type === 'unreachable' ? [] : name))
     for (const { name, state } of peers) {
       const caller = callers.get(name)
       if (caller === undefined) continue

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { asMemberId, type Configuration, foundingConfiguration } from '../base/types.js'
 import type { ClusterView, ListedMember } from './cluster-view.js'
+import { RivalWatch } from './rival-watch.js'
 import { verdictOf, peersToProbe, type RivalPorts, type OwnCluster } from './rivals.js'
 
 const [SINGLE, LISTED] = [1, 2]
@@ -85,4 +86,18 @@ it('asks only peers that can be in another cluster', () => {
   expect(peersToProbe(ports, { ...ownCluster([grown, b], [c]), hasMet: (id) => id === b.id })).toEqual([])
   expect(peersToProbe(ports, ownCluster([grown], [], { removed: [b.id, c.id] }))).toEqual([b, c])
   expect(peersToProbe(ports, ownCluster([grown, member('d', 4)], [], { removed: [b.id, c.id] }))).toEqual([])
+})
+
+it('a peer that closes its port to join stops no growing node, but one that connects and cannot be probed does', async () => {
+  let state: object = { type: 'undecided', clusterId: LISTED }
+  const ports = portsOf(grown, SINGLE)
+  const watch = new RivalWatch({ ...ports, discovery: { ...ports.discovery, probe: async () => state } } as never, () => growing)
+  const afterHello = async () => {
+    watch.onForeignHello({ clusterId: LISTED, memberId: b.id })
+    return [await watch.check(), await watch.check()]
+  }
+  await watch.check()
+  state = { type: 'unreachable', reason: 'refused' }
+  expect(await afterHello()).toEqual([null, null])
+  expect(await afterHello()).toEqual([null, { type: 'rival', peers: [b] }])
 })
