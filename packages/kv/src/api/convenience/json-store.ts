@@ -18,16 +18,13 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
     const change = { key: keyText(event), revision: event.revision }
     return event.type === 'put' ? { type: 'put', ...change, value: parse(event.entry.json()) } : { type: 'delete', ...change }
   }
+  const inOrder = writeOrder()
   return {
     get: async (key, options) => read(await store.get(key, options)),
     getMany: async (keys, options) => (await store.getMany(keys, options)).map(read),
-    async put(key, value, options) {
-      const text = encode(key, value, parser)
-      // Await only an asynchronous parser, so that the put keeps its place in the order of writes.
-      return store.put(key, typeof text === 'string' ? text : await text, options)
-    },
-    delete: (selection, options) => store.delete(selection, options),
-    touch: (key, ttlMs, options) => store.touch(key, ttlMs, options),
+    put: async (key, value, options) => inOrder((text) => store.put(key, text, options), encode(key, value, parser)),
+    delete: (selection, options) => inOrder(() => store.delete(selection, options)),
+    touch: (key, ttlMs, options) => inOrder(() => store.touch(key, ttlMs, options)),
     async update(key, updater, options) {
       let written: T | undefined
       await store.update(key, async (current) => encode(key, (written = await updater(read(current))), parser), options)
@@ -53,6 +50,21 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
     watch: (selection = ALL, options = {}) =>
       mapIterable(() => store.watch(selection, { ...options, progress: false, previous: options.only !== 'puts' }), eventOf, isValueEvent),
     mirror: async (selection = ALL, options = {}) => (await store.mirror(selection, options)).json(parse),
+  }
+}
+
+/** Returns a function that sends a view's writes in call order. It sends at once, unless a text awaits an asynchronous parser. */
+function writeOrder(): <Result>(send: (text: string) => Promise<Result>, text?: string | Promise<string>) => Promise<Result> {
+  let last: Promise<unknown> | null = null
+  return (send, text = '') => {
+    if (last === null && typeof text === 'string') return send(text)
+    // Wrap the result, so that the next write waits only until this one is sent.
+    const sent = Promise.allSettled([last, text]).then(async () => ({ result: send(await text) }))
+    const turn: Promise<void> = Promise.allSettled([sent]).then(() => {
+      if (last === turn) last = null
+    })
+    last = turn
+    return sent.then(({ result }) => result)
   }
 }
 
