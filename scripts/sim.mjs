@@ -10,6 +10,7 @@
  *   --replay S      runs one seed and, if it fails, prints the end of its trace
  *   --trace FILE    with --replay: writes the whole trace to FILE
  *   --resume FILE   records the seeds that pass in FILE, and skips those that it already has
+ *   --checks        lists every check with its requirement, and runs nothing
  *   --marks         lists the count of every coverage point
  *   --demand-marks  fails if a coverage point was never reached (needs 1,000 seeds)
  *   --measure M     speed: virtual seconds per CPU second, for --for S seconds per load (default 10)
@@ -21,6 +22,7 @@ import { fork, spawnSync } from 'node:child_process'
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
+import { CHECKS } from '../tests/mutants/proofs.mjs'
 import { build, tool } from './processes.mjs'
 import { onCore } from './sim/on-core.mjs'
 import { DEPLOY, runProfile } from './sim/profiles.mjs'
@@ -60,12 +62,22 @@ const values = readFlags(import.meta.url, {
   replay: { type: 'string' },
   trace: { type: 'string' },
   resume: { type: 'string' },
+  checks: { type: 'boolean', default: false },
   marks: { type: 'boolean', default: false },
   'demand-marks': { type: 'boolean', default: false },
   measure: { type: 'string' },
   for: { type: 'string', default: '10' },
   'no-build': { type: 'boolean', default: false },
 })
+
+if (values.checks) {
+  const lines = Object.entries(CHECKS).flatMap(([topic, checks]) => [
+    topic,
+    ...Object.entries(checks).map(([check, [, requirement]]) => `  ${check.padEnd(28)}${requirement}`),
+  ])
+  await new Promise((resolve) => process.stdout.write(`${lines.join('\n')}\n`, resolve))
+  process.exit()
+}
 
 if (!values['no-build']) await build([tool('tsc'), '-b', 'packages/balsa'])
 const { Coverage, expectedMarks, PROFILES, runSeed } = await import('../packages/sim/dist/index.js')

@@ -12,7 +12,7 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['README.md', 'sh', SUITE_COMMANDS, 1],
   ['CONTRIBUTING.md', 'sh', SUITE_COMMANDS],
   ['docs/lab.md', 'sh', SUITE_COMMANDS],
-  ['docs/mutants.md', 'sh', SUITE_COMMANDS],
+  ['docs/simulation.md#mutants', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md', 'sh', SUITE_COMMANDS],
   ['docs/kubernetes.md', 'sh', 'needs Kubernetes and etcd'],
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
