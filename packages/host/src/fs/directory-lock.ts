@@ -28,8 +28,8 @@ import { type Release, trySystemLock } from './system-lock.js'
 const ATTEMPTS = 4
 const LONGEST_PAUSE_MS = 40
 const WATCH_INTERVAL_MS = 200
-/** Under the system's lock, which keeps most processes out, writes rely on a look at the claim for this long. */
-const TRUSTED_MS = 1
+/** Under the system's lock, writes rely on a look at the claim for this long. A new owner without that lock waits it out. */
+const TRUSTED_MS = 10
 /** If a missing claim went unwatched for this long, because the owner was paused, another process may have come and gone. */
 const UNWATCHED_MS = 2000
 
@@ -111,6 +111,7 @@ async function tryOnUnix(directory: string, releases: Release[], pause: Pause, f
     if (misses > (lock.state === 'held' ? 1 : 0)) void renew().then(look)
   }, WATCH_INTERVAL_MS).unref()
   releases.push(async () => clearInterval(timer))
+  if (lock.state !== 'held') await pause(2 * TRUSTED_MS)
   return watch
 }
 

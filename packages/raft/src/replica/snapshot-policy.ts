@@ -11,17 +11,17 @@ export interface SnapshotPolicy {
   readonly trailingEntries: number
 }
 
+/** The sizes that the policy goes by. `SnapshotTaker` keeps one such record up to date. */
 export interface LogFacts {
-  readonly logBytes: number
-  readonly entries: number
+  logBytes: number
   /** How much log the disk has room for. */
-  readonly roomBytes: number
+  roomBytes: number
   /** The estimated bytes applied since the newest snapshot. */
-  readonly appliedBytes: number
+  appliedBytes: number
   /** The size of a durable state that each snapshot has to copy, or 0. */
-  readonly copiedBytes: number
+  copiedBytes(): number
   /** Whether a peer is being sent a snapshot. */
-  readonly isSending: () => boolean
+  isSending(): boolean
 }
 
 /** While a peer is being sent a snapshot, the log may grow to this multiple of its limit before the next one is taken. */
@@ -36,14 +36,19 @@ export function isSnapshotDue({ maxLogBytes }: SnapshotPolicy, log: LogFacts): b
   // Require that half of the limit was newly applied: a snapshot frees neither uncommitted entries nor those kept for followers.
   if (limit < 0 || log.logBytes <= limit || log.appliedBytes < limit / 2) return false
   // A durable state can be far larger than the limit. Wait until as many bytes were applied, or the total I/O would be quadratic.
-  if (log.appliedBytes < log.copiedBytes) return false
+  if (log.appliedBytes < log.copiedBytes()) return false
   return !log.isSending() || log.logBytes > TRANSFER_LOG_FACTOR * maxLogBytes
 }
 
 /** How many entries to keep below a snapshot, estimated from their average size. A disk with only `leastBytes` of room keeps none. */
-export function entriesToKeep({ maxLogBytes, trailingEntries }: SnapshotPolicy, log: LogFacts, leastBytes: number): number {
+export function entriesToKeep(
+  { maxLogBytes, trailingEntries }: SnapshotPolicy,
+  log: LogFacts,
+  entries: number,
+  leastBytes: number,
+): number {
   if (maxLogBytes < 0) return trailingEntries
-  const fitting = Math.floor(Math.min(maxLogBytes, log.roomBytes) / 2 / Math.max(1, log.logBytes / Math.max(1, log.entries)))
+  const fitting = Math.floor(Math.min(maxLogBytes, log.roomBytes) / 2 / Math.max(1, log.logBytes / Math.max(1, entries)))
   if (log.roomBytes >= maxLogBytes) return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, fitting))
   // Keep some entries if possible. A lagging follower's disk is probably short of space too, and a snapshot would need more.
   return log.roomBytes <= leastBytes ? 0 : Math.min(trailingEntries, fitting)

@@ -69,14 +69,17 @@ export class SnapshotTaker<Result> {
   #phase = IDLE
   /** Index of the newest snapshot, taken or installed. */
   #snapshotIndex: LogIndex
-  /** The estimated bytes applied since the newest snapshot. A long log triggers a snapshot only if enough of it has been applied. */
-  #bytesSince = 0
+  readonly #log: LogFacts = {
+    logBytes: 0,
+    roomBytes: Infinity,
+    appliedBytes: 0,
+    copiedBytes: () => (this.#durable?.needsWholeSnapshots === true ? (this.#storage.snapshots.latest?.sizeBytes ?? 0) : 0),
+    isSending: () => this.#core.peers().some((peer) => peer.state === 'snapshot'),
+  }
   /** The checksums, by index, of the snapshots that are known to contain the whole state rather than a reference. */
   readonly #whole = new Map<LogIndex, number>()
   /** The next whole snapshot may replace a reference at the same index. */
   #mayReplace = false
-  /** How much log the disk had room for, and the bytes applied since that sample. */
-  #room = { bytes: Infinity, appliedBytes: 0 }
   /** Set while the disk counts as full because a snapshot did not fit. */
   #endShortage: (() => void) | null = null
 
@@ -97,18 +100,16 @@ export class SnapshotTaker<Result> {
     this.#hooks = options.hooks
     this.#space = options.space
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
-    this.#bytesSince = this.#bytesAppliedBeforeStart()
-    if (options.space !== undefined) options.space.keeper.replica = { machine: options.machine, onFull: () => this.applied(0, true) }
+    this.#log.appliedBytes = this.#bytesAppliedBeforeStart()
+    if (options.space !== undefined) options.space.keeper.replica = { machine: options.machine, onFull: () => this.applied(0) }
   }
 
   /** Called after each batch. Starts a snapshot if one is due. */
-  applied(bytes: number, isFull = false): void {
-    this.#bytesSince += bytes
-    this.#room.appliedBytes += bytes
-    if (isFull || this.#room.appliedBytes >= (this.#space?.keeper.mibBytes ?? Infinity)) this.#sampleRoom()
-    if (this.#phase !== IDLE || this.#applyLoop.appliedIndex <= this.#snapshotIndex) return
-    if (!this.#hasConfigurationAt(this.#applyLoop.appliedIndex)) return
-    if (isSnapshotDue(this.#policy, this.#log) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
+  applied(bytes: number): void {
+    this.#log.appliedBytes += bytes
+    const { appliedIndex } = this.#applyLoop
+    if (this.#phase !== IDLE || appliedIndex <= this.#snapshotIndex || !this.#hasConfigurationAt(appliedIndex)) return
+    if (isSnapshotDue(this.#policy, this.#measure(bytes)) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
       this.#request(this.#refers ? 'reference' : 'whole')
     }
   }
@@ -151,7 +152,7 @@ export class SnapshotTaker<Result> {
     this.#covered(meta, meta.form === 'state' ? 'reference' : 'whole')
     // Resolve pending snapshot requests even if this is only a reference. No other snapshot can be taken until another entry is applied.
     this.#serve(meta)
-    this.#bytesSince = 0
+    this.#log.appliedBytes = 0
   }
 
   /**
@@ -201,21 +202,10 @@ export class SnapshotTaker<Result> {
     return this.#phase.type === 'stopped'
   }
 
-  #sampleRoom(): void {
-    this.#room = { bytes: this.#space?.keeper.logLimit(this.#storage.snapshots.latest?.sizeBytes ?? 0) ?? Infinity, appliedBytes: 0 }
-  }
-
-  readonly #isSending = (): boolean => this.#core.peers().some((peer) => peer.state === 'snapshot')
-
-  get #log(): LogFacts {
-    return {
-      logBytes: this.#storage.logBytes,
-      entries: this.#core.lastIndex + 1 - this.#core.firstIndex,
-      roomBytes: this.#room.bytes,
-      appliedBytes: this.#bytesSince,
-      copiedBytes: this.#durable?.needsWholeSnapshots === true ? (this.#storage.snapshots.latest?.sizeBytes ?? 0) : 0,
-      isSending: this.#isSending,
-    }
+  #measure(appliedBytes: number): LogFacts {
+    this.#log.logBytes = this.#storage.logBytes
+    this.#log.roomBytes = this.#space?.keeper.logLimit(this.#storage.snapshots.latest?.sizeBytes ?? 0, appliedBytes) ?? Infinity
+    return this.#log
   }
 
   #request(kind: Kind): void {
@@ -237,7 +227,7 @@ export class SnapshotTaker<Result> {
     if (before === null || before.index <= this.#snapshotIndex || !this.#hasConfigurationAt(before.index)) return
     const phase: Phase = { type: 'flushing' }
     this.#phase = phase
-    this.#bytesSince = 0
+    this.#log.appliedBytes = 0
     const description = { ...before, configuration: this.#core.configurationAt(before.index) }
     // `close` must not wait for the flush: after a log failure, the state may never become durable.
     durable.flush(index).then(
@@ -256,7 +246,7 @@ export class SnapshotTaker<Result> {
     if (index <= this.#snapshotIndex && !replace) return this.#fitted()
     const phase: Phase = { type: 'writing', sinceMs: this.#space?.keeper.clock.now() ?? 0, unread: null }
     this.#phase = phase
-    this.#bytesSince = 0
+    this.#log.appliedBytes = 0
     const configuration = this.#core.configurationAt(index)
     let chunks: AsyncIterable<Uint8Array> | null
     try {
@@ -333,9 +323,8 @@ export class SnapshotTaker<Result> {
     this.#phase = IDLE
     this.#covered(meta, kind)
     // Sample again, because the snapshot's partial file lowered earlier results.
-    this.#sampleRoom()
-    const [policy, log] = [this.#policy, this.#log]
-    const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - entriesToKeep(policy, log, this.#space?.keeper.leastBytes ?? 0)))
+    const [policy, log, entries] = [this.#policy, this.#measure(Infinity), this.#core.lastIndex + 1 - this.#core.firstIndex]
+    const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - entriesToKeep(policy, log, entries, this.#space?.keeper.leastBytes ?? 0)))
     const stateBytes = this.#durable?.sizeBytes ?? meta.sizeBytes
     this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, isLogCostly: isLogCostly(policy, log, stateBytes) })
     this.#hooks.taken(meta)

@@ -73,6 +73,7 @@ export class SpaceKeeper extends DiskSpace {
   #user: SpaceUser | null = null
   #timer: Timer | null = null
   #storeBytes = 0
+  #log: { readonly figure: number | null; appliedBytes: number } = { figure: null, appliedBytes: 0 }
   /** The free space plus the member's own bytes, at each recent sample. */
   #rooms: { atMs: number; readonly bytes: number }[] = []
   /** When the member was last full for a lasting cause. */
@@ -126,9 +127,11 @@ export class SpaceKeeper extends DiskSpace {
     return this.#level(this.#sample(this.#ports?.storage?.walDirectory))
   }
 
-  /** How much log the disk has room for. The next snapshot, of `snapshotBytes`, coexists with the current one. */
-  logLimit(snapshotBytes: number): number {
-    const free = this.isFull ? 0 : (this.#sample(this.#ports?.storage?.walDirectory) ?? Infinity)
+  /** How much log fits beside a second snapshot of `snapshotBytes`. It samples when the calls' `appliedBytes` add up to a MiB. */
+  logLimit(snapshotBytes: number, appliedBytes = Infinity): number {
+    this.#log.appliedBytes += appliedBytes
+    if (this.#log.appliedBytes >= this.mibBytes) this.#log = { figure: this.#sample(this.#ports?.storage?.walDirectory), appliedBytes: 0 }
+    const free = this.isFull ? 0 : (this.#log.figure ?? Infinity)
     return Math.max(this.leastBytes, LOG_SHARE * (free - snapshotBytes))
   }
 
