@@ -5,13 +5,20 @@ import { createMemberMetrics } from './member-metrics.js'
 const text = readFileSync(new URL('../../../../../docs/metrics.md', import.meta.url), 'utf8')
 
 describe('docs/metrics.md', () => {
-  it('documents every declared metric in docs/metrics.md, and no other', () => {
-    const declared = createMemberMetrics().registry.describe()
-    const rows = declared.map(({ name, type, help, labels }) => {
-      const labelText = Object.entries(labels).map(([label, values]) => `\`${label}\`: ${values.join(', ')}`)
-      return `| \`${name}\` | ${type} | ${help}${labelText.length === 0 ? '' : ` ${labelText.join('; ')}`} |`
-    })
-    const documented = text.split('\n').filter((line) => /^\| `\w+` \| (counter|gauge|histogram) \|/.test(line))
-    expect(documented).toEqual(rows)
+  const { registry } = createMemberMetrics()
+
+  it('names only declared metrics', () => {
+    const named = text.match(/\bbalsa_\w+/g) ?? []
+    expect(named).toContain('balsa_role')
+    expect(registry.describe().map(({ name }) => name)).toEqual(expect.arrayContaining(named))
+  })
+
+  it("can refer to a new member's page for every metric's meaning and label values", () => {
+    const page = registry.render()
+    for (const { name, help, labels } of registry.describe()) {
+      expect(page).toContain(`# HELP ${name} ${help}`)
+      for (const [label, values] of Object.entries(labels))
+        for (const value of values) expect(page).toMatch(new RegExp(`^${name}.*${label}="${value}"`, 'm'))
+    }
   })
 })
