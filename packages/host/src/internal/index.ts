@@ -19,3 +19,5 @@ export { mayStartWorkers, notPermitted, requireNetwork } from '../runtime/permis
 export { bindContext, boundLogger, outsideContext } from '../runtime/async-context.js'
 export { tablesPath } from '../storage/engine-files.js'
 export { bindOptions, guardMethods, openGuarded } from '../runtime/context-boundary.js'
+export { pskClientConnect } from '../net/peer-psk.js'
+export type { Connect } from '../net/sockets.js'

@@ -13,7 +13,7 @@ interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'clock' | 'random'
   /** The address at which peers dial this member. */
   readonly address: string
   /** Returns the entry point's own settings for the next transport. */
-  settings(): Pick<TcpTransportOptions, 'addressHints' | 'clientAddress' | 'limits' | 'onEvent' | 'onRoundTrip'>
+  settings(): Pick<TcpTransportOptions, 'addressHints' | 'clientAddress' | 'limits' | 'onClient' | 'onEvent' | 'onRoundTrip'>
   onTransport?(transport: MemberTransport): void
 }
 

@@ -114,7 +114,8 @@ export function probesOn(access: PeerAccess): Probes {
 
 /** Serves only probes at `listen`, until the returned function is called. */
 async function answerProbes(port: PeerPort, listen: Listener): Promise<() => Promise<void>> {
-  const server = port.socketsFor(listen).createServer((socket) => socket.destroy())
+  const close = (socket: Socket): void => void socket.destroy()
+  const server = port.socketsFor(listen).createServer(close, close)
   const sockets = new Set<Socket>()
   server.maxConnections = MAX_CONNECTIONS
   server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))

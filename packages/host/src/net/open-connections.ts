@@ -50,6 +50,13 @@ export class OpenConnections {
     this.#unauthenticated.delete(remote)
   }
 
+  /** Frees the slot of an authenticated client, which counts against the limits for clients instead. */
+  release(remote: string): void {
+    const open = this.#unauthenticated.get(remote)
+    this.#unauthenticated.delete(remote)
+    if (open !== undefined) this.#untrack(open)
+  }
+
   /** Evicts the oldest unauthenticated connection from this address, or from any address if it is null. */
   #evict(address: string | null, onEvicted: (remote: string) => void): boolean {
     for (const [remote, candidate] of this.#unauthenticated) {

@@ -52,7 +52,7 @@ export class PeerPort {
     const { secure } = this.#options
     return {
       connect: this.#connect,
-      createServer: (onPeer) => this.#createServer(listener, onPeer),
+      createServer: (onPeer, onClient) => this.#createServer(listener, onPeer, onClient),
       // Skip the host check for an unencrypted socket, which can only have come from a plain listener.
       isFor: (socket, host) => secure === null || !('encrypted' in socket) || secure.isFor(socket, host),
     }
@@ -93,8 +93,8 @@ export class PeerPort {
     return socket.once('connect', () => socket.prependOnceListener('close', fallBack))
   }
 
-  #createServer({ plain }: Listener, onPeer: (socket: Socket) => void): Server {
-    const tls = this.#options.secure?.createServer((socket) => this.#route(socket, onPeer))
+  #createServer({ plain }: Listener, onPeer: (socket: Socket) => void, onClient?: (socket: Socket) => void): Server {
+    const tls = this.#options.secure?.createServer((socket) => this.#route(socket, onPeer), onClient)
     if (tls !== undefined && plain !== true) return tls
     const server = PLAIN_SOCKETS.createServer((socket) => this.#route(socket, onPeer, tls))
     tls?.on('tlsClientError', (error: Error, socket: Socket) => {

@@ -5,21 +5,26 @@
  * A handshake offers one key. So that rolling restarts can change the secret, there are two PSK identities:
  *
  *     IDENTITY              the previous secret if there is one, else the current secret; the only identity that 0.2.0 knows
- *     IDENTITY/fingerprint  the current secret
+ *     IDENTITY/fingerprint  the secret with that fingerprint; up to 0.4.0, only the current secret
  *
- * A listener accepts both. A dialer starts with the first, and switches whenever a handshake with that peer fails.
+ * A listener accepts both. A member dials with the first, and switches whenever a handshake with that peer fails.
+ *
+ * A client names its secret by fingerprint, and asks for the ALPN protocol CLIENT_ALPN. If the listener agrees, the connection is served
+ * like one to a client port.
  */
 import { constants, hkdfSync } from 'node:crypto'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import { BalsaError } from '@balsa/raft'
 import { DEFAULT_LIMITS } from './peer-context.js'
 import type { PeerSockets } from './peer-sockets.js'
-import { SOCKET_OPTIONS } from './sockets.js'
+import { type Connect, SOCKET_OPTIONS } from './sockets.js'
 
 /** The minimum secret length. A password is too weak, because a recorded handshake allows offline guessing. */
 const MIN_SECRET_BYTES = 32
 /** The PSK identity, which is sent in plain text and also labels the key derivation. It is part of the protocol. */
 const IDENTITY = 'balsa-peer-1'
+const CLIENT_ALPN = 'balsa-client'
+const NO_CLIENTS = 'this port accepts no clients: it belongs to replicate or Replica.open, or to a store older than 0.5.0'
 /** Node's PSK callbacks work only with the SHA-256 suites. */
 const TLS_OPTIONS = {
   minVersion: 'TLSv1.3',
@@ -50,35 +55,73 @@ function keyOf(secret: string | Uint8Array, label = IDENTITY): Buffer {
   return Buffer.from(hkdfSync('sha256', secret, '', label, 32))
 }
 
+interface Offer {
+  readonly identity: string
+  readonly psk: Buffer
+}
+
+const namedOffer = (secret: string | Uint8Array): Offer => ({
+  identity: `${IDENTITY}/${keyOf(secret, 'fingerprint').toString('hex', 0, 8)}`,
+  psk: keyOf(secret),
+})
+
+/** Dials with `first`, and switches between the two offers whenever a handshake with that address fails. */
+function connectWith(first: Offer, second: Offer, alpn: { readonly ALPNProtocols?: string[] } = {}): Connect {
+  const offers = new Map<string, Offer>()
+  return ({ host, port, path }, onReady) => {
+    const peer = path ?? `${host} ${port}`
+    const offer = offers.get(peer) ?? first
+    const switchOffer = (): void => void offers.set(peer, offer === first ? second : first)
+    // Trust no CA, so that a server cannot pass with a certificate instead of the shared key. `usedKey` is a second, independent check.
+    const rejectCertificates = { ca: [], rejectUnauthorized: true }
+    const socket = connect({ host, port, path, ...TLS_OPTIONS, ...alpn, ...rejectCertificates, pskCallback: () => offer }, () => {
+      socket.off('error', switchOffer)
+      if (!usedKey(socket)) socket.destroy(new Error('the peer did not authenticate with the shared secret'))
+      else if (alpn.ALPNProtocols !== undefined && socket.alpnProtocol !== CLIENT_ALPN) socket.destroy(new Error(NO_CLIENTS))
+      else onReady()
+    })
+    socket.once('connect', () => socket.prependOnceListener('error', switchOffer))
+    return socket.setNoDelay(true).once('connect', () => socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay))
+  }
+}
+
+/** Returns how a client dials peer ports. Throws as {@link requireSecret}. */
+export function pskClientConnect(secret: string | Uint8Array, previous: string | Uint8Array = secret): Connect {
+  const dial = connectWith(namedOffer(secret), namedOffer(previous), { ALPNProtocols: [CLIENT_ALPN] })
+  return (target, onReady) => {
+    const socket = dial(target, onReady).once('error', explainHandshake)
+    return socket.once('secureConnect', () => socket.off('error', explainHandshake))
+  }
+}
+
+/** Rewords a failed handshake. The socket's later error listeners get the same object. */
+function explainHandshake(error: NodeJS.ErrnoException): void {
+  const reword = (reason: string): unknown => Object.assign(error, { message: reason, reason })
+  if (error.message.includes('alert handshake failure')) reword('the member did not accept the secret')
+  else if (error.code === 'ECONNRESET') reword('closed during the handshake: the member has no secret, or is busy or stopping')
+}
+
 /** Returns sockets secured by the secret. Any holder of it, or of `previous`, can act as any member. Throws as {@link requireSecret}. */
 export function pskPeerSockets(secret: string | Uint8Array, previous: string | Uint8Array = secret): PeerSockets {
   const usual = { identity: IDENTITY, psk: keyOf(previous) }
-  const named = { identity: `${IDENTITY}/${keyOf(secret, 'fingerprint').toString('hex', 0, 8)}`, psk: keyOf(secret) }
-  const offers = new Map<string, typeof usual>()
+  const named = namedOffer(secret)
+  const accepted = [usual, named, namedOffer(previous)]
   return {
-    connect({ host, port, path }, onReady) {
-      const peer = path ?? `${host} ${port}`
-      const offer = offers.get(peer) ?? usual
-      const switchOffer = (): void => void offers.set(peer, offer === usual ? named : usual)
-      // Trust no CA, so that a server cannot pass with a certificate instead of the shared key. `usedKey` is a second, independent check.
-      const rejectCertificates = { ca: [], rejectUnauthorized: true }
-      const socket = connect({ host, port, path, ...TLS_OPTIONS, ...rejectCertificates, pskCallback: () => offer }, () => {
-        socket.off('error', switchOffer)
-        if (usedKey(socket)) onReady()
-        else socket.destroy(new Error('the peer did not authenticate with the shared secret'))
-      })
-      socket.once('connect', () => socket.prependOnceListener('error', switchOffer))
-      return socket.setNoDelay(true).once('connect', () => socket.setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay))
-    },
-    createServer: (onConnection) =>
+    connect: connectWith(usual, named),
+    createServer: (onConnection, onClient) =>
       createServer(
         {
           ...TLS_OPTIONS,
           ...SOCKET_OPTIONS,
+          ...(onClient === undefined ? {} : { ALPNProtocols: [CLIENT_ALPN] }),
           handshakeTimeout: DEFAULT_LIMITS.handshakeTimeoutMs,
-          pskCallback: (_socket, identity) => [usual, named].find((key) => key.identity === identity)?.psk ?? null,
+          pskCallback: (_socket, identity) => accepted.find((key) => key.identity === identity)?.psk ?? null,
         },
-        (socket) => (usedKey(socket) ? onConnection(socket) : socket.destroy()),
+        (socket) => {
+          if (!usedKey(socket)) socket.destroy()
+          else if (socket.alpnProtocol === CLIENT_ALPN) onClient?.(socket)
+          else onConnection(socket)
+        },
       ),
     isFor: () => true,
   }

@@ -68,6 +68,8 @@ export interface TcpTransportOptions {
   readonly beforeListen?: () => Promise<void>
   /** Called when a member of another cluster is refused. Must not throw. */
   readonly onForeignHello?: (caller: Identity) => void
+  /** Takes over the connection of a client that has the shared secret. Default: clients are not accepted. Must not throw. */
+  readonly onClient?: (socket: Socket) => void
   /** For logs and metrics. Must not throw. */
   readonly onEvent?: (event: TransportEvent) => void
 }
@@ -102,6 +104,7 @@ export class TcpTransport implements Transport {
   readonly #context: PeerContext
   readonly #listeners: readonly Listener[]
   readonly #beforeListen: TcpTransportOptions['beforeListen']
+  readonly #onClient: TcpTransportOptions['onClient']
   readonly #statistics: TransportStatistics = { sent: 0, sentBytes: 0, received: 0, receivedBytes: 0, dropped: 0, writes: 0 }
   readonly #peers = new Map<MemberId, Peer>()
   readonly #accepted = new Set<PeerAcceptor>()
@@ -122,6 +125,7 @@ export class TcpTransport implements Transport {
     const { sockets = PLAIN_SOCKETS, alsoListen = [] } = options
     this.#listeners = [{ at: { host: '127.0.0.1', port: 0, ...options.listen }, sockets }, ...alsoListen]
     this.#beforeListen = options.beforeListen
+    this.#onClient = options.onClient
     this.#hints = options.addressHints ?? new Map()
     this.#mayDial = options.mayDial ?? (() => true)
     this.#context = {
@@ -165,6 +169,13 @@ export class TcpTransport implements Transport {
     return this.#clientAddresses.get(peer) ?? ''
   }
 
+  /** Returns the address at which this member dials a peer first, or its own advertised address. Empty if there is none. */
+  peerAddressOf(id: MemberId): string {
+    if (id === this.#context.identity.memberId) return this.#context.peerAddress()
+    const peer = this.#peers.get(id)
+    return (peer && this.#addressesOf(peer)[0]) ?? ''
+  }
+
   /** Whether a peer has left its configured address: it advertises another, or a different member responds there. */
   hasMoved(id: MemberId): boolean {
     const peer = this.#peers.get(id)
@@ -190,7 +201,7 @@ export class TcpTransport implements Transport {
   }
 
   async #listen({ at, sockets }: Listener): Promise<void> {
-    const server = sockets.createServer((socket) => this.#accept(socket))
+    const server = sockets.createServer((socket) => this.#accept(socket), this.#onClient && ((socket) => this.#acceptClient(socket)))
     this.#servers.push(server)
     // Prepend this listener, so that a connection above the limit is dropped before its TLS handshake.
     server.prependListener('connection', (socket: Socket) => this.#admit(socket))
@@ -321,6 +332,11 @@ export class TcpTransport implements Transport {
     if (this.#closing === null && this.#connections.admit(socket, rejected)) return this.#track(socket)
     rejected(`${socket.remoteAddress}:${socket.remotePort}`)
     socket.destroy()
+  }
+
+  #acceptClient(socket: Socket): void {
+    this.#connections.release(`${socket.remoteAddress}:${socket.remotePort}`)
+    this.#onClient?.(socket.on('error', () => undefined))
   }
 
   #accept(socket: Socket): void {

@@ -80,13 +80,14 @@ const refusalFor = (callers: Callers, principal: Principal, { authorizer }: Guar
 export const tokenOf = (caller: Pick<Caller, 'header'>): string =>
   caller.header('token') ?? caller.header('authorization')?.replace(/^Bearer /i, '') ?? ''
 
-/** Identifies the caller by its token, or else by its certificate. Throws GrpcError. */
+/** Identifies the caller by the cluster's secret, its token or its certificate, in that order. Throws GrpcError. */
 function principalOf(
   caller: Caller,
   authenticator: Pick<Authenticator, 'principalOf'>,
   { state }: Guard,
   mayHaveEnded: boolean,
 ): Principal {
+  if (caller.hasSecret === true) return ''
   const token = tokenOf(caller)
   if (token === '') {
     if (state.users.has(caller.certificateName)) return caller.certificateName

@@ -7,7 +7,15 @@ export interface Remote {
   /** The common name of the client's verified certificate, or empty if there is none. */
   readonly certificateName: string
   readonly isEncrypted?: boolean
+  /** Whether the client has authenticated with the cluster's secret, which gives it a member's rights. */
+  readonly hasSecret?: boolean
 }
+
+const withSecret = new WeakSet<Socket>()
+
+/** Records that the peer port has authenticated this connection with the cluster's secret. */
+export const markHasSecret = (socket: Socket): void => void withSecret.add(socket)
+export const hasSecret = (socket: Socket): boolean => withSecret.has(socket)
 
 const IPV6_GROUPS = 8
 
@@ -28,4 +36,5 @@ export const remoteOf = (socket: Socket): Remote => ({
   address: addressOf(socket),
   certificateName: certificateNameOf(socket),
   ...('encrypted' in socket ? { isEncrypted: true } : {}),
+  ...(hasSecret(socket) ? { hasSecret: true } : {}),
 })

@@ -11,14 +11,14 @@ import {
   type TlsSource,
 } from '@balsa/host'
 import { BalsaError, type Clock, type Timer } from '@balsa/raft'
-import { type ClientLimits, type ClientStream, type NativeServer, sweepEvery } from '@balsa/service'
+import { type ClientLimits, type ClientStream, type NativeServer, type RequestHandler, sweepEvery } from '@balsa/service'
 import type { GrpcServer } from '../transport/grpc/grpc-server.js'
 import { PREFACE } from '../transport/http2/frames.js'
 import type { Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
 import { restrictToProbes } from './http.js'
 import { createWebSocketServer, isWebSocketRequest } from './websocket.js'
-import { addressOf, remoteOf } from '../base/remote.js'
+import { addressOf, hasSecret, markHasSecret, remoteOf } from '../base/remote.js'
 
 export interface ClientTls {
   readonly source: TlsSource
@@ -45,6 +45,8 @@ export interface ClientPortOptions {
   readonly logger: Logger
   /** Serves native protocol connections, and supplies the limits. Closed with the port. */
   readonly native: Pick<NativeServer, 'limits' | 'inFlight' | 'accept' | 'drain' | 'close'>
+  /** Handles the native requests of the connections that `adopt` gets. */
+  readonly secretHandler?: RequestHandler
   /** Serves connections that start with the HTTP/2 preface. Closed with the port. */
   readonly grpc: Pick<GrpcServer, 'attach' | 'drain' | 'close'>
   /** Serves all other connections. Closed with the port. */
@@ -159,7 +161,20 @@ export class ClientPort {
       await listenAt(server, listener, 'clients')
       server.on('error', (error) => this.#options.logger.error({ error: error.message }, 'the client listener failed'))
     }
-    this.#sweeper = sweepEvery(this.clock, this.limits.sweepIntervalMs, () => this.#sweep())
+    this.#startSweeping()
+  }
+
+  /** Serves a connection that the peer port has authenticated with the cluster's secret. It works without `listen`. */
+  adopt(socket: Socket): void {
+    if (socket.destroyed) return
+    markHasSecret(socket)
+    this.#admit(socket, {})
+    this.#accept(socket, {})
+    this.#startSweeping()
+  }
+
+  #startSweeping(): void {
+    if (!this.draining) this.#sweeper ??= sweepEvery(this.clock, this.limits.sweepIntervalMs, () => this.#sweep())
   }
 
   /** The bound `host:port`, or null before `listen` and after `close`. */
@@ -213,7 +228,7 @@ export class ClientPort {
   }
 
   /** Counts a new connection, or closes it at once if it exceeds a limit. */
-  #admit(socket: Socket, { serves }: ClientListener): void {
+  #admit(socket: Socket, { serves }: Pick<ClientListener, 'serves'>): void {
     const remote = addressOf(socket)
     this.#logErrors(socket)
     const refused = this.#refusal(remote, serves === 'metrics' ? PROBE_CONNECTIONS : 0)
@@ -229,7 +244,7 @@ export class ClientPort {
   }
 
   /** Starts to serve a connection. With TLS, `socket` wraps the TCP socket that `#admit` counted. */
-  #accept(socket: Socket, { serves }: ClientListener, secure?: Server): void {
+  #accept(socket: Socket, { serves }: Pick<ClientListener, 'serves'>, secure?: Server): void {
     if (socket.destroyed) return
     if ('encrypted' in socket) this.#logErrors(socket)
     if (serves === 'metrics') restrictToProbes(socket)
@@ -295,7 +310,8 @@ export class ClientPort {
         this.#linger(socket, this.limits.slowReaderTimeoutMs)
       },
     }
-    const session = this.#options.native.accept(stream, { ...remoteOf(socket), openedMs: sinceMs })
+    const { native, secretHandler } = this.#options
+    const session = native.accept(stream, { ...remoteOf(socket), openedMs: sinceMs }, hasSecret(socket) ? secretHandler : undefined)
     socket.on('data', (data: Uint8Array) => session.onData(data))
     socket.on('drain', () => session.onDrain())
     socket.on('end', () => session.onEnd())

@@ -7,6 +7,7 @@ import { NodeClock } from '@balsa/host'
 import type { Readiness } from '@balsa/service'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from '../api/console/page.js'
 import type { HttpPath, MemberMetrics } from '../base/metrics/member-metrics.js'
+import { hasSecret } from '../base/remote.js'
 import type { HttpFront } from '../transport/http-front.js'
 
 /** The data behind the HTTP pages. It is read again for every request. */
@@ -18,8 +19,8 @@ export interface HttpSource {
   readiness(): Readiness
   /** A problem that needs an operator although the member still serves, or null. */
   alarm?(): string | null
-  /** The /status document. It must contain no secrets. */
-  status(): object
+  /** The /status document. It must contain no secrets. `atPeerPort` is set for a client with the cluster's secret. */
+  status(atPeerPort?: boolean): object
   metricsText(): string
   /** The host names that requests without TLS may use, to prevent DNS rebinding. An empty list or `*` allows all. */
   readonly allowedHosts?: readonly string[] | undefined
@@ -275,7 +276,7 @@ function pageOf(request: IncomingMessage, asked: string, query: string, source: 
     case '/metrics':
       return { code: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: source.metricsText() }
     case '/status':
-      return json(200, source.status())
+      return json(200, source.status(hasSecret(request.socket)))
   }
 }
 

@@ -1,5 +1,5 @@
-import { jobTotals } from '@balsa/kv/internal'
 import type { Server as HttpServer } from 'node:http'
+import type { Socket } from 'node:net'
 import { freeDiskBytes } from '@balsa/host'
 import { type MemberService, type Readiness, statusJson } from '@balsa/service'
 import type { Authenticator } from '../auth/authenticator.js'
@@ -11,7 +11,7 @@ import { createHttpServer } from '../listener/http.js'
 import { ClusterView } from '../api/console/cluster-view.js'
 import { EtcdFront, type EtcdFrontOptions } from '../api/etcd/front.js'
 import { etcdMetrics } from '../api/etcd/metrics.js'
-import { collectMetrics } from '../base/metrics/collect.js'
+import { atPeerPorts, secretHandler } from './secret-clients.js'
 import { exchangeUrls } from './advertised-urls.js'
 import type { Parts } from './member-parts.js'
 
@@ -32,7 +32,6 @@ export class ClientEndpoint {
   readonly #etcd: EtcdFront
   readonly #http: HttpServer
   readonly #port: ClientPort
-  readonly #stopCollecting: () => void
 
   constructor(parts: Parts, service: MemberService, authenticator: Authenticator, health: MemberHealth) {
     this.#parts = parts
@@ -41,7 +40,6 @@ export class ClientEndpoint {
     this.#etcd = this.#createEtcd(authenticator)
     this.#http = this.#createHttp()
     this.#port = this.#createPort()
-    this.#stopCollecting = this.#collect()
   }
 
   /** The bound `host:port`, or empty if not listening. */
@@ -53,11 +51,19 @@ export class ClientEndpoint {
     return this.#port.listen()
   }
 
+  /** Serves a client that has reached the peer port with the cluster's secret. */
+  adopt(socket: Socket): void {
+    this.#port.adopt(socket)
+  }
+
+  connections(protocol: 'balsa' | 'grpc' | 'http'): number {
+    return this.#port.connections(protocol)
+  }
+
   /** Gives requests in flight time to finish, then closes all connections. */
   async close(): Promise<void> {
     await this.#port.drain(DRAIN_TIMEOUT_MS)
     await this.#port.close()
-    this.#stopCollecting()
   }
 
   #createEtcd(authenticator: Authenticator): EtcdFront {
@@ -133,6 +139,7 @@ export class ClientEndpoint {
       metrics,
       logger,
       native: this.#service.native,
+      secretHandler: secretHandler(this.#service, this.#parts.transport),
       grpc: this.#etcd,
       http: this.#http,
       httpInFlight: () => this.#etcd.httpInFlight,
@@ -157,25 +164,6 @@ export class ClientEndpoint {
     })
   }
 
-  #collect(): () => void {
-    const { clock, replica, machine, peersUp, storage } = this.#parts
-    return collectMetrics(this.#parts.metrics, {
-      clock,
-      status: () => replica.status(),
-      store: () => machine.query({ type: 'stats' }),
-      jobs: () => jobTotals((query) => machine.query(query), Date.now()),
-      ready: () => this.#health.readiness().ready,
-      connections: (protocol) => this.#port.connections(protocol),
-      inFlight: () => this.#service.native.inFlight,
-      peersUp: () => peersUp.size,
-      diskFreeBytes: () => freeDiskBytes(this.#parts.directory),
-      snapshotBytes: () => storage.snapshots.latest?.sizeBytes ?? 0,
-      bufferedChanges: () => machine.disk.bufferedChanges ?? 0,
-      diverged: () => this.#service.divergence?.members.length ?? 0,
-      isDowntimeCounted: () => machine.hasCountedDowntime(replica.term),
-    })
-  }
-
   #createHttp(): HttpServer {
     const { replica, clock, metrics } = this.#parts
     const startedMs = clock.now()
@@ -184,9 +172,9 @@ export class ClientEndpoint {
       ...this.#health,
       scheduler: this.#service.native.scheduler,
       alarm: () => this.#service.divergence?.text ?? null,
-      status: () => ({
+      status: (atPeerPort = false) => ({
         ...statusJson(
-          this.#service.status(),
+          atPeerPort ? atPeerPorts(this.#service.status(), this.#parts.transport) : this.#service.status(),
           this.#health.readiness(),
           replica.status(),
           clock.now() - startedMs,

@@ -75,10 +75,11 @@ export interface StartedMember {
   readonly lock: DataDirectory
 }
 
-/** The latest metrics and transport. The lifecycle creates the transport and the `Parts` in separate callbacks, which share this. */
+/** The latest metrics, transport and service. The lifecycle creates them in separate callbacks, which share this. */
 interface Newest {
   metrics?: MemberMetrics
   transport?: MemberTransport
+  running?: RunningMember
 }
 
 export async function startMember(given: MemberOptions & StartOptions & EmbeddingOptions): Promise<StartedMember> {
@@ -117,7 +118,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
       signal: given.signal,
       whileOpening,
       open: (context) => openParts(host, context, newest),
-      serve: (parts, context) => RunningMember.start(parts, context),
+      serve: async (parts, context) => (newest.running = await RunningMember.start(parts, context)),
       onStarted: (lifecycle, lock) => ({ lifecycle, lock }),
     }
   })
@@ -202,6 +203,7 @@ function storeNetwork(host: MemberHost, place: Place, newest: Newest): MemberNet
       settings: () => ({
         ...peerNetwork(options, newest.metrics?.peers),
         clientAddress: () => clientAddress,
+        onClient: (socket) => void (newest.running?.adopt(socket) ?? socket.destroy()),
         limits: { maxConnections: withinOpenFiles({ ...DEFAULT_CLIENT_LIMITS, ...options.clientLimits }, openFileLimit()).peerConnections },
       }),
     }),

@@ -63,6 +63,7 @@ export class Member implements AsyncDisposable {
 
   /** The counters and histograms behind `/metrics`. */
   get metrics(): MemberMetrics {
+    outsideContext(() => this.#running.collect())
     return this.#running.parts.metrics
   }
 

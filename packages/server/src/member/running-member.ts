@@ -1,4 +1,5 @@
-import { crc32, dialerFor } from '@balsa/host'
+import type { Socket } from 'node:net'
+import { crc32, dialerFor, freeDiskBytes } from '@balsa/host'
 import { type BalsaError, isDamage, type MembershipChange } from '@balsa/raft'
 import type { MemberFront, RunContext } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
@@ -7,6 +8,8 @@ import { Authenticator } from '../auth/authenticator.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
 import type { ClientEndpoint } from './client-endpoint.js'
+import { errorFields } from '../base/logger.js'
+import { collectMetrics, storeSources } from '../base/metrics/collect.js'
 import { VERSION } from '../base/version.js'
 import { hasClientPort } from './member-options.js'
 
@@ -18,6 +21,8 @@ export class RunningMember implements MemberFront {
   /** Null if the caller supplied the state machine. */
   readonly #disk: EarlyCompaction | null
   #endpoint: ClientEndpoint | null = null
+  #stopCollecting: (() => void) | undefined
+  #isClosed = false
   #fatal: BalsaError | null = null
 
   private constructor(parts: Parts) {
@@ -39,7 +44,7 @@ export class RunningMember implements MemberFront {
   static async start(parts: Parts, context: RunContext): Promise<RunningMember> {
     const member = new RunningMember(parts)
     context.onClose(() => member.#close())
-    if (hasClientPort(parts.options)) await member.#listen()
+    if (hasClientPort(parts.options)) await (await member.#openEndpoint())?.listen()
     return member
   }
 
@@ -62,7 +67,32 @@ export class RunningMember implements MemberFront {
     return this.service.admin({ type: 'change', changes, force: false }, { untilMs: this.parts.clock.now() + timeoutMs })
   }
 
+  /** Serves a client that has reached the peer port with the cluster's secret. Never rejects. */
+  async adopt(socket: Socket): Promise<void> {
+    const endpoint = await this.#openEndpoint().catch((error: unknown) =>
+      this.parts.logger.error(errorFields(error), 'cannot serve clients'),
+    )
+    if (endpoint) endpoint.adopt(socket)
+    else socket.destroy()
+  }
+
+  /** Makes each rendering of the metrics update the gauges. It starts on first use, because it samples the event loop. */
+  collect(): void {
+    if (this.#isClosed) return
+    const { metrics, peersUp, storage, directory } = this.parts
+    this.#stopCollecting ??= collectMetrics(metrics, {
+      ...storeSources(this.parts, this.service, () => Date.now()),
+      ready: () => this.readiness.ready,
+      connections: (protocol) => this.#endpoint?.connections(protocol) ?? 0,
+      peersUp: () => peersUp.size,
+      diskFreeBytes: () => freeDiskBytes(directory),
+      snapshotBytes: () => storage.snapshots.latest?.sizeBytes ?? 0,
+    })
+  }
+
   async #close(): Promise<void> {
+    this.#isClosed = true
+    this.#stopCollecting?.()
     this.service.beginShutdown()
     await this.#disk?.stop()
     await this.#endpoint?.close()
@@ -70,17 +100,20 @@ export class RunningMember implements MemberFront {
     await this.authenticator.close()
   }
 
-  async #listen(): Promise<void> {
-    // Loaded on demand: this is most of the server's code, and an embedded member without a client port never needs it.
+  /** Returns null once the member is closed. */
+  async #openEndpoint(): Promise<ClientEndpoint | null> {
+    // Loaded on demand: this is most of the server's code, and an embedded member without clients never needs it.
     const { ClientEndpoint } = await import('./client-endpoint.js')
+    if (this.#isClosed) return null
+    this.collect()
     // Do not report corruption as fatal on /healthz: it starts a repair, which a restart would only interrupt.
     const fatal = (): string | null => {
       const code = this.#fatal?.code ?? null
       return isDamage(this.#fatal) ? null : code
     }
     const health = { readiness: () => this.readiness, fatal }
-    this.#endpoint = new ClientEndpoint(this.parts, this.service, this.authenticator, health)
-    await this.#endpoint.listen()
+    this.#endpoint ??= new ClientEndpoint(this.parts, this.service, this.authenticator, health)
+    return this.#endpoint
   }
 
   #keepDisk(): EarlyCompaction {

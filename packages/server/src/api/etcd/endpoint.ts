@@ -14,6 +14,8 @@ export interface Caller {
   header(name: string): string | undefined
   /** The common name of the client's verified certificate, or empty if there is none. */
   readonly certificateName: string
+  /** Whether the client has authenticated with the cluster's secret. */
+  readonly hasSecret?: boolean
   /** The remote address of the connection: the client's, or its proxy's. */
   readonly address: string
 }
@@ -130,6 +132,10 @@ class GrpcCaller implements Caller {
 
   header(name: string): string | undefined {
     return this.#call.metadata.get(name)
+  }
+
+  get hasSecret(): boolean {
+    return this.#call.remote.hasSecret === true
   }
 
   get certificateName(): string {

@@ -1,8 +1,8 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
-import { type KvStats, saysFull } from '@balsa/kv'
-import type { JobTotals } from '@balsa/kv/internal'
+import { type KvStateMachine, type KvStats, saysFull } from '@balsa/kv'
+import { type JobTotals, jobTotals } from '@balsa/kv/internal'
 import type { Clock, ReplicaStatus } from '@balsa/raft'
-import { kindOf, sweepEvery } from '@balsa/service'
+import { kindOf, type KvReplica, type MemberService, sweepEvery } from '@balsa/service'
 import { CONNECTION_PROTOCOLS, JOB_STATES, type MemberMetrics, MEMBERSHIP_KINDS, ROLES } from './member-metrics.js'
 
 export interface CollectSources {
@@ -23,6 +23,27 @@ export interface CollectSources {
   isDowntimeCounted(): boolean
 }
 
+/** The sources of a member that has no sockets or files. */
+export const storeSources = (
+  { clock, replica, machine }: { readonly clock: Clock; readonly replica: KvReplica; readonly machine: KvStateMachine },
+  service: MemberService,
+  wallMs: () => number,
+): CollectSources => ({
+  clock,
+  status: () => replica.status(),
+  store: () => machine.query({ type: 'stats' }),
+  jobs: () => jobTotals((query) => machine.query(query), wallMs()),
+  ready: () => service.readiness.ready,
+  inFlight: () => service.native.inFlight,
+  bufferedChanges: () => machine.disk.bufferedChanges ?? 0,
+  diverged: () => service.divergence?.members.length ?? 0,
+  isDowntimeCounted: () => machine.hasCountedDowntime(replica.term),
+  connections: () => 0,
+  peersUp: () => 0,
+  snapshotBytes: () => 0,
+  diskFreeBytes: () => null,
+})
+
 /** The sampling interval for the event-loop delay. At Node's default of 10 ms, sampling is most of an idle member's work. */
 const LOOP_RESOLUTION_MS = 200
 const LOOP_WINDOW_MS = 30_000
@@ -30,7 +51,12 @@ const NANOSECONDS = 1e9
 
 /** Updates the gauges from their sources on every scrape. Returns a function that stops the collection. */
 export function collectMetrics(metrics: MemberMetrics, sources: CollectSources): () => void {
-  const stopLoop = collectLoopDelay(metrics, sources.clock)
+  collectGauges(metrics, sources)
+  return collectLoopDelay(metrics, sources.clock)
+}
+
+/** Like `collectMetrics`, but without the event-loop delay, so it starts no timer. */
+export function collectGauges(metrics: MemberMetrics, sources: CollectSources): void {
   metrics.registry.collect(() => {
     collectConsensus(metrics, sources.status())
     collectStore(metrics, sources.store())
@@ -46,7 +72,6 @@ export function collectMetrics(metrics: MemberMetrics, sources: CollectSources):
     for (const protocol of CONNECTION_PROTOCOLS) metrics.connectionsOpen.set({ protocol }, sources.connections(protocol))
     collectProcess(metrics)
   })
-  return stopLoop
 }
 
 export function collectConsensus(metrics: MemberMetrics, status: ReplicaStatus): void {
