@@ -10,6 +10,7 @@ export const SLOW_TESTS = [
   'packages/balsa/src/cli/main.test.ts',
   'packages/balsa/src/cli/tls.test.ts',
   'packages/balsa/src/convenience-calls.test.ts',
+  'packages/balsa/src/embedded/client-store.test.ts',
   'packages/balsa/src/embedded/cluster.test.ts',
   'packages/balsa/src/embedded/corruption.test.ts',
   'packages/balsa/src/embedded/store-options.test.ts',

@@ -172,7 +172,7 @@ const memberOf = (token: string, name: string, at: HostPort): Member => ({
   clientAddress: '',
 })
 
-function readMembers(addresses: ClusterOptions['members'], token: string): readonly Member[] {
+export function readMembers(addresses: ClusterOptions['members'], token: string): readonly Member[] {
   const entries = Object.entries(addresses).sort(([a], [b]) => (a < b ? -1 : 1))
   const members = entries.map(([name, address]) => memberOf(token, name, readAddress(`members.${name}`, address)))
   members.forEach(({ name, address }, at) => {

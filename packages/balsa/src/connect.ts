@@ -5,8 +5,9 @@ import { BalsaError, checkOptions, type OptionKinds } from '@balsa/raft'
 import { ClientCredentials, type ClientTlsPaths } from './client-credentials.js'
 import { NODE_JOB_PORTS } from './jobs/job-ports.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
+import { SecretAccess } from './secret-access.js'
 
-/** Options of {@link connect}. */
+/** Options of {@link connect} for client ports. */
 export interface ConnectOptions {
   /** Client addresses of one or more members, for example `127.0.0.1:2379`. */
   readonly endpoints: readonly string[]
@@ -24,7 +25,22 @@ export interface ConnectOptions {
   readonly deadlineMs?: number
 }
 
-const OPTIONS: OptionKinds<ConnectOptions> = {
+/** Options of {@link connect} for a cluster with a `secret`, which needs no client port. */
+export interface SecretConnectOptions extends Pick<ConnectOptions, 'signal' | 'deadlineMs'> {
+  /** Maps the names of one or more members to the `host:port` of their peer ports, as in `openStore`. The client learns the others. */
+  readonly members: Readonly<Record<string, string>>
+  /** The cluster's secret. It gives all rights, even if users and roles are enabled. Undefined is refused. */
+  readonly secret: string | Uint8Array | undefined
+  /** The secret that `secret` replaces, for the members that do not have the new one yet. */
+  readonly previousSecret?: string | Uint8Array | undefined
+}
+
+const SECRET_OPTIONS = { members: 'object', secret: 'any', previousSecret: 'any' } as const
+const CLIENT_PORT_ONLY = ['endpoints', 'protocol', 'tls', 'tlsFiles', 'login'] as const
+type AnyOptions = Partial<ConnectOptions & SecretConnectOptions>
+
+const OPTIONS: OptionKinds<AnyOptions> = {
+  ...SECRET_OPTIONS,
   endpoints: 'any',
   protocol: 'any',
   tls: 'object',
@@ -38,6 +54,12 @@ const LOGIN: OptionKinds<Login> = { user: 'string', password: 'string' }
 
 const DEFAULT_DEADLINE_MS = 10_000
 
+/**
+ * Connects to the members' peer ports with the cluster's secret, and resolves when a member has responded. The client fails over, retries
+ * and follows membership changes by itself. Each write is applied exactly once.
+ * @throws INVALID for bad options; DEADLINE, with each member's reason, if none accepts the client; ABORTED.
+ */
+export function connect(options: SecretConnectOptions): Promise<Client>
 /**
  * Connects to a cluster over the etcd v3 API. Writes are applied at most once: a lost response gives OUTCOME_UNKNOWN.
  * @throws INVALID for bad options; DEADLINE if no member responds; ABORTED; UNAUTHENTICATED.
@@ -56,13 +78,20 @@ export function connect(options: ConnectOptions & { readonly protocol: 'etcd' })
  */
 export function connect(options: ConnectOptions & { readonly protocol?: 'balsa' }): Promise<Client>
 export function connect(options: ConnectOptions): Promise<Client | EtcdStore>
-export function connect(options: ConnectOptions): Promise<Client | EtcdStore> {
+export function connect(options: AnyOptions): Promise<Client | EtcdStore> {
   return outsideContext(() => openClient(options))
 }
 
-async function openClient(options: ConnectOptions): Promise<Client | EtcdStore> {
+async function openClient(options: AnyOptions): Promise<Client | EtcdStore> {
   checkOptions('connect', options, OPTIONS)
   const { signal, tls, tlsFiles, login = null, protocol = 'balsa', deadlineMs = DEFAULT_DEADLINE_MS } = options
+  const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
+  if ((options.members ?? options.secret ?? options.previousSecret) !== undefined) {
+    const access = readAccess(options)
+    requireNetwork('connect to a cluster')
+    const client = Client.open({ ...access.clientOptions, deadlineMs })
+    return whenReachable(client, access, () => client.status(call))
+  }
   if (tls !== undefined) checkOptions('tls', tls, TLS)
   if (tlsFiles !== undefined) checkOptions('tlsFiles', tlsFiles, { ca: 'string', cert: 'string', key: 'string' })
   if (login !== null) checkOptions('login', login, LOGIN)
@@ -72,7 +101,6 @@ async function openClient(options: ConnectOptions): Promise<Client | EtcdStore> 
   if (tls !== undefined) requireTls(tls, 'INVALID')
   requireNetwork('connect to a cluster')
   const credentials = new ClientCredentials(tls, tlsFiles)
-  const call = { deadlineMs, ...(signal === undefined ? {} : { signal }) }
   const clock = new NodeClock()
   const common = { endpoints, login, clock, random: new NodeRandom(), deadlineMs, jobs: NODE_JOB_PORTS }
   switch (protocol) {
@@ -92,6 +120,17 @@ async function openClient(options: ConnectOptions): Promise<Client | EtcdStore> 
   }
 }
 
+function readAccess(options: AnyOptions): SecretAccess {
+  const other = CLIENT_PORT_ONLY.find((name) => options[name] !== undefined && options[name] !== 'balsa')
+  const hint = 'Use members and secret for peer ports, or endpoints for client ports.'
+  if (other !== undefined) throw new BalsaError('INVALID', `connect: ${other} cannot be combined with members or secret`, { hint })
+  try {
+    return new SecretAccess(options)
+  } catch (cause) {
+    throw cause instanceof BalsaError ? new BalsaError('INVALID', `connect: ${cause.message}`, { hint: cause.hint, cause }) : cause
+  }
+}
+
 /** Validates each endpoint as `host:port` or `https://host:port`. An invalid one would otherwise be retried until the deadline. */
 function readEndpoints(given: unknown): { readonly endpoints: readonly string[]; readonly secure: number } {
   if (!Array.isArray(given) || !given.every((endpoint) => typeof endpoint === 'string'))
@@ -103,14 +142,15 @@ function readEndpoints(given: unknown): { readonly endpoints: readonly string[];
 
 async function whenReachable<Store extends { close(): Promise<void> }>(
   store: Store,
-  credentials: ClientCredentials,
+  credentials: Pick<ClientCredentials, 'explain'>,
   probe: () => Promise<unknown>,
 ): Promise<Store> {
   try {
     await probe()
     return store
   } catch (error) {
+    const explained = credentials.explain(error)
     await store.close()
-    throw credentials.explain(error)
+    throw explained
   }
 }

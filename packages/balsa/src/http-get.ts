@@ -1,7 +1,8 @@
 import { request } from 'node:http'
 import { request as secureRequest } from 'node:https'
-import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
+import { parseAddress, secureContextOptions, socketFailure } from '@balsa/host'
 import { acceptSameNameCas } from '@balsa/host/internal'
+import type { DialOptions } from './http2-dialer.js'
 
 export interface HttpResponse {
   readonly code: number
@@ -11,11 +12,16 @@ export interface HttpResponse {
 const MAX_BODY_BYTES = 1024 * 1024
 
 /** Sends a GET request to a member's client port, in plaintext if `tls` is null. Rejects with a readable reason within `timeoutMs`. */
-export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<HttpResponse> {
+export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: DialOptions | null = null): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
+    const connect = tls?.connect
+    const via =
+      connect === undefined
+        ? { agent: false }
+        : { createConnection: () => connect({ ...parseAddress(endpoint), name: '' }, () => undefined) }
     const call = (tls === null ? request : secureRequest)(
       `${tls === null ? 'http' : 'https'}://${endpoint}${path}`,
-      { ...secureContextOptions(tls ?? {}), agent: false, headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(timeoutMs) },
+      { ...secureContextOptions(tls ?? {}), ...via, headers: { Accept: 'application/json' }, signal: AbortSignal.timeout(timeoutMs) },
       (response) => {
         let body = ''
         response.setEncoding('utf8')
@@ -30,16 +36,14 @@ export function httpGet(endpoint: string, path: string, timeoutMs: number, tls: 
     call.on('socket', (socket) => acceptSameNameCas(socket, tls ?? {}))
     call.on('error', (error: NodeJS.ErrnoException) => {
       reject(
-        error.name === 'AbortError' || error.name === 'TimeoutError'
-          ? new Error(`no answer within ${timeoutMs} ms`)
-          : reasonOf(error, tls !== null),
+        error.name === 'AbortError' || error.name === 'TimeoutError' ? new Error(`no answer within ${timeoutMs} ms`) : reasonOf(error, tls),
       )
     })
     call.end()
   })
 }
 
-function reasonOf(error: NodeJS.ErrnoException, secure: boolean): Error {
+function reasonOf(error: NodeJS.ErrnoException, tls: DialOptions | null): Error {
   switch (error.code) {
     case 'ECONNREFUSED':
       return new Error('connection refused: nothing is listening', { cause: error })
@@ -47,8 +51,10 @@ function reasonOf(error: NodeJS.ErrnoException, secure: boolean): Error {
       return new Error('the name cannot be resolved', { cause: error })
     case 'ECONNRESET':
     case 'HPE_INVALID_CONSTANT':
+      if (tls?.connect !== undefined)
+        return new Error('connection closed: the member is starting or stopping, or has no secret', { cause: error })
       return new Error(
-        `connection closed: this is not a Balsa client port, or ${secure ? 'it rejected the certificate' : 'it needs https://'}`,
+        `connection closed: this is not a Balsa client port, or ${tls !== null ? 'it rejected the certificate' : 'it needs https://'}`,
         { cause: error },
       )
     default:

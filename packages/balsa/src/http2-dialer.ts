@@ -2,9 +2,14 @@ import { connect as connectHttp2, type ClientHttp2Session, type ClientHttp2Strea
 import { connect as connectTcp, type LookupFunction } from 'node:net'
 import type { HeaderFields, Http2Dialer, Http2Session, Http2SessionHandlers, Http2Stream, Http2StreamHandlers } from '@balsa/client'
 import { secureContextOptions, socketFailure, type TlsOptions } from '@balsa/host'
-import { acceptSameNameCas } from '@balsa/host/internal'
+import { type Connect, acceptSameNameCas } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
 import { rotatingLookup } from './rotating-lookup.js'
+
+/** Certificates for a client port, or `connect` to authenticate at a peer port with the cluster's secret. */
+export interface DialOptions extends TlsOptions {
+  readonly connect?: Connect
+}
 
 /** The flow-control window of a stream. It bounds the memory that a slow watch reader uses. */
 const STREAM_WINDOW_BYTES = 256 * 1024
@@ -13,10 +18,10 @@ const SESSION_MEMORY_MIB = 256
 
 /** Dials with the HTTP/2 client of Node.js, which is complete, and fast enough for a client that talks to few servers. */
 export class NodeHttp2Dialer implements Http2Dialer {
-  readonly #tls: () => TlsOptions
+  readonly #tls: () => DialOptions
   readonly #lookup = rotatingLookup()
 
-  constructor(tls: TlsOptions | (() => TlsOptions) = {}) {
+  constructor(tls: DialOptions | (() => DialOptions) = {}) {
     this.#tls = typeof tls === 'function' ? tls : () => tls
   }
 
@@ -37,15 +42,18 @@ class NodeSession implements Http2Session {
   #failure: string | null = null
   #isClosed = false
 
-  constructor(url: URL, tls: TlsOptions, lookup: LookupFunction, handlers: Http2SessionHandlers) {
+  constructor(url: URL, tls: DialOptions, lookup: LookupFunction, handlers: Http2SessionHandlers) {
     const plain = url.protocol === 'http:'
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
+    const port = Number(url.port || 80)
+    const createConnection = () =>
+      tls.connect?.({ host, port, name: host }, () => undefined) ?? connectTcp({ host, port, noDelay: true, lookup })
     this.#session = connectHttp2(url, {
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
       maxSessionMemory: SESSION_MEMORY_MIB,
       lookup,
       ...secureContextOptions(tls),
-      ...(plain ? { createConnection: () => connectTcp({ host, port: Number(url.port || 80), noDelay: true, lookup }) } : {}),
+      ...(plain ? { createConnection } : {}),
     })
     acceptSameNameCas(this.#session.socket, tls)
     this.#session.on('error', (error: Error) => this.#failed(error))

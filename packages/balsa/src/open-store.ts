@@ -2,10 +2,21 @@ import { boundLogger, openGuarded } from '@balsa/host/internal'
 import { BalsaError } from '@balsa/raft'
 import { ManagedStore, type MemberHandle } from './embedded/managed-store.js'
 import type { OpenContext } from './embedded/opening.js'
-import { type OpenStoreOptions, readStoreOptions, type StoreSettings } from './embedded/store-options.js'
+import {
+  isUnlistedClient,
+  type MemberOrClientOptions,
+  type OpenStoreOptions,
+  readStoreOptions,
+  type StoreSettings,
+} from './embedded/store-options.js'
 
-export type { OpenStoreOptions }
+export type { MemberOrClientOptions, OpenStoreOptions }
 
+/**
+ * Opens the store as a member if `members` lists `id`, and otherwise as a client with the same calls. Both wait for a majority.
+ * @throws BalsaError as without `clientIfUnlisted`. A client throws CONFIG if `dataDir` has the data of a member that was not removed.
+ */
+export function openStore(options: MemberOrClientOptions): Promise<ManagedStore>
 /**
  * Opens a durable, linearizable key/value store inside this process. It has the same calls as `connect`.
  *
@@ -24,12 +35,16 @@ export type { OpenStoreOptions }
  * await store.put('greeting', 'hello')
  * await store.close()
  */
-export async function openStore(options: OpenStoreOptions): Promise<ManagedStore> {
-  const settings = readStoreOptions(options)
+export function openStore(options: OpenStoreOptions): Promise<ManagedStore>
+export async function openStore(given: OpenStoreOptions | MemberOrClientOptions): Promise<ManagedStore> {
+  const options = given as OpenStoreOptions
+  const settings = isUnlistedClient(options) ? null : readStoreOptions(options)
   const { signal = new AbortController().signal, worker = true } = options
   const { logger } = boundLogger(options)
   if (signal.aborted) throw new BalsaError('ABORTED', 'openStore was aborted before it began', { cause: signal.reason })
   const warn = (message: string): void => (logger === undefined ? process.emitWarning(message, 'BalsaWarning') : logger.warn({}, message))
+  if (settings === null)
+    return openGuarded(async () => (await import('./embedded/client-store.js')).ClientStore.open(options, { signal, logger, warn }))
   if (settings.dataDir === ':memory:') warn('openStore: ":memory:" names a directory on disk. For a store in memory, call testStore().')
   return openGuarded(async () => {
     const member = await openMember(settings, { signal, logger, warn }, worker)

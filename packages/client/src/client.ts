@@ -2,7 +2,8 @@ import { BalsaError, type Clock, type Crc32, type Dialer, type Random } from '@b
 import { type CallOptions, type MemberStatus, SessionStore, type SessionStoreOptions } from '@balsa/kv'
 import { guardedBy } from '@balsa/raft/internal'
 import { Admin, changes } from './admin.js'
-import { ClusterBackend } from './cluster-backend.js'
+import { clientMetrics, STATUS_DEADLINE_MS } from './client-metrics.js'
+import { ClusterBackend, type ClusterBackendOptions } from './cluster-backend.js'
 import { type Login, LoginMemory, type Prove } from './login.js'
 
 export interface ClientOptions extends SessionStoreOptions {
@@ -10,6 +11,8 @@ export interface ClientOptions extends SessionStoreOptions {
   readonly endpoints: readonly string[]
   /** Credentials for a cluster with authentication. Default: none. */
   readonly login?: Login | Prove | null
+  /** Whether the endpoints are peer ports, at which `dialer` authenticates with the cluster's secret. Default false. */
+  readonly atPeerPorts?: boolean
   readonly dialer: Dialer
   readonly clock: Clock
   readonly random: Random
@@ -30,6 +33,15 @@ export interface StatusOptions extends CallOptions {
 const DEFAULT_ATTEMPT_TIMEOUT_MS = 500
 const DEFAULT_CONNECT_TIMEOUT_MS = 2000
 
+/** Applies the defaults. Throws INVALID. */
+export function backendOptions(options: ClientOptions): ClusterBackendOptions {
+  const attemptTimeoutMs = options.attemptTimeoutMs ?? DEFAULT_ATTEMPT_TIMEOUT_MS
+  const connectTimeoutMs = options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS
+  if (!(attemptTimeoutMs > 0 && connectTimeoutMs > 0))
+    throw new BalsaError('INVALID', 'attemptTimeoutMs and connectTimeoutMs must be greater than 0')
+  return { ...options, login: new LoginMemory(options.login ?? null), connectTimeoutMs, attemptTimeoutMs }
+}
+
 /** A store on a remote cluster. It finds the leader, fails over and retries by itself. Create one with `connect`. */
 export class Client extends SessionStore {
   /** Membership, leadership transfer and alarms. */
@@ -47,21 +59,7 @@ export class Client extends SessionStore {
    * @throws INVALID for bad options.
    */
   static open(options: ClientOptions): Client {
-    const attemptTimeoutMs = options.attemptTimeoutMs ?? DEFAULT_ATTEMPT_TIMEOUT_MS
-    const connectTimeoutMs = options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS
-    if (!(attemptTimeoutMs > 0 && connectTimeoutMs > 0))
-      throw new BalsaError('INVALID', 'attemptTimeoutMs and connectTimeoutMs must be greater than 0')
-    const backend = new ClusterBackend({
-      endpoints: options.endpoints,
-      login: new LoginMemory(options.login ?? null),
-      dialer: options.dialer,
-      clock: options.clock,
-      random: options.random,
-      crc32: options.crc32,
-      connectTimeoutMs,
-      attemptTimeoutMs,
-    })
-    return guardedBy(options.clock, new Client(backend, options))
+    return guardedBy(options.clock, new Client(new ClusterBackend(backendOptions(options)), options))
   }
 
   /** The configured endpoints, followed by those learned from members. */
@@ -79,5 +77,10 @@ export class Client extends SessionStore {
     const answer = await this.ask({ type: 'status', endpoint: options.endpoint ?? null }, options)
     if (answer.type !== 'status') throw new BalsaError('MALFORMED', `status was answered with ${answer.type}`)
     return answer.status
+  }
+
+  /** Returns whether this client reaches a member and a leader, in the Prometheus text format. Never rejects. */
+  async metrics(): Promise<string> {
+    return clientMetrics(await this.status({ deadlineMs: STATUS_DEADLINE_MS }).catch(() => null))
   }
 }

@@ -1,4 +1,4 @@
-import { type BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random } from '@balsa/raft'
+import { type BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random, type Timer } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type {
   Attempt,
@@ -28,6 +28,8 @@ import { MIN_BYTES_PER_MS, MemberPinger } from './member-pinger.js'
 
 export interface ClusterBackendOptions {
   readonly endpoints: readonly string[]
+  /** At peer ports, only a status has usable addresses. Leader hints and the leader's member list name client ports. */
+  readonly atPeerPorts?: boolean
   readonly login: LoginMemory
   readonly dialer: Dialer
   readonly clock: Clock
@@ -71,6 +73,8 @@ const LOST_AFTER_TIMEOUTS = 12
 const MIN_WRITE_WAIT_MS = 6000
 /** How often an active client refreshes its member list. */
 const REFRESH_MEMBERS_MS = 30_000
+/** How often a client at peer ports does so, even when idle: a deploy may move every member of an embedded store within seconds. */
+const POLL_MEMBERS_MS = 1000
 
 interface GuardedConnection extends PooledConnection {
   readonly connection: ServerConnection
@@ -94,6 +98,7 @@ export class ClusterBackend implements StoreBackend {
   #clusterVersion: number | undefined
   /** When the member list was last requested or received. */
   #learnedMs: number
+  #poller: Timer | undefined
 
   constructor(options: ClusterBackendOptions) {
     this.#options = options
@@ -110,6 +115,7 @@ export class ClusterBackend implements StoreBackend {
         void this.close()
       },
     })
+    if (options.atPeerPorts === true) this.#pollAfter(null)
   }
 
   listen(listener: BackendListener): void {
@@ -128,6 +134,11 @@ export class ClusterBackend implements StoreBackend {
   /** The configured endpoints, followed by those learned from leader hints and member lists. */
   get endpoints(): readonly string[] {
     return this.#finder.known
+  }
+
+  /** The endpoint for the next request. */
+  get endpoint(): string {
+    return this.#finder.target
   }
 
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt {
@@ -179,8 +190,11 @@ export class ClusterBackend implements StoreBackend {
 
   /** Records the member list in a response, so that the client survives the loss of its configured endpoints. */
   #learn(answer: StoreAnswer): void {
+    // A member without a leader may have an outdated list, and polling would soon replace a good list with it.
+    if (answer.type === 'status' && answer.status.leaderId === null && this.#options.atPeerPorts === true) return
     if (answer.type === 'status') this.#members = answer.status.members
-    else if (answer.type === 'admin' && answer.admin.type === 'members') this.#members = answer.admin.view.members
+    else if (answer.type === 'admin' && answer.admin.type === 'members' && this.#options.atPeerPorts !== true)
+      this.#members = answer.admin.view.members
     else return
     this.#finder.learn(this.#members.map(({ clientAddress }) => clientAddress))
     this.#learnedMs = this.#options.clock.now()
@@ -192,6 +206,23 @@ export class ClusterBackend implements StoreBackend {
     if (this.#closed || nowMs - this.#learnedMs < REFRESH_MEMBERS_MS) return
     this.#learnedMs = nowMs
     connection.request({ type: 'status' }, { onAnswer: (answer) => this.#learn(answer), onError: () => undefined })
+  }
+
+  /** Requests a status at intervals, which refreshes the member list. Leaves a member that is silent or has no leader. */
+  #pollAfter(previous: { unanswered: Attempt | null } | null): void {
+    const { clock } = this.#options
+    this.#poller = clock.setTimer(POLL_MEMBERS_MS, () => {
+      if (previous?.unanswered?.silent() === null) return this.#pollAfter(previous)
+      previous?.unanswered?.cancel()
+      const { target } = this.#finder
+      const poll: { unanswered: Attempt | null } = { unanswered: null }
+      const onAnswer = (answer: StoreAnswer): void => {
+        poll.unanswered = null
+        if (answer.type === 'status' && answer.status.leaderId === null) this.#finder.failed(target, undefined, clock.now())
+      }
+      poll.unanswered = this.attempt({ type: 'status', endpoint: null }, { onAnswer, onError: () => (poll.unanswered = null) })
+      this.#pollAfter(poll)
+    })
   }
 
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
@@ -220,6 +251,7 @@ export class ClusterBackend implements StoreBackend {
 
   async close(): Promise<void> {
     this.#closed = true
+    this.#poller?.cancel()
     this.#detector.close()
     this.#connections.close('the client was closed')
   }
@@ -233,6 +265,7 @@ export class ClusterBackend implements StoreBackend {
       clock,
       crc32,
       connectTimeoutMs,
+      earlyCloseHint: this.#options.atPeerPorts === true ? 'the member is starting, stopping or at its connection limit' : undefined,
       maxBufferedBytes: MAX_BUFFERED_BYTES,
       filter: { admit: (request) => guard.admit(request) },
       onWelcome: (welcome) => {
@@ -298,7 +331,7 @@ export class ClusterBackend implements StoreBackend {
     // The write timed out but is in the leader's log. Retry on the leader, because only it can match the retry with that entry.
     if (error.code === 'OUTCOME_UNKNOWN' && pinger.isLeading && connection.endpoint === this.#finder.target) return this.#finder.later()
     if (UNHEALTHY.has(error.code)) connection.tryNextAddress()
-    return this.#finder.failed(connection.endpoint, error.leaderAddress, nowMs)
+    return this.#finder.failed(connection.endpoint, this.#options.atPeerPorts === true ? undefined : error.leaderAddress, nowMs)
   }
 
   /**

@@ -58,6 +58,8 @@ export interface ServerConnectionOptions {
   readonly connectTimeoutMs: number
   /** The maximum bytes that may wait to be sent. Beyond this, requests are refused with OVERLOADED. */
   readonly maxBufferedBytes: number
+  /** Explains why the server may have closed the connection before the handshake. */
+  readonly earlyCloseHint?: string | undefined
   /** Returns the credentials for this connection, or null (the default) for no login. Requests wait until the login completes. */
   readonly credentials?: (challenge: string) => Credentials | null
   /** Receives a token that can replace the password in later logins. */
@@ -94,6 +96,9 @@ interface Pending {
   cancelled: boolean
   workingMs: number
 }
+
+/** Common causes: the peer port was given, only one side uses TLS, or a certificate was rejected. */
+const EARLY_CLOSE_HINT = 'check that this is a client port, and whether it needs https:// or a client certificate'
 
 /** The connection is replaced at this id, before request ids overflow. */
 const LAST_ID = 0xffff_fff0
@@ -155,11 +160,7 @@ export class ServerConnection {
       },
       onData: (bytes) => this.#received(bytes),
       onClose: (reason) => {
-        // Common causes: the peer port was given, only one side uses TLS, or a certificate was rejected.
-        const hint =
-          isOpen && this.#welcome === null
-            ? ', before the handshake: check that this is a client port, and whether it needs https:// or a client certificate'
-            : ''
+        const hint = isOpen && this.#welcome === null ? `, before the handshake: ${options.earlyCloseHint ?? EARLY_CLOSE_HINT}` : ''
         this.#end(new BalsaError('UNAVAILABLE', `${endpoint}: ${reason}${hint}`))
       },
     })

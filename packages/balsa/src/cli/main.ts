@@ -40,6 +40,7 @@ const common = (flags: string, description: string): Option => new Option(flags,
 function withCommon(command: Command, examples: readonly Example[]): Command {
   return command
     .addOption(common('--endpoints <host:port,...>', 'client addresses of members (environment: BALSA_ENDPOINTS; default: 127.0.0.1:2379)'))
+    .addOption(common('--secret-file <file>', "the cluster's secret, for peer://host:port endpoints (environment: BALSA_SECRET)"))
     .addOption(common('--user <name:password>', 'credentials (environment: BALSA_USER, BALSA_PASSWORD)'))
     .addOption(common('--cacert <file>', 'CA certificate for https:// endpoints (default: the CAs that Node.js trusts)'))
     .addOption(common('--cert <file>', 'client certificate, for mTLS'))
@@ -354,6 +355,7 @@ export async function main(given: readonly string[], io: Io): Promise<number> {
     run = chosen
     path = name
     endpoints = OFFLINE.has(name) ? [] : (flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? '127.0.0.1:2379').split(',')
+    if (flags.secretFile !== undefined) endpoints = endpoints.map((endpoint) => endpoint.replace(/^(?:\w+:\/\/)?/, 'peer://'))
   })
   if (args[0] === COMPLETE_COMMAND) {
     for (const candidate of complete(program, args.slice(1))) await io.out(`${candidate}\n`)

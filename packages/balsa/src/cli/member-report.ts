@@ -1,4 +1,4 @@
-import type { TlsOptions } from '@balsa/host'
+import type { DialOptions } from '../http2-dialer.js'
 import { httpGet } from '../http-get.js'
 
 /** The response of a member's /status page. Other fields are passed through to JSON output. */
@@ -59,7 +59,7 @@ function isReport(value: unknown): value is MemberReport {
   )
 }
 
-export async function fetchStatus(endpoint: string, timeoutMs: number, tls: TlsOptions | null = null): Promise<EndpointReport> {
+export async function fetchStatus(endpoint: string, timeoutMs: number, tls: DialOptions | null = null): Promise<EndpointReport> {
   try {
     const { code, body } = await httpGet(endpoint, '/status', timeoutMs, tls)
     if (code !== 200) {
@@ -80,7 +80,7 @@ export async function fetchStatus(endpoint: string, timeoutMs: number, tls: TlsO
 export async function fetchCluster(
   endpoints: readonly string[],
   timeoutMs: number,
-  tls: TlsOptions | null = null,
+  tls: DialOptions | null = null,
 ): Promise<readonly EndpointReport[]> {
   const reports = await Promise.all(endpoints.map((endpoint) => fetchStatus(endpoint, timeoutMs, tls)))
   const seen = new Set(reports.flatMap(({ status }) => (status === null ? [] : [status.memberId])))

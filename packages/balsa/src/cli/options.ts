@@ -17,6 +17,7 @@ export interface CommonFlags extends TlsFlags {
   readonly timeout?: string
   readonly etcd?: boolean
   readonly user?: string
+  readonly secretFile?: string
 }
 
 export interface CommonOptions {
@@ -32,10 +33,14 @@ export interface CommonOptions {
   readonly login: Login | null
   /** The TLS file names. The files have not been read yet. */
   readonly tls: TlsFlags
+  /** Set if the endpoints are peer ports. The file has not been read yet, and takes precedence over the variable. */
+  readonly secret?: { readonly file: string | undefined; readonly variable: string | undefined }
 }
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379'
 const DEFAULT_TIMEOUT = '5s'
+/** Marks a peer port. BALSA_SECRET alone must not: an application's environment has it even if balsactl is used at a client port. */
+const PEER_SCHEME = /(?<=^|,)\s*peer:\/\//gi
 const MAX_WAIT = '60m'
 
 /** Validates the common flags, or throws UsageError. `humanFormat` is the default format on a terminal. */
@@ -44,10 +49,16 @@ export function commonOptions(flags: CommonFlags, io: Io, humanFormat: OutputFor
   if (!isFormat(output)) throw new UsageError(`--output must be ${OUTPUT_FORMATS.join(', ')}, not ${JSON.stringify(output)}`)
   const protocol = flags.etcd === true ? 'etcd' : 'balsa'
   const given = flags.endpoints ?? io.environment['BALSA_ENDPOINTS'] ?? DEFAULT_ENDPOINT
-  const endpoints = readEndpoints(given, flags.endpoints === undefined ? 'BALSA_ENDPOINTS' : '--endpoints')
+  const endpoints = readEndpoints(given.replace(PEER_SCHEME, ''), flags.endpoints === undefined ? 'BALSA_ENDPOINTS' : '--endpoints')
   const timeoutMs = readDuration(flags.timeout ?? DEFAULT_TIMEOUT)
   const { cacert, cert, key } = flags
   const tls = { cacert, cert, key }
+  if (flags.secretFile !== undefined || given.search(PEER_SCHEME) >= 0) {
+    if ((flags.user ?? cacert ?? cert ?? key) !== undefined || endpoints.some(isSecure))
+      throw new UsageError('a peer port takes only the secret, which gives all rights: omit --user, https:// and certificates')
+    const secret = { file: flags.secretFile, variable: variable(io, 'BALSA_SECRET') }
+    return { endpoints, secure: false, login: null, output, timeoutMs, protocol, tls, secret }
+  }
   const login = readLogin(flags.user, io)
   if (protocol === 'etcd') return { endpoints, secure: false, login, output, timeoutMs, protocol, tls }
   const secure = endpoints.filter(isSecure).length
@@ -87,6 +98,10 @@ export const variable = ({ environment }: Pick<Io, 'environment'>, name: string)
 const isSecure = (endpoint: string): boolean => /^https:/i.test(endpoint)
 
 /** The endpoints as they are written on a command line. */
+export const writtenEndpoints = (options: Pick<CommonOptions, 'endpoints' | 'secure' | 'secret'>): readonly string[] =>
+  options.secret === undefined ? urlsOf(options) : options.endpoints.map((endpoint) => `peer://${endpoint}`)
+
+/** The endpoints as the etcd client takes them. */
 export const urlsOf = ({ endpoints, secure }: Pick<CommonOptions, 'endpoints' | 'secure'>): readonly string[] =>
   secure ? endpoints.map((endpoint) => `https://${endpoint}`) : endpoints
 

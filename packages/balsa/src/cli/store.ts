@@ -1,12 +1,12 @@
 import { Client, EtcdClient, EtcdStore } from '@balsa/client'
-import { crc32, dialerFor, NodeClock, NodeRandom } from '@balsa/host'
+import { crc32, dialerFor, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
 import type { KeyValueStore } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { NodeHttp2Dialer } from '../http2-dialer.js'
 import { type CommonOptions, urlsOf } from './options.js'
 import { memberTls, readTls } from './tls.js'
 
-type Where = Pick<CommonOptions, 'endpoints' | 'secure' | 'timeoutMs' | 'tls' | 'login'>
+type Where = Pick<CommonOptions, 'endpoints' | 'secure' | 'timeoutMs' | 'tls' | 'login' | 'secret'>
 
 const common = ({ endpoints, timeoutMs, login }: Where) => ({
   endpoints,
@@ -20,8 +20,17 @@ const common = ({ endpoints, timeoutMs, login }: Where) => ({
 export async function withClient<T>(options: Where, work: (client: Client) => Promise<T>): Promise<T> {
   const given = common(options)
   const tls = memberTls(options)
-  const dialer = dialerFor(given.clock, tls === null ? null : { current: tls })
-  return closing(Client.open({ ...given, dialer, crc32 }), work)
+  const connect = tls?.connect
+  const atPeerPorts = connect !== undefined
+  const dialer = atPeerPorts
+    ? new TcpDialer({ clock: given.clock, connect })
+    : dialerFor(given.clock, tls === null ? null : { current: tls })
+  return closing(Client.open({ ...given, dialer, crc32, atPeerPorts }), work)
+}
+
+function etcdDialer(options: Where & Pick<CommonOptions, 'protocol'>): NodeHttp2Dialer {
+  const hasOwnSchemes = options.protocol === 'etcd' && options.secret === undefined
+  return new NodeHttp2Dialer(hasOwnSchemes ? readTls(options.tls, options.endpoints) : (memberTls(options) ?? {}))
 }
 
 /** Like `withClient`, for work that needs only the key/value API and so supports --etcd. */
@@ -30,8 +39,7 @@ export async function withStore<T>(
   work: (store: KeyValueStore) => Promise<T>,
 ): Promise<T> {
   if (options.protocol === 'balsa') return withClient(options, work)
-  const tls = readTls(options.tls, options.endpoints)
-  return closing(EtcdStore.open({ ...common(options), dialer: new NodeHttp2Dialer(tls) }), work)
+  return closing(EtcdStore.open({ ...common(options), dialer: etcdDialer(options) }), work)
 }
 
 /** Returns options that reach the same members over the etcd API. Server flags can raise the request limits only for that API. */
@@ -69,8 +77,7 @@ async function closing<Store extends KeyValueStore, T>(store: Store, work: (stor
 
 /** Runs `work` with a raw etcd RPC client, for calls that `KeyValueStore` does not have. Balsa members serve them too. */
 export async function withCalls<T>(options: Where & Pick<CommonOptions, 'protocol'>, work: (client: EtcdClient) => Promise<T>): Promise<T> {
-  const tls = options.protocol === 'etcd' ? readTls(options.tls, options.endpoints) : memberTls(options)
-  const client = EtcdClient.open({ ...common(options), endpoints: urlsOf(options), dialer: new NodeHttp2Dialer(tls ?? {}) })
+  const client = EtcdClient.open({ ...common(options), endpoints: urlsOf(options), dialer: etcdDialer(options) })
   try {
     return await work(client)
   } finally {

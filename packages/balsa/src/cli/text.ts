@@ -59,6 +59,7 @@ function nextStep(error: BalsaError, command: string, endpoints: string): string
     return `check whether it was applied: balsactl --endpoints ${endpoints} ${shownBy}`
   if (error.family === 'unknown') return `read the key before writing again: balsactl --endpoints ${endpoints} get KEY`
   if (UNREACHABLE.has(error.code)) {
+    if (endpoints.includes('peer://')) return 'check --endpoints and the secret, and that a majority of the members is running'
     if (endpoints.includes('https:')) return 'check --endpoints, --cacert, --cert and --key'
     return command === 'status'
       ? `check that balsad is running, or list other members with --endpoints`

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
-import { normalizePem, pemFault, type PemKind, type TlsOptions } from '@balsa/host'
+import { normalizePem, pemFault, type PemKind, readTextFileSync, type TlsOptions } from '@balsa/host'
+import { pskClientConnect } from '@balsa/host/internal'
 import { messageOf } from '@balsa/raft'
+import type { DialOptions } from '../http2-dialer.js'
 import type { CommonOptions, TlsFlags } from './options.js'
 import { UsageError } from './text.js'
 
@@ -28,9 +30,24 @@ export function readTls({ cacert, cert, key }: TlsFlags, endpoints: readonly str
 }
 
 /** The TLS options for the native protocol, or null for plaintext. Throws UsageError. */
-export function memberTls({ endpoints, secure, tls }: Pick<CommonOptions, 'endpoints' | 'secure' | 'tls'>): TlsOptions | null {
+export function memberTls({
+  endpoints,
+  secure,
+  tls,
+  secret,
+}: Pick<CommonOptions, 'endpoints' | 'secure' | 'tls' | 'secret'>): DialOptions | null {
+  if (secret !== undefined) return readSecret(secret)
   const read = readTls(tls, secure ? ['https://'] : endpoints)
   return secure ? read : null
+}
+
+function readSecret({ file, variable }: NonNullable<CommonOptions['secret']>): DialOptions {
+  if (file === undefined && !variable) throw new UsageError("peer:// needs the cluster's secret: set BALSA_SECRET, or pass --secret-file")
+  try {
+    return { connect: pskClientConnect(file === undefined ? (variable ?? '') : readTextFileSync(file).trim()) }
+  } catch (error) {
+    throw new UsageError(`${file === undefined ? 'BALSA_SECRET' : '--secret-file'}: ${messageOf(error)}`)
+  }
 }
 
 function readPem(file: string, flag: string, what: PemKind): string {

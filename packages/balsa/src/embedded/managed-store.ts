@@ -6,6 +6,7 @@ import {
   type MemberDetail,
   SessionStore,
   type SessionStoreOptions,
+  type StoreBackend,
 } from '@balsa/kv'
 import { BalsaError } from '@balsa/raft'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
@@ -19,31 +20,39 @@ export interface MemberHandle extends Required<LocalMember> {
   manage(request: ManagementRequest): Promise<unknown>
 }
 
+/** The cluster behind the store of an instance that is not a member. */
+interface ClusterHandle extends Pick<MemberHandle, 'stopped' | 'manage'> {
+  readonly backend: StoreBackend
+}
+
 const DEFAULT_DEADLINE_MS = 10_000
 
 /** The store that `openStore` returns: the key/value API, plus calls to manage this instance's cluster. */
 export class ManagedStore extends SessionStore implements MembershipCalls {
-  /** Resolves when this instance's member has stopped: to null after `close()`, otherwise to the fatal error. Never rejects. */
+  /** Resolves when this instance has stopped: to null after `close()`, otherwise to the fatal error. Never rejects. */
   readonly stopped: Promise<BalsaError | null>
-  readonly #member: MemberHandle
+  /** Whether `clientIfUnlisted` has made this instance a client instead of a member. */
+  readonly isClient: boolean
+  readonly #member: MemberHandle | ClusterHandle
   readonly #deadlineMs: number
   readonly #membership: MembershipCalls
   #end: BalsaError | null = null
 
   /** @internal */
   constructor(
-    member: MemberHandle,
+    member: MemberHandle | ClusterHandle,
     options: Partial<OpenStoreOptions>,
     session: Pick<SessionStoreOptions, 'clock' | 'mirrorClock' | 'sessionTtlMs' | 'jobs'> = { clock: new NodeClock() },
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }
-    super(new LocalBackend(member, ports), {
+    super('backend' in member ? member.backend : new LocalBackend(member, ports), {
       jobs: { ...NODE_JOB_PORTS, member: options.id ?? '' },
       ...ports,
       deadlineMs,
       maxTxnOperations,
     })
+    this.isClient = 'backend' in member
     this.#member = member
     this.#deadlineMs = deadlineMs
     this.#membership = membershipCalls({ deadlineMs, isClustered: options.members !== undefined }, (request) => this.#manage(request))
@@ -58,6 +67,11 @@ export class ManagedStore extends SessionStore implements MembershipCalls {
    */
   status(): Promise<StoreStatus> {
     return this.#manage({ type: 'status', timeoutMs: this.#deadlineMs })
+  }
+
+  /** Returns this instance's metrics in the Prometheus text format. Needs no quorum and no client port. */
+  metrics(): Promise<string> {
+    return this.#manage({ type: 'metrics', timeoutMs: this.#deadlineMs })
   }
 
   members(options: ManagementOptions = {}): Promise<readonly MemberDetail[]> {

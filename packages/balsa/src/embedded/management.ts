@@ -8,9 +8,11 @@ import type { BackupRequest } from './membership-calls.js'
 import { type Call, type MembershipAdmin, type MembershipRequest, manageMembership } from './membership-requests.js'
 import { saveBackup } from './save-backup.js'
 
-type Member = Pick<ServerMember, 'service' | 'store' | 'readiness' | 'status' | 'isConnected'>
+type Member = Pick<ServerMember, 'service' | 'store' | 'readiness' | 'status' | 'isConnected' | 'metrics'>
 
 const RETRY_DELAY_MS = 50
+/** The standard series of a process. The application's own metrics library has them too, and Prometheus refuses duplicates. */
+const PROCESS_SERIES = /^(?:# \w+ )?process_.*\n/gm
 
 const admin = (member: Member, request: AdminRequest, { timeoutMs }: Call): Promise<AdminAnswer> =>
   member.service.admin(request, { untilMs: performance.now() + timeoutMs })
@@ -43,7 +45,11 @@ const adminOf = (member: Member): MembershipAdmin => ({
   transfer: (target, call) => admin(member, { type: 'transfer', target }, call).then(() => member.service.catchUp()),
 })
 
-export type ManagementRequest = MembershipRequest | BackupRequest | (Call & { readonly type: 'status' })
+export type ManagementRequest =
+  | MembershipRequest
+  | BackupRequest
+  | (Call & { readonly type: 'status' })
+  | (Call & { readonly type: 'metrics' })
 
 function status(member: Member): StoreStatus {
   const own = member.status()
@@ -58,6 +64,7 @@ function status(member: Member): StoreStatus {
 
 export async function manage(member: Member, request: ManagementRequest): Promise<unknown> {
   if (request.type === 'status') return status(member)
+  if (request.type === 'metrics') return member.metrics.registry.render().replace(PROCESS_SERIES, '')
   if (request.type !== 'backup') return manageMembership(adminOf(member), request)
   const consistency = request.stale ? 'stale' : 'linearizable'
   const untilMs = performance.now() + request.timeoutMs

@@ -8,12 +8,16 @@ import { readSaved } from '../restore/saved-snapshot.js'
 import type { BackupInfo } from './management-types.js'
 
 /** Saves a backup. The file gets its name only when it is complete, verified and durable. */
-export async function saveBackup(path: string, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> {
+export const saveBackup = (path: string, state: () => AsyncIterable<Uint8Array>): Promise<BackupInfo> =>
+  publishBackup(path, (partial) => createBackupFile(partial, state))
+
+/** Like `saveBackup`, for the file that `create` writes and fsyncs. */
+export async function publishBackup(path: string, create: (partial: string) => Promise<void>): Promise<BackupInfo> {
   const existing = await lstat(path).catch(() => null)
   if (existing?.isFile() === false) throw new BalsaError('INVALID', `backup: ${path} exists and is not a regular file`)
   const partial = `${path}.${randomUUID()}.part`
   try {
-    await createBackupFile(partial, state)
+    await create(partial)
     const { head, fileBytes, sha256 } = await readSaved(partial)
     // Use NodeFileSystem's rename, which waits if a virus scanner has opened the new file.
     await new NodeFileSystem().rename(partial, path).catch((error: unknown) => Promise.reject(new Error(messageOf(error))))

@@ -24,6 +24,11 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
    * later it only tells an instance where the others are. Without `id` and `members`, the store is a single node with no peer port.
    */
   readonly members?: ClusterOptions['members']
+  /**
+   * If true, an instance whose `id` is missing or not in `members` is a client of the cluster. It has the same calls, but stores nothing,
+   * opens no port and does not vote. It needs `secret`. Default false.
+   */
+  readonly clientIfUnlisted?: boolean
   /** If true, an instance with an empty directory only joins a running cluster, and never bootstraps a new one. Default false. */
   readonly join?: boolean
   /** Aborting it makes `openStore` fail with ABORTED. It has no effect once the store is open. */
@@ -62,6 +67,16 @@ export interface OpenStoreOptions extends Partial<Omit<ClusterOptions, 'members'
   readonly logger?: Logger
 }
 
+/** Options of `openStore` for a program that runs both as a member and as a client. */
+export interface MemberOrClientOptions extends Omit<OpenStoreOptions, 'id' | 'dataDir' | 'clientIfUnlisted'> {
+  /** Makes this instance a client unless `members` lists its `id`. */
+  readonly clientIfUnlisted: true
+  /** This instance's name. A client needs none. */
+  readonly id?: string | undefined
+  /** The directory for a member's files. A client needs none, and never writes to it. */
+  readonly dataDir?: string | undefined
+}
+
 const CLUSTER_ONLY = ['id', 'members', 'joinAs', 'join', 'listen', 'secret', 'previousSecret', 'tls', 'tlsFiles', 'clusterToken'] as const
 const TUNING = ['maxLogBytes', 'maxHistoryBytes', 'maxTxnOperations', 'maxClusterVersion', 'insecure'] as const
 
@@ -69,6 +84,7 @@ const OPTIONS: OptionKinds<OpenStoreOptions> = {
   dataDir: 'string',
   waitForDataDirMs: 'number',
   ...CLUSTER_OPTIONS,
+  clientIfUnlisted: 'boolean',
   join: 'boolean',
   signal: 'signal',
   openTimeoutMs: 'number',
@@ -114,6 +130,20 @@ export interface StoreSettings {
   readonly tuning: Pick<MemberOptions, (typeof TUNING)[number] | keyof SpaceLimits | 'electionTimeoutMs' | 'heartbeatIntervalMs'>
 }
 
+/** Whether the options make this instance a client. If so, validates those that a client uses. Throws INVALID or CONFIG. */
+export function isUnlistedClient(options: OpenStoreOptions): boolean {
+  checkOptions('openStore', options, OPTIONS)
+  const { clientIfUnlisted, members, id, joinAs, secret } = options
+  if (clientIfUnlisted !== true || members === undefined) return false
+  // Members check this too, so that the mistake shows before the first client is needed.
+  if (secret === undefined)
+    throw configError('openStore: clientIfUnlisted needs secret', 'With certificates, set clientAddress on the members and use connect.')
+  if (joinAs !== undefined || (id !== undefined && Object.hasOwn(members, id))) return false
+  requirePositiveLimits('openStore', options)
+  requireLogger('openStore', options.logger, 'INVALID')
+  return true
+}
+
 /** Validates the options of `openStore`. Throws INVALID, CONFIG or DATA_DIRECTORY. */
 export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
   checkOptions('openStore', options, OPTIONS)
@@ -131,14 +161,15 @@ export function readStoreOptions(options: OpenStoreOptions): StoreSettings {
     waitForDataDirMs: options.waitForDataDirMs,
     tuning: {
       ...(cluster === null ? SINGLE_NODE_TIMING : {}),
-      ...(electionTimeoutMs === undefined
-        ? {}
-        : { electionTimeoutMs, heartbeatIntervalMs: Math.ceil(electionTimeoutMs / HEARTBEATS_PER_TIMEOUT) }),
+      ...timingOf(electionTimeoutMs),
       ...readSpaceLimits(options),
       ...Object.fromEntries(TUNING.filter((name) => options[name] !== undefined).map((name) => [name, options[name]])),
     },
   }
 }
+
+export const timingOf = (electionTimeoutMs: number | undefined): { electionTimeoutMs?: number; heartbeatIntervalMs?: number } =>
+  electionTimeoutMs === undefined ? {} : { electionTimeoutMs, heartbeatIntervalMs: Math.ceil(electionTimeoutMs / HEARTBEATS_PER_TIMEOUT) }
 
 function requireInteger(name: string, value: number | undefined, min: number): number {
   if (value !== undefined && Number.isSafeInteger(value) && value >= min) return value

@@ -4,6 +4,7 @@ import { encodeCommand, KvStateMachine, LARGE_REQUEST_BYTES } from '@balsa/kv'
 import { DEFAULT_ELECTION_TIMEOUT_MS, MemoryFileSystem } from '@balsa/raft'
 import { Lifecycle, type MemberFront } from '@balsa/raft/internal'
 import { DEFAULT_IDENTITY, soleMember, VERSION } from '@balsa/server'
+import { collectGauges, createMemberMetrics, storeSources } from '@balsa/server/internal'
 import { type KvReplica, MemberService, SILENT_LOGGER } from '@balsa/service'
 import type { MemberHandle } from '../embedded/managed-store.js'
 import { manage } from '../embedded/management.js'
@@ -20,11 +21,12 @@ type Front = MemberFront & { readonly replica: KvReplica; readonly service: Memb
 /** The log segment size. It is small because segments are preallocated, and a test suite opens many stores. */
 const SEGMENT_BYTES = 256 * 1024
 
-export async function startMemoryMember(maxTxnOperations: number): Promise<MemoryMember> {
+export async function startMemoryMember(maxTxnOperations: number, wallMs: () => number): Promise<MemoryMember> {
   const [clock, random] = [new SkippingClock('frozen'), new NodeRandom()]
   const { members, ...identity } = soleMember()
   const member = { clock, random, crc32, name: DEFAULT_IDENTITY.name }
   const machine = new KvStateMachine({ clock, crc32 })
+  const metrics = createMemberMetrics()
   const lifecycle = new Lifecycle<KvReplica, Front>({
     ...member,
     identity,
@@ -44,13 +46,14 @@ export async function startMemoryMember(maxTxnOperations: number): Promise<Memor
     },
     serve(replica, context) {
       const settings = { clusterId: identity.clusterId, version: VERSION, maxTxnOperations, divergenceCheckMs: null }
-      const service = new MemberService({ ...member, ...settings, replica, machine })
+      const service = new MemberService({ ...member, ...settings, replica, machine, metrics })
       context.onClose(() => service.close())
       return { replica, service, changeMembership: (changes) => replica.changeMembership(changes) }
     },
   })
   await lifecycle.start()
   const { replica, service } = lifecycle.front
+  collectGauges(metrics, storeSources({ clock, replica, machine }, service, wallMs))
   while (!service.readiness.ready || machine.clusterVersion < machine.maxClusterVersion) {
     clock.skip(DEFAULT_ELECTION_TIMEOUT_MS)
     const failure = await Promise.race([lifecycle.stopped, SkippingClock.idle(clock)])
@@ -61,7 +64,7 @@ export async function startMemoryMember(maxTxnOperations: number): Promise<Memor
     stopped: lifecycle.stopped,
     connect: () => service.connect(),
     // Disable the timeout, which has no meaning on a frozen clock.
-    manage: (request) => manage(viewOf(service), { ...request, timeoutMs: Infinity }),
+    manage: (request) => manage({ ...viewOf(service), metrics }, { ...request, timeoutMs: Infinity }),
     async expire() {
       do await replica.propose(encodeCommand({ type: 'advance' }))
       while ((machine.advanceAtMs ?? Infinity) <= machine.timeMs)
@@ -83,7 +86,7 @@ function* leasesEndingNow(machine: KvStateMachine): Generator<bigint> {
   }
 }
 
-const viewOf = (service: MemberService): Parameters<typeof manage>[0] => ({
+const viewOf = (service: MemberService): Omit<Parameters<typeof manage>[0], 'metrics'> => ({
   service,
   store: service.store,
   readiness: service.readiness,

@@ -55,7 +55,7 @@ async function openTestStore(options: TestStoreOptions): Promise<TestStore> {
   if (!(startMs >= 0 && startMs < Infinity)) throw new BalsaError('INVALID', 'testStore: now must be a valid Date, or a Unix time in ms')
   requirePositiveLimits('testStore', options)
   const { startMemoryMember } = await import('./memory-member.js')
-  const member = await startMemoryMember(options.maxTxnOperations ?? DEFAULT_TXN_OPERATIONS)
+  const member = await startMemoryMember(options.maxTxnOperations ?? DEFAULT_TXN_OPERATIONS, () => clock.wallMs())
   // The client's clock also follows real time. Otherwise a backoff or a lock's `waitMs` would hang the test.
   const caller = new SkippingClock('running')
   const handlers = new RunningHandlers()

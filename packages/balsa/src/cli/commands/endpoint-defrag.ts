@@ -2,7 +2,7 @@ import { performance } from 'node:perf_hooks'
 import { MaintenanceService } from '@balsa/proto/etcdserverpb'
 import { BalsaError, messageOf } from '@balsa/raft'
 import { EXIT, type ExitCode, type Io, tableWidth } from '../io.js'
-import { type CommonFlags, type CommonOptions, commonOptions, urlsOf } from '../options.js'
+import { type CommonFlags, type CommonOptions, commonOptions, writtenEndpoints } from '../options.js'
 import { listing } from '../output.js'
 import { httpGet } from '../../http-get.js'
 import { withStatusLine } from '../status-line.js'
@@ -63,7 +63,9 @@ export async function endpointDefrag(flags: CommonFlags, io: Io): Promise<ExitCo
     } catch (error) {
       if (!(error instanceof BalsaError)) throw error
       // Report the failure and continue with the other endpoints.
-      io.err(describeError(withHint(error), { command: 'endpoint defrag', endpoints: urlsOf({ ...options, endpoints: [endpoint] }) }))
+      io.err(
+        describeError(withHint(error), { command: 'endpoint defrag', endpoints: writtenEndpoints({ ...options, endpoints: [endpoint] }) }),
+      )
       code = exitCodeOf(error)
     }
   }

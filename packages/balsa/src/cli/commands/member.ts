@@ -21,7 +21,7 @@ import {
   votersOf,
   waitUntil,
 } from '../membership.js'
-import { type CommonFlags, type CommonOptions, commonOptions, readDuration, urlsOf } from '../options.js'
+import { type CommonFlags, type CommonOptions, commonOptions, readDuration, writtenEndpoints } from '../options.js'
 import { json, listing } from '../output.js'
 import { withClient } from '../store.js'
 import { UsageError } from '../text.js'
@@ -95,7 +95,7 @@ class Change {
     try {
       return await this.client.admin.changeMembership([change], { force: this.forced })
     } catch (error) {
-      throw withAdvice(error, this.#path, urlsOf(this.options))
+      throw withAdvice(error, this.#path, writtenEndpoints(this.options))
     }
   }
 

@@ -57,6 +57,7 @@ export async function migrate(flags: MigrateFlags, io: Io): Promise<ExitCode> {
   const { once = false, finish = false, force = false } = flags
   if (flags.from === undefined || flags.to === undefined)
     throw new UsageError('--from and --to are required: the endpoints (host:port) of each cluster')
+  if (flags.secretFile !== undefined) throw new UsageError('migrate needs client ports, and cannot use --secret-file')
   const [sources, targets] = [readEndpoints(flags.from, '--from'), readEndpoints(flags.to, '--to')]
   const tls = readTls(flags, [...sources, ...targets])
   const sourceTls = { ...tls, ...readTls({ cacert: flags.fromCacert, cert: flags.fromCert, key: flags.fromKey }, sources, '--from-') }

@@ -1,0 +1,28 @@
+import { writeFile } from 'node:fs/promises'
+import { EtcdClient, snapshotBytes } from '@balsa/client'
+import { KVService } from '@balsa/proto/etcdserverpb'
+import { NodeHttp2Dialer } from '../http2-dialer.js'
+import type { SecretAccess } from '../secret-access.js'
+import type { BackupInfo } from './management-types.js'
+import type { BackupRequest } from './membership-calls.js'
+import { publishBackup } from './save-backup.js'
+
+/** Saves a backup from the member whose peer port is `endpoint`. */
+export async function saveRemoteBackup(
+  access: SecretAccess,
+  endpoint: string,
+  request: BackupRequest,
+  signal: AbortSignal,
+): Promise<BackupInfo> {
+  const { clock, random } = access.clientOptions
+  const dialer = new NodeHttp2Dialer({ connect: access.connect })
+  const client = EtcdClient.open({ endpoints: [endpoint], dialer, clock, random, deadlineMs: request.timeoutMs })
+  try {
+    // After a linearizable read, this member has applied every acknowledged write.
+    await client.call(KVService.methods.Range, { key: Uint8Array.of(0), serializable: request.stale }, { signal })
+    const file = { flag: 'wx', mode: 0o600, flush: true }
+    return await publishBackup(request.path, (partial) => writeFile(partial, snapshotBytes(client, { signal }), file))
+  } finally {
+    await client.close()
+  }
+}

@@ -1,0 +1,64 @@
+/** How a client reaches the members' peer ports with the cluster's secret. */
+import { randomInt } from 'node:crypto'
+import type { ClientOptions } from '@balsa/client'
+import { crc32, NodeClock, NodeRandom, TcpDialer } from '@balsa/host'
+import { type Connect, pskClientConnect } from '@balsa/host/internal'
+import { BalsaError, type Dialer, type Member } from '@balsa/raft'
+import { type ClusterOptions, configError, readMembers } from './cluster-options.js'
+import { NODE_JOB_PORTS } from './jobs/job-ports.js'
+
+const HINT = 'Start a majority of the members, and check that this client has their addresses and their secret.'
+
+export class SecretAccess {
+  readonly connect: Connect
+  readonly clientOptions: ClientOptions
+  readonly #members: readonly Member[]
+  /** For each address, why its last connection ended before the member had sent anything. */
+  readonly #failures = new Map<string, string>()
+
+  /** Throws CONFIG. */
+  constructor({ members = {}, secret, previousSecret }: Partial<Pick<ClusterOptions, 'members' | 'secret' | 'previousSecret'>>) {
+    this.#members = readMembers(members, '')
+    if (this.#members.length === 0) throw configError('members must list at least one member', "For example { a: '127.0.0.1:7001' }.")
+    if (secret === undefined) throw configError('secret is missing', 'A peer port admits only clients that have the secret of its cluster.')
+    this.connect = pskClientConnect(secret, previousSecret)
+    const addresses = this.#members.map(({ address }) => address)
+    // Start at a random member, so that the clients spread evenly.
+    const endpoints = [...addresses.splice(randomInt(addresses.length)), ...addresses]
+    const clock = new NodeClock()
+    const dialer = this.#recording(new TcpDialer({ clock, connect: this.connect }))
+    this.clientOptions = { endpoints, atPeerPorts: true, dialer, clock, random: new NodeRandom(), crc32, jobs: NODE_JOB_PORTS }
+  }
+
+  /** Why each listed member could not be reached. */
+  get failures(): readonly string[] {
+    const failed = this.#members.filter(({ address }) => this.#failures.has(address))
+    return failed.map(({ name, address }) => `${name} (${address}): ${this.#failures.get(address)}`)
+  }
+
+  /** Adds `failures` to a DEADLINE error, which names only the last attempt. A member that is down could otherwise hide a wrong secret. */
+  explain(error: unknown): unknown {
+    if (!(error instanceof BalsaError) || error.code !== 'DEADLINE') return error
+    return new BalsaError('DEADLINE', [error.message, ...this.failures].join('; '), { hint: HINT, cause: error })
+  }
+
+  #recording(dialer: Dialer): Dialer {
+    return {
+      dial: (endpoint, handlers) => {
+        let hasResponded = false
+        return dialer.dial(endpoint, {
+          onOpen: () => handlers.onOpen(),
+          onData: (bytes) => {
+            if (!hasResponded) this.#failures.delete(endpoint)
+            hasResponded = true
+            handlers.onData(bytes)
+          },
+          onClose: (reason) => {
+            if (!hasResponded) this.#failures.set(endpoint, reason === 'closed by this side' ? 'no response' : reason)
+            handlers.onClose(reason)
+          },
+        })
+      },
+    }
+  }
+}

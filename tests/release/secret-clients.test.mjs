@@ -1,0 +1,35 @@
+// @ts-check
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import * as current from 'balsa'
+import { appDirectory } from '../process/apps.mjs'
+import { releasedBuild } from './released-build.mjs'
+
+/** @type {typeof current} */
+const released = await import(pathToFileURL(releasedBuild('0.4.0').index).href)
+
+test('a client with the secret is told that a 0.4.0 member is too old, and works through a new one', {
+  timeout: 60_000,
+}, async (context) => {
+  const { directory, members } = await appDirectory(context)
+  const secret = 's'.repeat(32)
+  const open = (/** @type {typeof current} */ balsa, /** @type {string} */ id) =>
+    balsa.openStore({ dataDir: join(directory, id), id, members, secret })
+  const stores = await Promise.all([
+    open(released, 'a'),
+    open(released, 'b'),
+    open(current, 'c'),
+    current.openStore({ members, secret, clientIfUnlisted: true }),
+  ])
+  const [old, , , client] = stores
+  try {
+    await assert.rejects(current.connect({ members: { a: members.a }, secret, deadlineMs: 1000 }), /a store older than 0\.5\.0/)
+    await client.transferLeadership('a')
+    assert.equal(await client.increment('n'), 1)
+    assert.equal(await old.increment('n'), 2)
+  } finally {
+    for (const store of stores.reverse()) await store.close()
+  }
+})
