@@ -39,6 +39,8 @@ export type CommandCalls<Defined> = {
 
 /** One member's view of the cluster, and of how its program fits the state. */
 export interface ReplicatedStatus extends ReplicaStatus {
+  /** This member's id, under the name that the store's status uses. `id` is an alias. */
+  readonly memberId?: number
   /** From 3, commands need not be deterministic. */
   readonly clusterVersion?: number
   /** Whether the state has had an incompatible migration that this program lacks. Such a member should get no requests. */
@@ -142,6 +144,7 @@ export class Instance {
     const { lacking, withheld } = this.migrator
     return {
       ...this.#replica.status(),
+      memberId: this.#replica.id,
       clusterVersion: this.machine.clusterVersion,
       outdated: lacking !== undefined,
       missingFields: withheld,

@@ -13,9 +13,10 @@ import {
 import { CLUSTER_OPTIONS, type ClusterOptions, configError } from '../cluster-options.js'
 import type { BackupInfo, ManagementOptions, MembershipCalls } from '../embedded/management-types.js'
 import { backupRequest } from '../embedded/membership-calls.js'
-import { clusterOrSingle } from '../embedded/store-options.js'
+import { clusterOrSingle, timingOf } from '../embedded/store-options.js'
 import type { Replica } from '../node-replica.js'
 import { checkOperatingOptions, OPERATING_OPTIONS, type OperatingCalls, type OperatingOptions } from '../replica/operating-options.js'
+import { aliased, type Deadline, withTimeout } from './aliases.js'
 import { stateSaverIn, saveState } from './backups.js'
 import { assemble, type CommandCalls, commandCalls, type Instance, type ReplicatedStatus } from './instance.js'
 import type { InstanceReplica } from './member-context.js'
@@ -26,7 +27,13 @@ import type { Unsubscribe } from './subscriptions.js'
 /** Options of {@link replicate}. A single node needs only `dataDir`, `initial` and `commands`. */
 export interface ReplicateOptions<State, Defined> extends ClusterOptions, OperatingOptions, Definition<State, Defined> {
   /** How long a command or read may take, including retries, in ms. Default 30,000; Infinity for no limit. */
+  readonly deadlineMs?: number
+  /** An alias of `deadlineMs`. */
   readonly timeoutMs?: number
+  /** As in `openStore`: sets `core.electionTimeoutMs`, and the heartbeat interval to a fifth of it unless `core` sets that. */
+  readonly electionTimeoutMs?: number
+  /** The log size that triggers a snapshot, in bytes; -1 = never. Default 8 MiB. `snapshots.maxLogBytes` is an alias. */
+  readonly maxLogBytes?: number
 }
 
 /** Without `id` and `members`, the member is a single node that opens no port. */
@@ -44,12 +51,12 @@ interface ReplicatedBackup extends BackupInfo {
   readonly omittedEntries?: number
 }
 
+type ChangeArguments = Parameters<Replica['changeMembership']>
+
 /** One member's handle on replicated state. */
-export interface Replicated<State, Defined>
-  extends AsyncDisposable,
-    MembershipCalls,
-    OperatingCalls,
-    Pick<Replica, 'closed' | 'on' | 'changeMembership'> {
+export interface Replicated<State, Defined> extends AsyncDisposable, MembershipCalls, OperatingCalls, Pick<Replica, 'closed' | 'on'> {
+  /** Resolves when this member has stopped: to null after `close()`, otherwise to the fatal error. `closed` is an alias. */
+  readonly stopped: Replica['closed']
   /**
    * Runs a command and returns its result. Its changes take effect exactly once, on every member. Works on any member.
    * @throws What the command threw; the state is then unchanged. Refused: INVALID (not serializable), TOO_LARGE, FEATURE_UNAVAILABLE (a
@@ -57,12 +64,12 @@ export interface Replicated<State, Defined>
    */
   readonly commands: CommandCalls<Defined>
   /** Like `commands`, but every call uses the given abort signal or timeout. */
-  commandsWith(options: CallOptions): CommandCalls<Defined>
+  commandsWith(options: CallOptions & Deadline): CommandCalls<Defined>
   /**
    * Returns a copy of what `reader` selects from the state. Linearizable, unless `options.consistency` says otherwise.
    * @throws What `reader` threw. INVALID (it changes the state, or its result is not serializable), DEADLINE, ABORTED, STOPPED, TOO_STALE.
    */
-  read<Value>(reader: (state: State) => Value, options?: ReadOptions): Promise<Value>
+  read<Value>(reader: (state: State) => Value, options?: ReadOptions & Deadline): Promise<Value>
   /**
    * Calls `listener` with copies of the new and previous result of `select` whenever committed changes alter it on this member. Changes
    * that are applied together cause one call. `select` runs after every change, so keep it cheap. Errors from either function are logged.
@@ -77,6 +84,8 @@ export interface Replicated<State, Defined>
    * @throws DEADLINE without a quorum, TOO_STALE without a quorum after a power loss, or UNAVAILABLE if the file cannot be written.
    */
   backup(path: string, options?: BackupOptions): Promise<ReplicatedBackup>
+  /** As on a `Replica`. */
+  changeMembership(changes: ChangeArguments[0], options?: ChangeArguments[1] & Deadline): ReturnType<Replica['changeMembership']>
   /** Takes a snapshot, transfers leadership and stops this member. */
   close(): Promise<void>
 }
@@ -85,7 +94,10 @@ const OPTIONS: OptionKinds<ReplicateOptions<unknown, unknown>> = {
   ...CLUSTER_OPTIONS,
   ...OPERATING_OPTIONS,
   ...DEFINITION_OPTIONS,
+  deadlineMs: 'number',
   timeoutMs: 'number',
+  electionTimeoutMs: 'number',
+  maxLogBytes: 'number',
 }
 
 const EVENTS: Record<ReplicaEventType, true> = {
@@ -120,15 +132,24 @@ export async function replicate<State extends object, Defined extends Commands<S
 ): Promise<Replicated<State, Defined>> {
   checkOptions('replicate', options, OPTIONS, 'CONFIG')
   checkOperatingOptions('replicate', options)
-  const bound = { ...options, ...boundLogger(options) }
+  const bound = { ...options, ...boundLogger(options), ...replicaTuning(options) }
   return guardMethods(await outsideContext(() => open<State, Defined>(bound)))
+}
+
+function replicaTuning(options: Pick<ReplicateOptions<unknown, unknown>, 'core' | 'snapshots' | 'electionTimeoutMs' | 'maxLogBytes'>) {
+  const { core = {}, snapshots = {}, electionTimeoutMs, maxLogBytes } = options
+  return {
+    core: { ...timingOf(electionTimeoutMs), ...aliased(core, 'electionTimeoutMs', 'electionTimeoutMs', electionTimeoutMs, 'CONFIG') },
+    snapshots: aliased(snapshots, 'maxLogBytes', 'maxLogBytes', maxLogBytes, 'CONFIG'),
+  }
 }
 
 async function open<State extends object, Defined extends Commands<State>>(
   options: SingleOrClustered<State, Defined>,
 ): Promise<Replicated<State, Defined>> {
-  const { dataDir, timeoutMs = DEFAULT_TIMEOUT_MS, core = {}, limits = {} } = options
-  if (timeoutMs <= 0) throw configError(`timeoutMs must be greater than 0, not ${timeoutMs}`)
+  const { dataDir, deadlineMs, core = {}, limits = {} } = options
+  const { timeoutMs = DEFAULT_TIMEOUT_MS } = aliased(options, 'timeoutMs', 'deadlineMs', deadlineMs, 'CONFIG')
+  if (timeoutMs <= 0) throw configError(`${deadlineMs === undefined ? 'timeoutMs' : 'deadlineMs'} must be greater than 0, not ${timeoutMs}`)
   const program = readProgram(options, options.limits?.maxCommandBytes)
   const { maxClusterVersion } = program
   const cluster = clusterOrSingle(options)
@@ -160,7 +181,7 @@ async function open<State extends object, Defined extends Commands<State>>(
     supervisor: nodeSupervisor,
   })
   const commandsWith = (call: CallOptions) =>
-    commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs, ...call }))
+    commandCalls<Defined>(program, async (name, args) => instance.call(name, args, { timeoutMs, ...withTimeout(call) }))
   const close = async (): Promise<void> => {
     isStopping = () => true
     await member.trySnapshot()
@@ -171,9 +192,11 @@ async function open<State extends object, Defined extends Commands<State>>(
     ...member.membership,
     metrics: () => replica.metrics(),
     backup: async (path, call = {}) => backup(instance, path, call, timeoutMs),
-    commands: commandsWith({}),
+    commands: commandCalls<Defined>(program, (name, args) => instance.call(name, args, { timeoutMs })),
     commandsWith,
-    read: <Value>(reader: (state: State) => Value, call?: ReadOptions) => instance.read(reader, { timeoutMs, ...call }) as Promise<Value>,
+    read: async <Value>(reader: (state: State) => Value, call: ReadOptions = {}) =>
+      instance.read(reader, { timeoutMs, ...withTimeout(call) }) as Promise<Value>,
+    stopped: replica.closed,
     closed: replica.closed,
     subscribe: (select, listener) => instance.subscriptions.add(select, listener),
     status: () => instance.status(),
@@ -182,7 +205,7 @@ async function open<State extends object, Defined extends Commands<State>>(
       const hint = `Use subscribe(select, listener) for changes of the state. The events are: ${Object.keys(EVENTS).join(', ')}.`
       throw new BalsaError('INVALID', `on: unknown event ${JSON.stringify(type)}`, { hint })
     },
-    changeMembership: (changes, call) => replica.changeMembership(changes, call),
+    changeMembership: async (changes, call = {}) => replica.changeMembership(changes, withTimeout(call)),
     close,
     [Symbol.asyncDispose]: close,
   }

@@ -1,12 +1,13 @@
 import { bindOptions, guardMethods, outsideContext } from '@balsa/host/internal'
 import type { CallOptions } from '@balsa/raft'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
+import type { Deadline } from './aliases.js'
 import type { CommandCalls, ReplicatedStatus } from './instance.js'
 import type { Commands, Definition } from './program.js'
 import { openReplicated } from './test-members.js'
 import { isObject } from './values.js'
 
-type AtMember = CallOptions & { readonly member?: number }
+type AtMember = CallOptions & Deadline & { readonly member?: number }
 type AnyCluster = TestCluster<unknown, unknown, unknown>
 
 /** Options of `testCluster` for the `initial` and `commands` of `replicate`. */

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { BalsaError, type CallOptions, checkOptions } from '@balsa/raft'
 import { FAIL, hasRule } from '@balsa/raft/internal'
 import { TestCluster, type TestClusterOptions } from '@balsa/sim'
+import { withTimeout } from './aliases.js'
 import type { CommandMachine } from './command-machine.js'
 import { type Assembly, assemble, commandCalls, type Instance } from './instance.js'
 import { watchCommands } from './legacy/determinism.js'
@@ -61,7 +62,9 @@ class TestMembers {
   /** Returns calls for the commands of every release that a member runs. */
   commands(cluster: AnyCluster, options: AtMember): object {
     const run = async (name: string, args: unknown[]): Promise<unknown> => {
-      const result = await cluster.call(options, 'OUTCOME_UNKNOWN', async ({ id }, call) => this.instances.get(id)?.call(name, args, call))
+      const result = await cluster.call(withTimeout(options), 'OUTCOME_UNKNOWN', async ({ id }, call) =>
+        this.instances.get(id)?.call(name, args, call),
+      )
       this.#throwViolation()
       return result
     }
@@ -130,7 +133,7 @@ export async function openReplicated(options: Release & Partial<AnyOptions> & { 
     commands: calls,
     commandsWith: (at: AtMember) => members.commands(cluster, at),
     read: (reader: Code, at: AtMember = {}) =>
-      cluster.call(at, 'UNAVAILABLE', async ({ id }, call) => instances.get(id)?.read(reader, call)),
+      cluster.call(withTimeout(at), 'UNAVAILABLE', async ({ id }, call) => instances.get(id)?.read(reader, call)),
     query: (member: number, reader: Code) => decodeValue(query(member, reader) as Uint8Array),
     status: (member: number) => ({ ...status(member), ...instances.get(member)?.status() }),
     deploy: async (next: Release, given = {}) => {
