@@ -8,11 +8,14 @@
  *
  *   --only LIST    workloads, such as put:1,lock:32 (name:callers in each process); mixed is gets with 10 % puts, on 100,000 expiring keys
  *   --sides LIST   any of openStore, connect, etcd, durable (Valkey) and default (Valkey); the first is compared with the others
+ *   --clients N    add a side whose three members only serve N clients with the secret, which three more processes share;
+ *                  its callers are per client, so compare put:1 with --clients 50 to put:17 without
  *   --beside DIR   add the openStore of another built checkout as a side
  *   --rounds N     measurements of 1.5 s for each workload and side (3)
  *   --warm-up N    seconds of warm-up for each workload and side (7)
  */
 import { execFileSync, fork } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -36,11 +39,13 @@ const IDS = ['a', 'b', 'c']
 const flags = readFlags(import.meta.url, {
   only: { type: 'string', default: ALL },
   sides: { type: 'string', default: SIDES },
+  clients: { type: 'string' },
   beside: { type: 'string' },
   rounds: { type: 'string', default: '3' },
   'warm-up': { type: 'string', default: '7' },
 })
 const [rounds, warmUpSeconds] = [wholeNumber('rounds', flags.rounds, 1), wholeNumber('warm-up', flags['warm-up'], 1)]
+const clientCount = flags.clients === undefined ? 0 : wholeNumber('clients', flags.clients, IDS.length)
 const [workloads, names] = [flags.only.split(','), flags.sides.split(',')]
 if (!workloads.every((workload) => /^(put|get|ttl|lock|mixed|mirror):[1-9]\d*$/.test(workload)))
   refuse(`--only takes workloads such as ${ALL}`)
@@ -68,12 +73,27 @@ const directory = await mkdtemp(join(root, '.bench-'))
 const closers = []
 const failed = new AbortController()
 
+const freeMembers = async () => Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
+
 /** Starts a setup's servers, and returns its applications' options. @param {string} name @returns {Promise<Omit<App, 'number'>[]>} */
 async function deploy(name) {
   if (name === 'openStore' || name === 'beside') {
-    const members = Object.fromEntries((await freePorts(IDS.length)).map((port, at) => [IDS[at], `${HOST}:${port}`]))
+    const members = await freeMembers()
     const from = name === 'beside' ? resolve(flags.beside ?? '') : root
     return IDS.map((id) => ({ client: 'balsa', from, options: { dataDir: join(directory, `${name}-${id}`), id, members } }))
+  }
+  if (name === 'clients') {
+    const [members, secret] = [await freeMembers(), randomUUID()]
+    const each = /** @type {const} */ ({ client: 'balsa', from: root })
+    await start(
+      'their members',
+      IDS.map((id) => ({ ...each, options: { dataDir: join(directory, `${name}-${id}`), id, members, secret } })),
+    )
+    return IDS.map((_, at) => ({
+      ...each,
+      stores: Math.ceil((clientCount - at) / IDS.length),
+      options: { members, secret, clientIfUnlisted: true },
+    }))
   }
   if (name === 'connect') {
     const cluster = await LocalCluster.start({ directory })
@@ -92,9 +112,8 @@ async function deploy(name) {
   return IDS.map(() => ({ client: 'valkey', from: clients, options: { endpoint: valkey.endpoint, isDurable } }))
 }
 
-/** @param {string} name @returns {Promise<Side>} */
-async function start(name) {
-  const described = await deploy(name)
+/** @param {string} name @param {Omit<App, 'number'>[]} described @returns {Promise<Side>} */
+async function start(name, described) {
   const apps = described.map((app, number) => fork(join(root, 'bench/load/app-calls.mjs'), [JSON.stringify({ ...app, number })]))
   for (const app of apps) {
     const exited = once(app, 'exit').then(() => failed.abort())
@@ -138,7 +157,8 @@ async function measure(sides, workload) {
 try {
   /** @type {Side[]} */
   const sides = []
-  for (const name of flags.beside === undefined ? names : [...names, 'beside']) sides.push(await start(name))
+  const added = /** @type {const} */ (['clients', 'beside']).filter((name) => flags[name] !== undefined)
+  for (const name of [...names, ...added]) sides.push(await start(name, await deploy(name)))
   const pairs = sides.slice(1).map(({ name }) => `${names[0]} / ${name}`)
   const columns = ['calls/s', ...sides.map(({ name }) => name), ...pairs, 'CPU of the applications, µs per call', 'resident MiB of each']
   console.log(`| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`)

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * @typedef {{ client: 'balsa' | 'etcd' | 'valkey', from: string, number: number, options: any }} App `from` is where the client resolves
+ * @typedef {{ client: 'balsa' | 'etcd' | 'valkey', from: string, number: number, options: any, stores?: number }} App
+ *   `from` is where the client resolves, and `stores` is how many clients this process opens
  * @typedef {{ work: string, callers: number, seconds: number }} Load
  * @typedef {Record<string, (key: string) => unknown>} Calls
  */
@@ -20,15 +21,16 @@ const SESSIONS = 100_000
 const MIRROR_READS = 10_000
 
 /** @type {App} */
-const { client, from, number, options } = JSON.parse(process.argv[2] ?? '{}')
+const { client, from, number, options, stores = 1 } = JSON.parse(process.argv[2] ?? '{}')
 const load = createRequire(join(from, 'package.json'))
 /** @type {any} */
-let store = null
+let lastStore = null
 
 /** @returns {Promise<Calls>} */
 async function balsaCalls() {
   const { connect, openStore } = load('balsa')
-  store = await ('endpoints' in options ? connect(options) : openStore(options))
+  const store = await ('endpoints' in options ? connect(options) : openStore(options))
+  lastStore = store
   return {
     put: (key) => store.put(key, VALUE),
     get: (key) => store.get(key),
@@ -81,7 +83,8 @@ async function valkeyCalls() {
   }
 }
 
-const calls = await { balsa: balsaCalls, etcd: etcdCalls, valkey: valkeyCalls }[client]()
+const clients = await Promise.all(Array.from({ length: stores }, { balsa: balsaCalls, etcd: etcdCalls, valkey: valkeyCalls }[client]))
+const [calls = {}] = clients
 let next = 0
 const nextKey = (/** @type {string} */ prefix) => `${prefix}/${number}/${next++ % KEYS}`
 
@@ -95,19 +98,20 @@ async function fillSessions() {
   await Promise.all(Array.from({ length: 50 }, writer))
 }
 
-calls['mixed'] = () => calls[Math.random() < 0.1 ? 'ttl' : 'get']?.(`session/${Math.floor(Math.random() * SESSIONS)}`)
+for (const each of clients)
+  each['mixed'] = () => each[Math.random() < 0.1 ? 'ttl' : 'get']?.(`session/${Math.floor(Math.random() * SESSIONS)}`)
 
 /** @param {Load} load */
 async function timed({ work, callers, seconds }) {
   if (work === 'mixed') await fillSessions()
-  const mirror = work === 'mirror' ? await store.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
-  const call = mirror === null ? calls[work] : () => readMirror(mirror)
+  const mirror = work === 'mirror' ? await lastStore.mirror({ prefix: 'put/' }, { maxStaleMs: 5000 }) : null
   const prefix = work === 'get' ? 'put' : work
   const [startMs, first, cpu] = [performance.now(), next, process.cpuUsage()]
-  const caller = async () => {
+  const caller = async (/** @type {Calls} */ own) => {
+    const call = mirror === null ? own[work] : () => readMirror(mirror)
     while (performance.now() - startMs < 1000 * seconds) await call?.(nextKey(prefix))
   }
-  await Promise.all(Array.from({ length: callers }, caller))
+  await Promise.all(clients.flatMap((own) => Array.from({ length: callers }, () => caller(own))))
   const { user, system } = process.cpuUsage(cpu)
   const report = { calls: next - first, rate: (1000 * (next - first)) / (performance.now() - startMs), cpuUs: user + system }
   await mirror?.close()
