@@ -102,6 +102,13 @@ describe('the next configuration', () => {
     expect(accepted(active, { type: 'replace', id: id(3), member: member(6) }).witnesses).toEqual(ids(3, 6))
   })
 
+  it('replaces a learner at once, and passes on its pending promotion', () => {
+    const plain = accepted(active, { type: 'replace', id: id(4), member: member(6, { address: 'n4', name: 'm4' }) })
+    expect(plain).toMatchObject({ learners: ids(5, 6), joining: active.joining, removed: ids(4, 8, 9), votersOutgoing: [] })
+    const pending = accepted(active, { type: 'replace', id: id(5), member: member(6, { address: 'n2', name: 'm2' }) })
+    expect(pending).toMatchObject({ learners: ids(4, 6), joining: [{ id: 6, replaces: 2 }], voters: active.voters })
+  })
+
   it('changes addresses and names', () => {
     const next = accepted(three, { type: 'update', member: member(2, { address: 'elsewhere', name: 'm2' }) })
     expect(next.members[1]).toEqual(member(2, { address: 'elsewhere' }))
@@ -145,7 +152,6 @@ describe('the next configuration', () => {
     ['to update a non-member', active, [{ type: 'update', member: member(7) }], 'MEMBER_UNKNOWN'],
     ['to promote a voter', active, [{ type: 'promote', id: id(1) }], 'INVALID'],
     ['to demote a learner', active, [{ type: 'demote', id: id(4) }], 'INVALID'],
-    ['to replace a learner', active, [{ type: 'replace', id: id(4), member: member(6) }], 'INVALID'],
     ['to replace one twice', active, [{ type: 'replace', id: id(2), member: member(6) }], 'INVALID'],
     ['no voters', foundingConfiguration([member(1)]), [{ type: 'remove', id: id(1) }], 'INVALID'],
     [

@@ -17,7 +17,8 @@ export type MembershipChange =
   | { readonly type: 'remove'; readonly id: MemberId }
   /**
    * Adds `member` as a learner, which is a witness if member `id` is a witness. Once it has caught up, one joint change promotes it and
-   * removes member `id`. It may reuse the address and name of the member that it replaces.
+   * removes member `id`. It may reuse the address and name of the member that it replaces. A learner is replaced at once, and
+   * `member` inherits its pending promotion, if any.
    */
   | { readonly type: 'replace'; readonly id: MemberId; readonly member: Member }
   /** Changes a member's addresses or name. */
@@ -81,7 +82,10 @@ function demote(draft: Draft, id: MemberId): ChangeRefusal | null {
 }
 
 function replace(draft: Draft, id: MemberId, member: Member): ChangeRefusal | null {
-  if (!draft.voters.has(id)) return refuse('INVALID', `member ${formatId(id)} does not vote: remove it and add another one`)
+  if (draft.learners.has(id)) {
+    const replaces = draft.joining.get(id)
+    return draft.remove(id) ?? draft.admissionRefusal(member, replaces ?? null) ?? draft.admit(member, draft.witnesses.has(id), replaces)
+  }
   for (const [other, replaced] of draft.joining) {
     if (replaced === id) return refuse('INVALID', `member ${formatId(id)} is being replaced by member ${formatId(other)} already`)
   }
