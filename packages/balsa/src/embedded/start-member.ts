@@ -21,12 +21,13 @@ async function start(settings: StoreSettings, source: TlsSource | undefined, con
   const opening = new Opening('openStore', context, settings.openTimeoutMs)
   const { cluster, waitForDataDirMs = 0, tuning } = settings
   const search = { kind: 'store', aloneAfterMs: Infinity, opening, logger, warn, electionTimeoutMs: tuning.electionTimeoutMs } as const
-  const options: MemberOptions & EmbeddingOptions = {
+  const options: MemberOptions & EmbeddingOptions & Pick<StoreSettings, 'openTimeoutMs'> = {
     ...commonOptions(settings, context),
     ...soleMember(),
     name: cluster?.own.name ?? DEFAULT_IDENTITY.name,
     clientTls: source === undefined ? null : { source, demandCertificate: true },
     waitForDataDirMs,
+    openTimeoutMs: settings.openTimeoutMs,
     warn,
     findPlace: (ports) => findPlace(ports, cluster, search),
   }

@@ -1,5 +1,9 @@
 /** How every entry point starts a member on Node.js: lock the directory, check the ports, find its place, and start the lifecycle. */
+import { isIP } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { BalsaError } from '@balsa/raft'
 import {
+  codeOf,
   isSingleNodeDirectory,
   Lifecycle,
   type LifecycleOptions,
@@ -10,7 +14,7 @@ import {
 import { type DataDirectory, type LockedDirectory, lockDataDirectory } from '../fs/data-directory.js'
 import { type DirectoryWait, whenUnlocked } from '../fs/directory-wait.js'
 import type { ListenAddress } from '../net/address.js'
-import { withFreePorts } from '../net/sockets.js'
+import { tryListening } from '../net/sockets.js'
 import { nodePorts } from './node-ports.js'
 import { OPENING_JSON, type PeerAccess, probesOn } from './peer-probes.js'
 
@@ -19,12 +23,18 @@ import { OPENING_JSON, type PeerAccess, probesOn } from './peer-probes.js'
  * that port by then, so this process cannot take the port from it.
  */
 const LOCKED_FOR_MS = 1000
+const NAME_WAIT_MS = 30_000
+const NAME_RETRY_MS = 250
+/** The errors of listening at a name that has no DNS record yet, or still has that of the previous machine. */
+const NAME_ERRORS = new Set<unknown>(['ENOTFOUND', 'EAI_AGAIN', 'EADDRNOTAVAIL'])
 
 interface Premises extends DirectoryWait {
   readonly dataDir: string
   /** Null for a single node without a peer port. */
   readonly access: PeerAccess | null
   readonly clientListeners?: readonly ListenAddress[]
+  /** How long to wait for a listener's name to resolve to this machine. Default 30,000. */
+  readonly openTimeoutMs?: number | undefined
   readonly warn: (message: string) => void
   /** Wraps each attempt to lock the directory. */
   readonly whileLocking?: (attempt: () => Promise<LockedDirectory>) => Promise<LockedDirectory>
@@ -44,8 +54,12 @@ export async function openMember<Parts, Front extends MemberFront, Result>(
   plan: (ports: NodePorts) => Promise<MemberPlan<Parts, Front, Result>>,
 ): Promise<Result> {
   const lock = await lockAndAnnounce(premises)
-  if (premises.access !== null) await withFreePorts(lock, premises.access.listeners, premises.clientListeners)
   try {
+    // Check the ports before the bootstrap, because the cluster id is derived from the addresses.
+    if (premises.access !== null) {
+      for (const at of premises.access.listeners) await untilUsable(at, 'peers', premises)
+      for (const at of premises.clientListeners ?? []) await untilUsable(at, 'clients', premises)
+    }
     const options = await plan(nodePorts(lock.path, lock.verify))
     let newest: RunContext | undefined
     void lock.lost.then((error) => newest?.fail(error))
@@ -59,6 +73,22 @@ export async function openMember<Parts, Front extends MemberFront, Result>(
   } catch (error) {
     await lock.close()
     throw error
+  }
+}
+
+async function untilUsable(at: ListenAddress, purpose: 'peers' | 'clients', { openTimeoutMs, signal, warn }: Premises): Promise<void> {
+  const untilMs = performance.now() + (openTimeoutMs ?? NAME_WAIT_MS)
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await tryListening(at, purpose)
+    } catch (error) {
+      if (!(error instanceof BalsaError) || isIP(at.host) !== 0 || !NAME_ERRORS.has(codeOf(error.cause))) throw error
+      const hint = `Make ${at.host} resolve to this machine, or listen at another address (listen, or balsad's listen URLs).`
+      if (performance.now() >= untilMs) throw new BalsaError('CONFIG', error.message, { cause: error.cause, hint })
+      if (attempt === 0) warn(`waiting for ${at.host} to resolve to this machine: ${error.message}`)
+      await sleep(NAME_RETRY_MS)
+      if (signal?.aborted === true) throw new BalsaError('ABORTED', `the wait was aborted: ${error.message}`, { cause: signal.reason })
+    }
   }
 }
 

@@ -111,7 +111,7 @@ export async function withFreePorts(
   }
 }
 
-async function tryListening(at: ListenAddress, purpose: 'peers' | 'clients'): Promise<void> {
+export async function tryListening(at: ListenAddress, purpose: 'peers' | 'clients'): Promise<void> {
   const server = createServer((socket) => socket.destroy())
   await listenAt(server, at, purpose)
   await new Promise((resolve) => server.close(resolve))
