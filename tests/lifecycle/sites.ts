@@ -31,6 +31,9 @@ export interface Start {
   /** Passes `Replica.open` a state machine instead of a factory. */
   readonly withoutFactory?: boolean
   readonly join?: boolean
+  readonly replaceLostDisk?: boolean
+  /** Runs a second machine under the member's name, with its own directory and client port. */
+  readonly twin?: boolean
   readonly waitForAllMembersMs?: number
   readonly waitForDataDirMs?: number
   readonly openTimeoutMs?: number
@@ -104,23 +107,34 @@ interface Options extends Start {
 const TIMEOUT_MS = 60_000
 const core = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 }
 const scrape = async (address: string) => (await fetch(`http://${address}/metrics`)).text()
-const clusterOf = ({ id, members, join = false, waitForDataDirMs = 0, waitForAllMembersMs }: Options) => ({
+const clusterOf = ({ id, members, join = false, replaceLostDisk = false, waitForDataDirMs = 0, waitForAllMembersMs }: Options) => ({
   id,
   members,
   join,
+  replaceLostDisk,
   waitForDataDirMs,
   ...(waitForAllMembersMs === undefined ? {} : { waitForAllMembersMs }),
 })
 
 export const ENTRY_POINTS = {
   /** Starts a member as balsad does, without its signal handlers and output. */
-  async balsad({ id, dataDir, members, clientAddress, logger, join, waitForAllMembersMs: waitMs }: Options): Promise<Node> {
+  async balsad({
+    id,
+    dataDir,
+    members,
+    clientAddress,
+    logger,
+    join,
+    replaceLostDisk,
+    waitForAllMembersMs: waitMs,
+  }: Options): Promise<Node> {
     const flags = {
       name: id,
       'data-dir': dataDir,
       'initial-cluster': Object.entries(members).map(([name, address]) => `${name}=http://${address}`),
       'initial-cluster-state': join === true ? 'existing' : 'new',
       ...(waitMs === undefined ? {} : { 'wait-for-all-members': waitMs === Infinity ? 'forever' : `${waitMs}ms` }),
+      'replace-lost-disk': replaceLostDisk === true,
       'listen-peer-urls': `http://${members[id]}`,
       'listen-client-urls': `http://${clientAddress}`,
     }
@@ -226,7 +240,7 @@ export type EntryPoint = keyof typeof ENTRY_POINTS
 /** Returns a site that uses real files and sockets. */
 export async function nodeSite(usual: EntryPoint) {
   const root = await mkdtemp(join(tmpdir(), 'balsa-lifecycle-'))
-  const [m1 = '', m2 = '', m3 = '', spare = '', ...clients] = (await freePorts(7)).map((port) => `127.0.0.1:${port}`)
+  const [m1 = '', m2 = '', m3 = '', spare = '', ...clients] = (await freePorts(8)).map((port) => `127.0.0.1:${port}`)
   const lines: string[] = []
   const record = (fields: object, message: string) => void lines.push(`${message} ${JSON.stringify(fields)}`)
   const logger = { debug: () => undefined, info: record, warn: record, error: record }
@@ -244,8 +258,9 @@ export async function nodeSite(usual: EntryPoint) {
     erase,
     async start(id: string, start: Start & { readonly alone?: boolean } = {}, entryPoint = usual) {
       const members = start.alone === true ? { m1 } : { m1, m2, m3, ...start.members }
-      const clientAddress = clients[Number(id.slice(1)) - 1] ?? ''
-      const node = await ENTRY_POINTS[entryPoint]({ ...start, id, dataDir: path(id), members, clientAddress, logger })
+      const clientAddress = clients[start.twin === true ? 3 : Number(id.slice(1)) - 1] ?? ''
+      const dataDir = path(start.twin === true ? 'twin' : id)
+      const node = await ENTRY_POINTS[entryPoint]({ ...start, id, dataDir, members, clientAddress, logger })
       nodes.push(node)
       return node
     },

@@ -64,6 +64,12 @@ export interface ClusterOptions {
    * 20,000, but at most two thirds of `openTimeoutMs`.
    */
   readonly waitForAllMembersMs?: number
+  /**
+   * If this member starts with an empty directory and the cluster knows its name, it takes its former place under a new id. Opening waits
+   * until a majority is healthy, the former member is silent, and the data has arrived. A new cluster then bootstraps only once all of
+   * `members` run, whatever `waitForAllMembersMs` says. Default false: opening fails with DISK_REPLACED.
+   */
+  readonly replaceLostDisk?: boolean
 }
 
 export const CLUSTER_OPTIONS: OptionKinds<ClusterOptions> = {
@@ -78,6 +84,7 @@ export const CLUSTER_OPTIONS: OptionKinds<ClusterOptions> = {
   insecure: 'boolean',
   clusterToken: 'string',
   waitForAllMembersMs: 'number',
+  replaceLostDisk: 'boolean',
 }
 
 /** Validated options. Plain data, so that it can be passed to a worker thread. */
@@ -89,6 +96,7 @@ export interface Cluster {
   /** Whether this member joins an existing cluster instead of bootstrapping one. */
   readonly joins: boolean
   readonly waitForAllMembersMs?: number | undefined
+  readonly replaceLostDisk?: boolean | undefined
   readonly listen: HostPort
   readonly secret: string | Uint8Array | undefined
   readonly previousSecret?: string | Uint8Array | undefined
@@ -127,7 +135,8 @@ export function readClusterOptions(options: Partial<ClusterOptions>): Cluster {
     const hint = 'Set secret or tls, listen on 127.0.0.1, or set insecure on a private network.'
     throw configError(`listen: ${formatAddress(listen)} is not loopback, and peers are not authenticated`, hint)
   }
-  return { token, founding, own, joins, waitForAllMembersMs, listen, secret, previousSecret, tls, tlsFiles }
+  const { replaceLostDisk } = options
+  return { token, founding, own, joins, waitForAllMembersMs, replaceLostDisk, listen, secret, previousSecret, tls, tlsFiles }
 }
 
 /** Throws CONFIG unless `tls` has a CA, certificate and key. Without a CA, the port would accept every publicly signed certificate. */

@@ -1,8 +1,9 @@
 /** Decides from the options of `openStore`, `replicate` and `Replica.open` whether a member bootstraps, joins or restarts. */
 import { NodeClock, PeerPort } from '@balsa/host'
 import { type NodePorts, type PeerAccess, type Place, planSearch, probesOn } from '@balsa/host/internal'
+import { asMemberId } from '@balsa/raft'
 import { awaitMembers, type BootstrapOptions, findStartingPoint } from '@balsa/raft/internal'
-import { clusterIdOf, DEFAULT_IDENTITY, type Logger, SILENT_LOGGER, soleMember } from '@balsa/server'
+import { clusterIdOf, DEFAULT_IDENTITY, drawId, type Logger, SILENT_LOGGER, soleMember } from '@balsa/server'
 import { type Cluster, peerSocketsOf } from './cluster-options.js'
 import type { Opening } from './embedded/opening.js'
 
@@ -57,19 +58,21 @@ export async function findPlace(ports: NodePorts, cluster: Cluster | null, given
   const peers = founding.filter(({ id }) => id !== own.id)
   const initial = { clusterId, memberId: own.id, members: peers.length < founding.length ? founding : [] }
   const settings = { ...common, ...waitsOf(cluster, given), name: own.name, addresses: [own.address], peers, initial, joins }
-  const plan = planSearch(settings, probesOn(accessOf(cluster)))
+  const replacementId = cluster.replaceLostDisk === true ? asMemberId(drawId(ports.random)) : undefined
+  const plan = planSearch({ ...settings, replacementId }, probesOn(accessOf(cluster)))
   let wait: Place['awaitMembers']
   let isWaitOver = false
   const defer = (): void => {
     wait = async (isStopped) => (isWaitOver ||= await awaitMembers({ ...plan, onWaiting: (reason) => opening.report(reason) }, isStopped))
   }
-  const onWaitDeferred = mayDeferWait && cluster.waitForAllMembersMs === undefined ? defer : undefined
+  const onWaitDeferred = mayDeferWait && cluster.waitForAllMembersMs === undefined && replacementId === undefined ? defer : undefined
+  const timed = { ...plan, onWaiting: (reason: string) => opening.check(reason), onProgress: opening.resetTimeout }
   return {
-    ...(await findStartingPoint({ ...plan, onWaitDeferred, onWaiting: (reason) => opening.check(reason) })),
+    ...(await findStartingPoint({ ...timed, onWaitDeferred })),
     name: own.name,
     awaitMembers: wait,
     list: { clusterId, members: founding, addresses: [own, ...peers].map(({ address }) => address) },
     growth: { formerName: DEFAULT_IDENTITY.name, listedClusterId: clusterId },
-    discovery: { ...plan, findAgain: mayRejoin || wait !== undefined ? () => findStartingPoint(plan) : undefined },
+    discovery: { ...timed, findAgain: mayRejoin || wait !== undefined ? () => findStartingPoint(plan) : undefined },
   }
 }

@@ -1,11 +1,11 @@
 /** Decides from the flags of `balsad` whether the member bootstraps a cluster, joins one, or restarts. */
 import { lookup } from 'node:dns/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32, NodeClock, NodeFileSystem, parseAddress, type TlsOptions } from '@balsa/host'
+import { crc32, NodeClock, NodeFileSystem, NodeRandom, parseAddress, type TlsOptions } from '@balsa/host'
 import { type Place, PROBE_TIMEOUT_MS, planSearch, probePeer, type Probes, retryAtClientPort, sameAddress } from '@balsa/host/internal'
-import { BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
+import { asMemberId, BalsaError, type Clock, type FileSystem, findIdentity, type Identity, messageOf } from '@balsa/raft'
 import { type BootstrapOptions, type Discovery, findStartingPoint, ownEntry, type PeerState } from '@balsa/raft/internal'
-import { formatId, type Logger, type ServerConfig } from '@balsa/server'
+import { drawId, formatId, type Logger, type ServerConfig } from '@balsa/server'
 import { httpGet } from '../http-get.js'
 
 export interface StartingPointOptions extends Partial<Probes> {
@@ -59,6 +59,8 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
     .flatMap((member) => (peerAddresses?.get(member.id) ?? [member.address]).map((address) => ({ name: member.name, address })))
   const peers = join.length > 0 ? join.map((address) => ({ name: '', address })) : listed
   const urls = [config.advertisePeer, ...(peerAddresses?.get(memberId) ?? []), ...(config.advertisePeerUrls ?? [])]
+  const replaces = config.replaceLostDisk === true
+  const givesUp = joins && !replaces
   const untilMs = clock.now() + JOIN_TIMEOUT_MS
   let loggedMs = clock.now()
   return {
@@ -76,13 +78,14 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
     // As in etcd, the first member of a new cluster listens without waiting for the others.
     aloneAfterMs: joins ? Infinity : waitForAllMembersMs,
     waitForAllMs: waitForAllMembersMs,
+    replacementId: replaces ? asMemberId(drawId(new NodeRandom())) : undefined,
     onWaiting: (reason) => {
       if (peers.length === 0)
         throw new BalsaError('CONFIG', `cannot join a cluster: ${dataDir} is empty, and no other member is named`, {
           hint: 'Set --initial-cluster or --join. To bootstrap a cluster, set --initial-cluster-state new.',
         })
-      if (joins && clock.now() >= untilMs) throw cannotJoin(config, reason)
-      if (joins || clock.now() - loggedMs < WAIT_LOG_MS) return
+      if (givesUp && clock.now() >= untilMs) throw cannotJoin(config, reason)
+      if (givesUp || clock.now() - loggedMs < WAIT_LOG_MS) return
       loggedMs = clock.now()
       logger.warn({ reason }, 'waiting for the other members')
     },

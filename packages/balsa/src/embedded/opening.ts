@@ -79,8 +79,12 @@ export class Opening {
 
   /** Pauses briefly, or until `done`, while work such as catching up makes progress. Resets the timeout. Throws ABORTED. */
   progressing(reason: string, done?: Promise<void>): Promise<void> {
-    this.#blockedSinceMs = null
+    this.resetTimeout()
     return this.#pause(reason, done)
+  }
+
+  readonly resetTimeout = (): void => {
+    this.#blockedSinceMs = null
   }
 
   async #pause(reason: string, done?: Promise<void>): Promise<void> {

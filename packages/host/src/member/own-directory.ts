@@ -21,6 +21,7 @@ const HEARD_WITHIN_MS = DEFAULT_LIMITS.maxBackoffMs + 1000
  */
 export function aloneAfterMs(storage: Recovered, memory: Pick<IncarnationTable, 'hasOthersThan'>, address: string): number {
   const { members } = configurationIn(storage)
+  if (members.length === 0) return 0
   if (memory.hasOthersThan(members.map(({ id }) => id))) return HEARD_WITHIN_MS
   return storage.recovered.lastIndex > 0 || isLocal(address) ? 0 : HEARD_WITHIN_MS
 }

@@ -1,12 +1,12 @@
 /**
  * The probes with which a starting member queries its peers: `GET /members` on a peer port, or `GET /status` on a client port.
  *
- *   running    200 { clusterId, kind, established, yields, members: [{ id, name, address, clientAddress, role, met }] }
+ *   running    200 { clusterId, memberId, kind, established, yields, members: [{ id, name, address, clientAddress, role, met }] }
  *   undecided  200 { clusterId, members: [], undecided: true }
  *   starting   503 { starting: true, hasData }
  *
  * IDs are hexadecimal. Only stores serve `/status`. `/status` and release 0.2.0 omit `kind`, `established` and `met`. Releases up to
- * 0.3.0 omit `yields`, and the fields of a 503.
+ * 0.3.0 omit `yields`, and the fields of a 503. Releases up to 0.4.0 omit `memberId` on the peer port.
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
@@ -27,7 +27,12 @@ export const emptyJson = (clusterId: number, joins: boolean): object =>
 export const viewJson = (view: ClusterView | null): object =>
   view === null
     ? OPENING_JSON
-    : { ...view, clusterId: formatId(view.clusterId), members: view.members.map((member) => ({ ...member, id: formatId(member.id) })) }
+    : {
+        ...view,
+        clusterId: formatId(view.clusterId),
+        memberId: view.memberId && formatId(view.memberId),
+        members: view.members.map((member) => ({ ...member, id: formatId(member.id) })),
+      }
 
 /** Converts a probe's HTTP response to the peer's state. Never rejects. */
 export async function probePeer(response: Promise<{ readonly code: number; readonly body: string }>): Promise<PeerState> {
@@ -53,12 +58,13 @@ function readStarting(body: string): PeerState {
 
 function readState(body: string): PeerState {
   try {
-    const { clusterId: id, undecided, kind = 'store', established, yields, members } = JSON.parse(body) as Fields
+    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, members } = JSON.parse(body) as Fields
     const clusterId = readId(id)
     if (undecided === true) return { type: 'undecided', clusterId }
     const listed = (members as readonly Fields[]).map(readMember)
     const view = { clusterId, kind: readString(kind), established: established !== false, members: listed }
-    return { type: 'running', ...view, ...(yields === true ? { yields } : {}) }
+    const responder = memberId === undefined ? {} : { memberId: asMemberId(readId(memberId)) }
+    return { type: 'running', ...view, ...responder, ...(yields === true ? { yields } : {}) }
   } catch {
     return { type: 'unreachable', reason: 'the response is not from a Balsa member' }
   }

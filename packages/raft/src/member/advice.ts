@@ -30,6 +30,7 @@ export function diskReplaced(subject: Subject, hasEntries: boolean, cause?: Bals
       cause,
       hint:
         `Start it with its former data directory. If that is lost: ${replaceCall(subject)}, then start it again. ` +
+        `With ${subject.kind === 'store' ? '--replace-lost-disk or ' : ''}replaceLostDisk, a member does that by itself. ` +
         'If a majority has lost its data, keep the remaining directories and run balsactl recover.',
     })
   }

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { asMemberId } from '../base/types.js'
 import { decide, SETTLE_MS, type StartPlan } from './bootstrap-decision.js'
 import type { ClusterView, PeerState } from './cluster-view.js'
@@ -71,6 +71,29 @@ it('takes the identity that a running cluster lists for its name, even if one pe
 
 it('ignores a peer with another member list that has never seen an election', () => {
   expect(decision(DOWN, running({ clusterId: 5, established: false }), { aloneAfterMs: 0 })).toMatchObject({ outcome: initial, afterMs: 0 })
+})
+
+describe('with a replacement id', () => {
+  const heals = { replacementId: asMemberId(99), aloneAfterMs: 0 }
+  const known = running({ members: voters(true) })
+
+  it('takes that id while a majority runs, even with a new address in its list', () => {
+    const replaced = { outcome: { clusterId: 7, memberId: 99, members: [] }, afterMs: 0 }
+    expect(decision(known, known, heals)).toMatchObject(replaced)
+    expect(decision(known, known, { ...heals, addresses: ['x:1'], initial: { ...initial, clusterId: 8 } })).toMatchObject(replaced)
+    for (const other of [EMPTY, DOWN]) expect(decision(known, other, heals)).toMatchObject(waits('only while a majority runs'))
+  })
+
+  it('takes its listed id only if no silent voter can have met it', () => {
+    const stranger = running({ members: voters(true).map((member) => ({ ...member, met: member.name !== 'a' })) })
+    expect(decision(stranger, stranger, heals)).toMatchObject({ outcome: initial, afterMs: 0 })
+    for (const other of [EMPTY, DOWN]) expect(decision(stranger, other, heals)).toMatchObject(waits('missing c (c:1)'))
+  })
+
+  it('bootstraps only with all members', () => {
+    expect(decision(EMPTY, EMPTY, heals)).toMatchObject({ outcome: initial, afterMs: 0 })
+    for (const other of [EMPTY, DOWN, running({ established: false })]) expect(decision(other, DOWN, heals)).toMatchObject(waits('c (c:1)'))
+  })
 })
 
 it.each([

@@ -1,6 +1,6 @@
 /** Decides from the responses of its peers whether a member without data bootstraps a cluster, joins one, waits or gives up. */
 import { BalsaError } from '../base/errors.js'
-import { formatId, type Identity, type Member } from '../base/types.js'
+import { formatId, type Identity, type Member, type MemberId } from '../base/types.js'
 import { diskReplaced, removed } from './advice.js'
 import { type ClusterView, describePeer, type ListedMember, type PeerState } from './cluster-view.js'
 import { describeKind, type StateKind } from './directory-kind.js'
@@ -29,6 +29,11 @@ export interface StartPlan {
   readonly aloneAfterMs: number
   /** How long a majority waits for the remaining members before it bootstraps, in case one brings data. May be Infinity. Default 0. */
   readonly waitForAllMs?: number
+  /**
+   * Set for `replaceLostDisk`: an unused id, under which the member starts if it may have run before. Such a member bootstraps only with
+   * all its peers, whatever the waits above, because a silent peer may hold the only copy of the data.
+   */
+  readonly replacementId?: MemberId | undefined
 }
 
 export interface Peer extends Pick<Member, 'name' | 'address'> {
@@ -52,7 +57,8 @@ export const SETTLE_MS = 3000
 
 type Running = Peer & { readonly state: ClusterView }
 
-export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
+export function decide(given: StartPlan, peers: readonly Peer[]): Decision {
+  const plan = given.replacementId === undefined ? given : { ...given, aloneAfterMs: Infinity, waitForAllMs: Infinity }
   if (peers.some(({ state }) => state === null)) return { ...withoutCluster(plan, peers), afterMs: Infinity }
   const running = peers.flatMap(({ state, ...peer }) => (state?.type === 'running' ? [{ ...peer, state }] : []))
   const foreign = running.find(({ state }) => state.kind !== plan.kind)
@@ -64,19 +70,26 @@ export function decide(plan: StartPlan, peers: readonly Peer[]): Decision {
   const established = configured.filter(({ state }) => state.established)
   // An established cluster takes precedence over a bootstrap that has held no election.
   const informed = established.length > 0 ? established : configured.filter(({ state }) => state.clusterId === plan.initial.clusterId)
+  const replacement = asReplacement(plan, peers, established)
+  if (replacement !== null) return replacement
   const decision = informed[0] === undefined ? withoutCluster(plan, peers) : (asListed(plan, informed) ?? asUnlisted(plan, informed[0]))
   const bootstraps = !plan.joins && decision.outcome === plan.initial && established.length === 0
   return bootstraps ? waitingForAll(plan, peers, decision) : decision
 }
 
 /** Delays a bootstrap while some members are missing. A running peer that has held no election counts as part of the same bootstrap. */
-function waitingForAll({ initial, aloneAfterMs, waitForAllMs = 0 }: StartPlan, peers: readonly Peer[], decision: Decision): Decision {
+function waitingForAll(
+  { initial, aloneAfterMs, waitForAllMs = 0, replacementId }: StartPlan,
+  peers: readonly Peer[],
+  decision: Decision,
+): Decision {
   const agreeing = peers.filter(({ state }) => state !== null && 'clusterId' in state && state.clusterId === initial.clusterId)
   // Count names, because a member may be listed with several addresses.
   const present = new Set(agreeing.map(({ name }) => name))
   const unheard = peers.filter(({ name }) => !present.has(name))
   const opening = unheard.find(({ state }) => state?.type === 'starting' && state.hasData === true)
   if (opening !== undefined) return { ...decision, afterMs: Infinity, reason: `${describePeer(opening)} is opening its data directory` }
+  if (replacementId !== undefined && unheard.length > 0) return { ...decision, afterMs: Infinity, reason: waitsForAll(unheard) }
   const isMajority = present.size + 1 > new Set(unheard.map(({ name }) => name)).size
   // If no member may start alone, a running peer has already done the waiting. Waiting again could make it time out without a quorum.
   const hasPeerWaited = aloneAfterMs === Infinity && waitForAllMs !== Infinity && agreeing.some(({ state }) => state?.type === 'running')
@@ -101,6 +114,44 @@ export function ownEntry(plan: StartPlan, { members }: ClusterView): ListedMembe
   return fresh.findLast(isHere) ?? fresh.at(-1) ?? named.at(-1) ?? members.find((member) => member.name === '' && isHere(member))
 }
 
+/** Decides for a member with `replaceLostDisk` that a cluster lists. Null if it has certainly never run under the listed id. */
+function asReplacement(plan: StartPlan, peers: readonly Peer[], established: readonly Running[]): Decision | null {
+  const { name, replacementId, sameAddress = Object.is } = plan
+  if (replacementId === undefined) return null
+  // A list with a new address gives another cluster id, so recognize the cluster by its names.
+  const views = established.flatMap(({ name: responder, state }) => {
+    const own = ownEntry(plan, state)
+    const isOurs = state.clusterId === plan.initial.clusterId || state.members.some((member) => member.name === responder)
+    return own !== undefined && isOurs ? [{ ...state, own }] : []
+  })
+  if (views[0] === undefined) return null
+  const responds = (member: Member): boolean =>
+    established.some((peer) => (peer.state.memberId === undefined ? peer.name === member.name : peer.state.memberId === member.id))
+  const hasRun = views.some(({ own }) => own.met !== false)
+  // A voter that has run and does not respond may be the only one that has met this member.
+  const isSilentVoter = (member: ListedMember): boolean => member.met === true && member.role !== 'learner' && !responds(member)
+  const mayHaveRun = views.some(({ members }) => members.some((member) => member.name !== name && isSilentVoter(member)))
+  if (!hasRun && !mayHaveRun) return null
+  const isMissing = (member: Member): boolean =>
+    member.name === name ||
+    (!responds(member) && peers.some((peer) => peer.name === member.name && sameAddress(peer.address, member.address)))
+  const mayHaveMajority = views.some(({ members }) => {
+    // Count names, because a witness and its replacement have the same role.
+    const count = (some: readonly ListedMember[]): number => new Set(some.flatMap((one) => (one.role === 'learner' ? [] : one.name))).size
+    return 2 * count(members.filter((member) => !isMissing(member))) > count(members)
+  })
+  const outcome = { clusterId: views[0].clusterId, memberId: replacementId, members: [] }
+  const missing = listMissing(
+    peers.filter((peer) => established.every((other) => other.name !== peer.name)),
+    true,
+  )
+  const reason =
+    `${name} has no data, and can replace itself only while a majority runs with its data${missing && `; missing ${missing}`}. ` +
+    'If a majority has lost its data, keep the remaining directories and run balsactl recover'
+  if (!mayHaveMajority) return { outcome, afterMs: Infinity, reason }
+  return { outcome, afterMs: hasRun ? 0 : SETTLE_MS, reason: `${name} may have run before, with another data directory` }
+}
+
 function asListed(plan: StartPlan, running: readonly Running[]): Decision | null {
   const { initial } = plan
   const entries = running.flatMap(({ state }) => {
@@ -116,7 +167,11 @@ function asListed(plan: StartPlan, running: readonly Running[]): Decision | null
   if (own === undefined) return null
   const reason = `the cluster knows ${plan.name} with another data directory`
   if (entries.some(({ id, met }) => id === own.id && met === true))
-    return { outcome: diskReplaced({ ...plan, id: own.id }, false), afterMs: SETTLE_MS, reason }
+    return {
+      outcome: diskReplaced({ ...plan, id: own.id }, false),
+      afterMs: plan.replacementId === undefined ? SETTLE_MS : Infinity,
+      reason,
+    }
   const isInitial = own.clusterId === initial.clusterId && own.id === initial.memberId
   const outcome = isInitial ? initial : { clusterId: own.clusterId, memberId: own.id, members: [] }
   // A joining member that is listed as a voter has probably lost its data. Wait, in case its replacement is about to be listed.

@@ -11,6 +11,7 @@ import { SparePool } from '../log/spare-pool.js'
 import { type StoreOptions, surveyStore } from '../log/survey.js'
 import { findLogDirectory } from '../log/wal-directory.js'
 import type { Clock } from '../ports/clock.js'
+import { forgetPositions } from '../repair/peer-positions.js'
 import { type Configuration, formatId, foundingConfiguration, type Member } from '../base/types.js'
 import { type Decision, decide, type Peer, SETTLE_MS, type StartingPoint, type StartPlan, waitsForAll } from './bootstrap-decision.js'
 import { describePeer, type PeerState } from './cluster-view.js'
@@ -95,7 +96,7 @@ async function requireRivalsGone(options: BootstrapOptions, stored: StoredIdenti
 }
 
 async function discover(options: BootstrapOptions): Promise<StartingPoint> {
-  const { logger } = options
+  const { logger, warn = (message) => logger.info({}, message) } = options
   const stopAnswering = await options.answerProbes?.()
   let decision: Decision
   try {
@@ -105,6 +106,7 @@ async function discover(options: BootstrapOptions): Promise<StartingPoint> {
   }
   const { outcome, unheard } = decision
   if (outcome instanceof BalsaError) throw outcome
+  if (outcome.memberId === options.replacementId) warn(`${options.name} has no data: asking the cluster to replace it`)
   if (outcome.members.length === 0)
     logger.info({ clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }, 'joining the cluster')
   if (unheard !== undefined) warnOfUnheard(options, unheard)
@@ -207,7 +209,7 @@ async function reconsider(options: BootstrapOptions, stored: StoredIdentity, unu
   // Keep the stored identity instead of failing. Only the handshake can tell whether the peers know this directory or a different one.
   if (outcome instanceof BalsaError) return null
   // A directory that was created to join must not turn into a new cluster because its peers are down.
-  if (afterMs > 0 && (options.joins || logged === undefined)) return null
+  if (afterMs > 0 && (options.joins || logged === undefined || options.replacementId !== undefined)) return null
   if (outcome.clusterId === stored.clusterId && outcome.memberId === stored.memberId) return null
   await replaceLog(options, stored, outcome)
   const fields = { clusterId: formatId(outcome.clusterId), memberId: formatId(outcome.memberId) }
@@ -227,5 +229,6 @@ async function replaceLog(store: StoreOptions, stored: StoredIdentity, { members
   const baseConfiguration = (): Configuration => foundingConfiguration(members)
   const { writer } = await createLog({ fileSystem, directory, crc32, identity, incarnation, segmentBytes, spares, baseConfiguration })
   await writer.close()
+  await forgetPositions(store)
   await writeIdentity(fileSystem, store.directory, { ...identity, incarnation, home }, crc32)
 }

@@ -12,6 +12,8 @@ export interface ListedMember extends Member {
 
 export interface ClusterView {
   readonly clusterId: number
+  /** The responder. Releases up to 0.4.0 omit this field. */
+  readonly memberId?: MemberId
   /** A `StateKind`, possibly of a later release. */
   readonly kind: string
   /** Whether the responder has seen an election. Until then, its member list may be a mistake that is about to be corrected. */
@@ -39,11 +41,11 @@ export function roleOf({ witnesses, learners }: Configuration, id: MemberId): 'v
   return learners.includes(id) ? 'learner' : 'voter'
 }
 
-export function viewOf(clusterId: number, kind: string, { term, configuration }: ReplicaStatus, peers: IncarnationTable): ClusterView {
+export function viewOf(clusterId: number, kind: string, { id, term, configuration }: ReplicaStatus, peers: IncarnationTable): ClusterView {
   const members = configuration.members.map((member) => ({
     ...member,
     role: roleOf(configuration, member.id),
     met: peers.known(member.id) !== null,
   }))
-  return { clusterId, kind, established: term > 0, members }
+  return { clusterId, memberId: id, kind, established: term > 0, members }
 }

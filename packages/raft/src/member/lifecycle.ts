@@ -140,6 +140,8 @@ export class Lifecycle<Parts, Front extends MemberFront> {
       if (this.#files !== null) await adoptRestoredFiles(this.#options)
       await this.#open(undefined, waitsAtStart)
       await this.#grow()
+      const { replacement } = this.#current.run
+      if (replacement !== null) await replacement.granted(this.#stop)
       if (this.#stop.aborted) throw new BalsaError('ABORTED', 'the start of the member was aborted', { cause: signal?.reason })
     } catch (error) {
       await this.#freePort()

@@ -59,12 +59,16 @@ export interface Growth {
 export type ListedPeer = Pick<Member, 'name' | 'address'>
 
 /** Lets a member probe the peers in its configured member list, even if they are not in the same cluster. */
-export interface Discovery extends Pick<StartPlan, 'addresses' | 'sameAddress'> {
+export interface Discovery extends Pick<StartPlan, 'addresses' | 'sameAddress' | 'replacementId'> {
   readonly peers: readonly ListedPeer[]
   /** Asks a peer for its state. Applies its own timeout, and never rejects. */
   probe(address: string): Promise<PeerState>
   /** Tells peers that this member is opening a directory, until the returned function is called. Never rejects. */
   announceData(): Promise<() => Promise<void>>
+  /** Called repeatedly while the start waits for other members. Throws to give up. */
+  onWaiting?(reason: string): void
+  /** Called repeatedly while a replacement catches up, which may take any time. */
+  onProgress?(): void
   /** Repeats `findStartingPoint`. Only for an entry point that can reopen with another cluster id. */
   readonly findAgain?: (() => Promise<StartingPoint>) | undefined
 }

@@ -24,6 +24,8 @@ import type { FileWatch } from './file-watch.js'
 import { isDispensable, LogReplacedError, lostFile, replaceLostFile, saveState } from './lost-files.js'
 import type { MemberPorts, PeerTransport, RunContext } from './options.js'
 import { checkOwner, type LabelStep } from './ownership.js'
+import { grantReplacements } from './replacement-grant.js'
+import { ReplacementRequest } from './replacement-request.js'
 import { recordRivals, rivalError } from './rival-record.js'
 import { RivalWatch } from './rival-watch.js'
 import type { Verdict } from './rivals.js'
@@ -62,6 +64,8 @@ export const LOST_WRITES = 'acknowledged writes are missing: the log is an older
 export class Run implements RunContext {
   readonly fileSystem: FileSystem
   readonly space: SpaceKeeper
+  /** Null without `replaceLostDisk`. */
+  replacement: ReplacementRequest | null = null
   readonly #ports: MemberPorts
   readonly #health: StorageHealth
   readonly #repair: SelfRepair
@@ -139,7 +143,7 @@ export class Run implements RunContext {
   }
 
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
-    const { identity, clock, random, network, logger, minGuardedVersion, freeBytes } = this.#ports
+    const { identity, clock, random, network, logger, minGuardedVersion, freeBytes, discovery } = this.#ports
     const metered = meters.fileSystem?.(this.#ports.fileSystem) ?? this.#ports.fileSystem
     const logSpace = freeBytes && { keeper: this.space, nonWaiting: metered, givesWay: (options.stateMachine.durable ?? null) === null }
     const { storage, peers } = await this.#openLog(metered, logSpace)
@@ -166,6 +170,9 @@ export class Run implements RunContext {
     this.#reportLostWrites(this.#consensus)
     this.#watch(this.#consensus)
     this.#watchRivals(this.#consensus)
+    grantReplacements({ replica, clock, electionTimeoutMs })
+    if (discovery?.replacementId !== undefined)
+      this.replacement = new ReplacementRequest({ ...this.#ports, discovery }, replica, electionTimeoutMs)
     return { replica, storage }
   }
 

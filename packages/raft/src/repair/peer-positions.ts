@@ -42,6 +42,14 @@ export async function loadPositions(files: MemberFiles): Promise<Map<MemberId, P
   return positions
 }
 
+/**
+ * Must finish before a directory takes another member id. A peer compares what a new id remembers with its log at its own startup, so it
+ * would take a later position for proof of a rollback.
+ */
+export async function forgetPositions({ fileSystem, directory }: Pick<MemberFiles, 'fileSystem' | 'directory'>): Promise<void> {
+  if (await fileSystem.exists(`${directory}/${NAME}`)) await replaceFile(fileSystem, directory, NAME, new Uint8Array(0))
+}
+
 export function savePositions(files: MemberFiles, positions: ReadonlyMap<MemberId, Position>): Promise<void> {
   const writer = new ByteWriter()
   writer.u32(0)

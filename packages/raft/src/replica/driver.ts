@@ -108,7 +108,7 @@ export class Driver<Result> {
   #mustApply = false
   #running = true
   readonly #timers: DriverTimers
-  readonly #peers: PeerList
+  readonly peers: PeerList
   #lastTerm: Term
   readonly #machine: StateMachine<Result>
   readonly #options: ResolvedReplicaOptions
@@ -181,7 +181,7 @@ export class Driver<Result> {
     const parts = { core, clock, events: this.events, transfers: this.transfers, request, reach: new Reach(core, this.calls, options.core) }
     this.#automatic = slowness === null ? null : new AutomaticTransfer(parts, slowness)
     this.#timers = new DriverTimers(clock, core, { schedule: shared.schedule, fired: (lateMs) => this.#automatic?.timerFired(lateMs) })
-    this.#peers = new PeerList(core, ports.transport)
+    this.peers = new PeerList(core, ports.transport)
     this.stalls = new StallMonitor(this, clock, options)
   }
 
@@ -195,7 +195,7 @@ export class Driver<Result> {
 
   /** Starts the transport, which then delivers messages from peers. */
   async start(): Promise<void> {
-    this.#peers.update()
+    this.peers.update()
     await this.#transport.start({
       onMessage: (from, message) => this.#receive(from, message),
       onPeerState: (id, up) => {
@@ -396,7 +396,7 @@ export class Driver<Result> {
     for (const chunk of effects.snapshotChunks) this.#receiver.store(chunk)
     if (effects.commitIndex !== null) {
       this.applyLoop.commit(effects.commitIndex)
-      this.#peers.commitAdvanced()
+      this.peers.commitAdvanced()
       if (this.events.wants('commit')) this.events.emit({ type: 'commit', index: effects.commitIndex })
     }
     if (effects.reads.length > 0) this.#readsReady()
@@ -480,7 +480,7 @@ export class Driver<Result> {
   #coreEvent(event: CoreEvent): void {
     switch (event.type) {
       case 'configuration':
-        this.#peers.update()
+        this.peers.update()
         this.events.emit({ type: 'membership', index: event.index, configuration: event.configuration })
         return
       case 'role':

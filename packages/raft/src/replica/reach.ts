@@ -13,15 +13,22 @@ import type { MemberId } from '../base/types.js'
 import type { ConsensusCore, PeerProgress } from './consensus-core.js'
 import type { PeerCalls } from './peer-calls.js'
 
-const PING = 'balsa.raft.ping'
-const REACH = 'balsa.raft.reach'
+export const PING = 'balsa.raft.ping'
+export const REACH = 'balsa.raft.reach'
 const EMPTY = new Uint8Array(0)
 /** After this many election timeouts a peer is silent, and a ping has failed. It is the longest round trip that elections allow for. */
-const SILENT_TIMEOUTS = 4
+export const SILENT_TIMEOUTS = 4
 /** The length of a survey. A peer that has only just started has connected to the leader by its end. */
-const SURVEY_TIMEOUTS = 6
+export const SURVEY_TIMEOUTS = 6
 
 const maySucceed = ({ role, state, health }: PeerProgress): boolean => role === 'voter' && state === 'replicate' && health !== 'slow'
+
+export function decodeReached(response: Uint8Array): readonly number[] {
+  const reader = new ByteReader(response, REACH)
+  const reached: number[] = []
+  for (let left = reader.varint('count'); left > 0; left--) reached.push(reader.varint('id'))
+  return reached
+}
 
 export class Reach {
   readonly #core: ConsensusCore
@@ -65,10 +72,7 @@ export class Reach {
   }
 
   async #ask(member: MemberId, reports: Map<MemberId, readonly number[]>): Promise<void> {
-    const reader = new ByteReader(await this.#calls.call(member, REACH, EMPTY, { timeoutMs: SURVEY_TIMEOUTS * this.#timeoutMs }), REACH)
-    const reached: number[] = []
-    for (let left = reader.varint('count'); left > 0; left--) reached.push(reader.varint('id'))
-    reports.set(member, reached)
+    reports.set(member, decodeReached(await this.#calls.call(member, REACH, EMPTY, { timeoutMs: SURVEY_TIMEOUTS * this.#timeoutMs })))
   }
 
   async #pingAll(): Promise<Uint8Array> {

@@ -10,7 +10,7 @@ import type { Transport } from '../ports/transport.js'
 import { EXACTLY_ONCE_TAG, hasTag } from './sessions/session-format.js'
 import { SessionMachine } from './sessions/session-machine.js'
 import type { SessionOutcome } from './sessions/session-table.js'
-import type { LogIndex, MemberId, SnapshotMeta, Term } from '../base/types.js'
+import type { LogIndex, Member, MemberId, SnapshotMeta, Term } from '../base/types.js'
 import { hasRule } from '../base/version-rules.js'
 import { ZERO_INDEX } from '../base/types.js'
 import { AppliedRecord } from './applied-record.js'
@@ -24,6 +24,7 @@ import { FAIL } from './fail.js'
 import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
+import { INTRODUCE } from './peer-list.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
@@ -382,6 +383,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   /** Stops at once with a fatal error that was found outside the replica. `closed` resolves to it. */
   [FAIL](error: BalsaError): void {
     this.#driver.fail(error)
+  }
+
+  /** Also connects to members that the log does not list. */
+  [INTRODUCE](members: readonly Member[]): void {
+    this.#driver.peers.introduce(members)
   }
 
   /** The highest cluster version that a member announced on a live connection (1 for release 0.1.0); null when it is not connected. */

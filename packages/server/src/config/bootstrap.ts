@@ -28,6 +28,8 @@ export interface Bootstrap extends ClusterIdentity {
   readonly join: readonly string[]
   /** How long a member with an empty data directory waits for all initial members before it bootstraps. May be Infinity. Default 0. */
   readonly waitForAllMembersMs?: number
+  /** Whether a member with an empty data directory replaces the member of its name. Default false. */
+  readonly replaceLostDisk?: boolean
 }
 
 interface Context {
@@ -76,6 +78,9 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
   if (!/^\P{Cc}+$/u.test(token)) throw configError('--initial-cluster-token must be one or more printable characters')
   const { state, join } = readState(settings, context)
   const listed = readInitialCluster(settings, state === 'existing')
+  const replaceLostDisk = settings.boolean('replace-lost-disk')
+  if (replaceLostDisk && (listed.size === 0 || join.length > 0))
+    throw configError('--replace-lost-disk needs the peer URLs of the other members', 'Set --initial-cluster, and omit --join.')
   const advertised = readAdvertised(settings, listed.get(name), context)
   const advertisePeer = ownAddress(settings, listed, advertised, context)
   const cluster = listed.has(name) ? listed : new Map([[name, advertised]])
@@ -94,6 +99,7 @@ export function readBootstrap(settings: Settings, context: Context): Bootstrap {
     ...(listed.has(name) ? { hasMemberList: true } : {}),
     state,
     join,
+    ...(replaceLostDisk ? { replaceLostDisk } : {}),
     ...(settings.has('wait-for-all-members') ? { waitForAllMembersMs: readWaitForAll(settings) } : {}),
   }
 }

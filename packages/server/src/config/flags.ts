@@ -86,6 +86,9 @@ const CLUSTER = {
   'initial-cluster-token': text('token', 'Gives different ids to clusters with the same member names.', 'balsa-cluster'),
   'initial-cluster-state': choice('state', ['new', 'existing'], 'new', 'On an empty data directory: bootstrap a cluster, or join one.'),
   join: own(text('host:port,...', 'Client addresses of the cluster to join. Run balsactl member add first.')),
+  'replace-lost-disk': own(
+    toggle('With an empty data directory, take the place of the member of this name. A new cluster then needs all its members.'),
+  ),
   'max-cluster-version': own(
     integer(
       'version',
