@@ -27,6 +27,48 @@ export const lifecycle = [
     swarm: ['growth'],
   },
   {
+    key: 'LH1',
+    title: 'a twin replaces a member that is only restarting',
+    patches: [['raft/member/replacement-grant', '? 0 : MOVED_SILENCE_MS', '? 0 : 0']],
+    swarm: ['replacement'],
+  },
+  {
+    key: 'LH2',
+    title: 'the leader replaces a member that another member reaches',
+    patches: [['raft/member/replacement-grant', 'if (living !== undefined)', 'if (false)']],
+    swarm: ['replacement'],
+  },
+  {
+    key: 'LH3',
+    title: 'a twin replaces a member that it reaches itself',
+    patches: [['raft/member/replacement-request', 'state.memberId === id', 'false']],
+    swarm: ['replacement'],
+  },
+  {
+    key: 'LH4',
+    title: 'an empty majority bootstraps without the silent rest',
+    patches: [
+      [
+        'raft/member/bootstrap-decision',
+        'const plan = given.replacementId === undefined ? given :',
+        "const plan = peers.every(({ state }) => state?.type !== 'running') ? { ...given, replacementId: undefined } :",
+      ],
+    ],
+    swarm: ['replacement'],
+  },
+  {
+    key: 'LH5',
+    title: 'an empty member returns under its former id',
+    patches: [['raft/member/bootstrap-decision', 'memberId: replacementId', 'memberId: views[0].own.id']],
+    swarm: ['replacement'],
+  },
+  {
+    key: 'LH6',
+    title: 'a replacement that loses its disk too is never promoted',
+    patches: [['raft/core/membership-change', 'draft.witnesses.has(id), replaces)', 'draft.witnesses.has(id), undefined)']],
+    swarm: ['replacement'],
+  },
+  {
     key: 'LF1',
     title: 'a member does not inspect its files while it runs',
     patches: [['raft/member/watched-file', "return status.isAtPath ? null : 'removed or replaced';", 'return null;']],

@@ -9,7 +9,7 @@ import { type AppliedCommand, SeededRandom, type StateMachine } from '@balsa/raf
 import { violate } from '../invariants/violate.js'
 import type { SimMember } from '../world/sim-member.js'
 import { holdsWithin } from '../world/waiting.js'
-import { memberOf, type Settle, World } from '../world/world.js'
+import { memberOf, type Settle, World, type WorldOptions } from '../world/world.js'
 import { converged, describeMembers } from './convergence.js'
 import type { Plan } from './plan.js'
 
@@ -40,6 +40,26 @@ class Counter implements StateMachine<number, unknown, number> {
   }
 }
 
+/** Three or five members that replicate a counter, with a good network and good disks. */
+export const counterWorld = ({ seed, crashStyle, killShare }: Plan, random: SeededRandom, settle: Settle | undefined): WorldOptions => ({
+  seed,
+  size: random.pick([3, 3, 5]),
+  clusterId: LISTED_CLUSTER,
+  core: { heartbeatIntervalMs: 100, electionTimeoutMs: 400 },
+  snapshots: { maxLogBytes: random.pick([300, -1]), trailingEntries: 0 },
+  limits: {},
+  storage: { segmentBytes: 16_384 },
+  network: {},
+  disk: {},
+  crashStyle,
+  killShare,
+  probeLoss: 0,
+  clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
+  service: () => ({ machine: new Counter(), fingerprint: null }),
+  observers: [],
+  ...(settle === undefined ? {} : { settle }),
+})
+
 export class GrowthRun {
   readonly world: World
   readonly counts = { ok: 0, fail: 0, unknown: 0 }
@@ -47,28 +67,13 @@ export class GrowthRun {
   /** The highest count that each cluster id has acknowledged since the map was last cleared. */
   readonly #acknowledged = new Map<number, number>()
 
-  constructor({ seed, crashStyle, killShare }: Plan, settle: Settle | undefined) {
-    const random = new SeededRandom(seed).fork()
+  constructor(plan: Plan, settle: Settle | undefined) {
+    const random = new SeededRandom(plan.seed).fork()
     this.#random = random
     this.world = new World({
-      seed,
-      size: random.pick([3, 3, 5]),
-      clusterId: LISTED_CLUSTER,
-      core: { heartbeatIntervalMs: 100, electionTimeoutMs: 400 },
-      snapshots: { maxLogBytes: random.pick([300, -1]), trailingEntries: 0 },
-      limits: {},
-      storage: { segmentBytes: 16_384 },
-      network: {},
-      disk: {},
-      crashStyle,
-      killShare,
-      probeLoss: 0,
+      ...counterWorld(plan, random, settle),
       // `openStore` uses an `aloneAfterMs` of Infinity, and `replicate` a finite one.
       discovery: { waitForAllMs: WAIT_FOR_ALL_MS, aloneAfterMs: random.pick([Infinity, 1000]) },
-      clock: () => ({ offsetMs: 0, rate: 1, turnMs: 0 }),
-      service: () => ({ machine: new Counter(), fingerprint: null }),
-      observers: [],
-      ...(settle === undefined ? {} : { settle }),
     })
   }
 

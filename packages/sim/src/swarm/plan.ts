@@ -31,6 +31,7 @@ export const PROFILES = [
   'upgrade',
   'recreated',
   'growth',
+  'replacement',
   'touched',
   'space',
   'rewind',
@@ -225,7 +226,15 @@ const GROUP_COMMIT_TURNS = 4
 const SWARM: readonly Profile[] = PROFILES.flatMap((profile) => new Array<Profile>(SHARES[profile] ?? 0).fill(profile))
 
 /** Profiles chosen by `seed % 20`. Giving them a weight would change the plans of all other seeds. A drawn `recreated` is kept. */
-const BY_REMAINDER: Readonly<Record<number, Profile>> = { 3: 'jobs', 13: 'growth', 14: 'rewind', 16: 'space', 18: 'touched', 19: 'sites' }
+const BY_REMAINDER: Readonly<Record<number, Profile>> = {
+  3: 'jobs',
+  11: 'replacement',
+  13: 'growth',
+  14: 'rewind',
+  16: 'space',
+  18: 'touched',
+  19: 'sites',
+}
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
   const random = new SeededRandom(seed)

@@ -40,6 +40,7 @@ import { outcomeWithin } from '../world/waiting.js'
 import { type Settle, World } from '../world/world.js'
 import { checkConverged, converged } from './convergence.js'
 import { GrowthRun } from './growth-run.js'
+import { ReplacementRun } from './replacement-run.js'
 import { drawPlan, type Plan, type Profile } from './plan.js'
 import { Scenes } from './scenes.js'
 import { type Globals, trapGlobals } from './trapped-globals.js'
@@ -379,7 +380,7 @@ class Run {
   }
 }
 
-async function violationOf(run: Run | GrowthRun, globals: Globals | undefined): Promise<SeedReport['violation']> {
+async function violationOf(run: Pick<Run, 'world' | 'play'>, globals: Globals | undefined): Promise<SeedReport['violation']> {
   let thrown: unknown = null
   const rejection = await unhandledRejectionOf(globals ?? {}, async () => {
     const restore = globals === undefined ? null : trapGlobals(globals, (found) => run.world.fail(found))
@@ -400,7 +401,8 @@ async function violationOf(run: Run | GrowthRun, globals: Globals | undefined): 
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const drawn = drawPlan(seed, options.profile ?? 'swarm')
   const plan = options.adjust?.(drawn) ?? drawn
-  const run = plan.profile === 'growth' ? new GrowthRun(plan, options.settle ?? exactSettle(options.globals ?? {})) : new Run(plan, options)
+  const Scripted = plan.profile === 'growth' ? GrowthRun : plan.profile === 'replacement' ? ReplacementRun : null
+  const run = Scripted === null ? new Run(plan, options) : new Scripted(plan, options.settle ?? exactSettle(options.globals ?? {}))
   if (options.onTrace !== undefined) run.world.trace.sink = options.onTrace
   const violation = await violationOf(run, options.globals)
   const { world } = run
@@ -414,7 +416,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
     virtualMs: world.nowMs,
     events: world.scheduler.executed,
     traceHash: world.trace.hash,
-    operations: { ...(run instanceof GrowthRun ? run.counts : run.workload.history.counts) },
+    operations: { ...(run instanceof Run ? run.workload.history.counts : run.counts) },
     coverage: world.coverage.toRecord(),
   }
 }

@@ -113,6 +113,8 @@ export class Life implements EventOwner {
 export class SimMember {
   readonly world: World
   readonly id: MemberId
+  /** The id and name that its flags give it. For a machine that replaces another, they are those of the first one. */
+  listedId: MemberId
   readonly disk: SimDisk
   /** The storage engine's tables on the disk, if the state is durable. */
   readonly tables: DurableTables = new DurableTables(this)
@@ -163,6 +165,7 @@ export class SimMember {
     this.isJoiner = initialConfiguration.members.length === 0
     this.isWitness = isWitness
     this.id = asMemberId(id)
+    this.listedId = this.id
     this.random = world.random.fork()
     this.clockShape = clockShape
     this.diskConditions = diskConditions

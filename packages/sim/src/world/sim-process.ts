@@ -2,7 +2,17 @@
  * One process of a simulated member: the production lifecycle on simulated ports, from the bootstrap decision to the stop. The invariants
  * follow one state machine per `Life`, so each repair or reopening within the process begins a new `Life`.
  */
-import { BalsaError, type Clock, crc32, type FileSystem, isDamage, RaftCore, type RepairEvent, type TransportHandlers } from '@balsa/raft'
+import {
+  asMemberId,
+  BalsaError,
+  type Clock,
+  crc32,
+  type FileSystem,
+  isDamage,
+  RaftCore,
+  type RepairEvent,
+  type TransportHandlers,
+} from '@balsa/raft'
 import {
   type BootstrapOptions,
   type ClusterView,
@@ -19,6 +29,7 @@ import { ObservedCore } from './observed-core.js'
 import { ObservedMachine } from './observed-machine.js'
 import type { AnyReplica, Life, SimMember } from './sim-member.js'
 import { Violation } from './violation.js'
+import type { World } from './world.js'
 
 const PROBE_MS = 1
 const OPENING: PeerState = { type: 'starting', hasData: true }
@@ -29,8 +40,12 @@ const PROBE_LOSS = 0.5
 const LOG_MARKS = Object.entries({ 'the disk is full': 'waits for disk space', 'disk space is available': 'resumed after a full disk' })
 
 /** Converts a cluster view to a probe response. It reports the members' original names, so that renames do not conflict with the flags. */
-const toState = (view: ClusterView | null): PeerState | null =>
-  view && { type: 'running', ...view, members: view.members.map((listed) => ({ ...listed, name: `m${listed.id}` })) }
+const toState = (view: ClusterView | null, world: World): PeerState | null =>
+  view && {
+    type: 'running',
+    ...view,
+    members: view.members.map((listed) => ({ ...listed, name: `m${world.find(listed.id)?.listedId ?? listed.id}` })),
+  }
 
 export class SimProcess {
   /** Returns the view of the cluster with which the process answers a starting peer's probe. */
@@ -97,7 +112,15 @@ export class SimProcess {
       for (const [start, what] of LOG_MARKS) if (message.startsWith(start)) this.#record(what)
     }
     const logger = { info: log, warn: log, error: log }
-    const ports = { fileSystem: this.#fileSystem, clock: this.#clock, directory: disk.home, crc32, kind, logger, name: `m${id}` }
+    const ports = {
+      fileSystem: this.#fileSystem,
+      clock: this.#clock,
+      directory: disk.home,
+      crc32,
+      kind,
+      logger,
+      name: `m${member.listedId}`,
+    }
     const usual: BootstrapOptions = {
       ...ports,
       addresses: [flags.address],
@@ -109,6 +132,8 @@ export class SimProcess {
     }
     const { plan, ...discovering } = this.#withDiscovery(usual)
     const { members, ...identity } = await findStartingPoint(plan)
+    if (plan.replacementId !== undefined && (identity.memberId !== id || identity.clusterId !== world.options.clusterId))
+      throw new Violation('new-identity', `machine ${id} starts as member ${identity.memberId} of cluster ${identity.clusterId}`)
     const lifecycle = new Lifecycle<AnyReplica, MemberFront>({
       ...ports,
       ...discovering,
@@ -142,11 +167,26 @@ export class SimProcess {
       ...usual,
       ...world.options.discovery,
       peers: flags.members.filter((peer) => peer.id !== id),
+      ...(world.options.discovery.replacesLostDisk === true && this.#replacing(usual)),
       answerProbes: announce({ type: 'undecided', clusterId: flags.clusterId }),
       announceData: announce(OPENING),
     }
     const growth = { formerName: usual.name, listedClusterId: flags.clusterId }
     return { plan, growth, discovery: { ...plan, findAgain: () => findStartingPoint(plan) } }
+  }
+
+  /** The plan of a machine with `replaceLostDisk`. Its list has the current addresses, and an address leads to its newest machine. */
+  #replacing({ initial }: BootstrapOptions): Pick<BootstrapOptions, 'initial' | 'joins' | 'replacementId' | 'peers' | 'probe'> {
+    const { world, id, listedId } = this.#member
+    const listed = world.members.filter((peer) => !peer.out && peer.listedId !== listedId && peer.listedId <= world.options.size)
+    return {
+      initial: { ...initial, memberId: listedId },
+      joins: initial.members.length === 0,
+      // The first machine of a name has no reason to use this id.
+      replacementId: id === listedId ? asMemberId(Number.MAX_SAFE_INTEGER) : id,
+      peers: listed.map((peer) => ({ name: `m${peer.listedId}`, address: peer.flags.address })),
+      probe: (address) => this.#probe(world.members.findLast((peer) => peer.flags.address === address)?.id ?? id),
+    }
   }
 
   async #probe(to: number): Promise<PeerState> {
@@ -158,11 +198,11 @@ export class SimProcess {
       const early = peer.process.#announced
       if (early !== null) return early
       // Respond as soon as the peer's transport listens, even if its replica does not serve yet.
-      if (world.network.transportOf(to) !== undefined) return toState(peer.process.view()) ?? OPENING
+      if (world.network.transportOf(to) !== undefined) return toState(peer.process.view(), world) ?? OPENING
     }
     const responds = peer.running && peer.life?.paused === false && !isCut && !random.bool(world.options.probeLoss ?? PROBE_LOSS)
     const view = responds ? (peer.process?.view() ?? null) : null
-    return toState(view) ?? { type: 'unreachable', reason: 'no response' }
+    return toState(view, world) ?? { type: 'unreachable', reason: 'no response' }
   }
 
   #network(): MemberNetwork {

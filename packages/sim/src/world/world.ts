@@ -47,7 +47,7 @@ export interface WorldOptions {
   /** The share of a starting member's probes that get no response. Default 0.5. */
   readonly probeLoss?: number
   /** Enables discovery as in `openStore`: members wait for each other, a single node grows, and a second cluster is detected. */
-  readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number }
+  readonly discovery?: { readonly waitForAllMs: number; readonly aloneAfterMs: number; readonly replacesLostDisk?: boolean }
   /** If true, members monitor their files. Off by default, because they would undo the faults that corrupt a running member's files. */
   readonly watchesFiles?: boolean
   /** If set, members sample their free disk space, and their thresholds count this many bytes as one MiB. */
