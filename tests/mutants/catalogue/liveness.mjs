@@ -53,7 +53,7 @@ export const liveness = [
   {
     key: 'L5',
     title: 'a ReadIndex round waits for the next heartbeat',
-    patches: [['raft/core/read-index', 'sendHeartbeats(state, leadership);', '']],
+    patches: [['raft/core/read-index', 'sendRound(state, leadership);', '']],
     swarm: ['drills'],
   },
   {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { asMemberId, asTerm, type Configuration } from '../base/types.js'
 import { ackFrom, IsolatedCore } from '../testing/core/isolated-core.test-support.js'
 import { configurationOf } from '../testing/core/test-cluster.test-support.js'
+import type { Message } from './messages.js'
 
 /** Returns a leader whose first entry is committed, and acknowledged by every peer. */
 function leader(configuration: Configuration = configurationOf([1, 2, 3]), term = 1): IsolatedCore {
@@ -61,5 +62,59 @@ describe('a ReadIndex request', () => {
       { type: 'appendEntries', to: 3, leaderCommit: 2 },
       { type: 'readIndexResponse', index: 2 },
     ])
+  })
+})
+
+describe('a read round', () => {
+  /** Lets the followers in `alive` respond, in that order. Returns all messages in both directions. */
+  function exchange(node: IsolatedCore, sent: readonly Message[], alive: readonly number[]): Message[] {
+    const responses = alive.flatMap((id) =>
+      sent.flatMap((message) => (message.type === 'heartbeat' && message.to === id ? [responseTo(message)] : [])),
+    )
+    for (const response of responses) node.receive(response)
+    return [...sent, ...responses, ...node.outbox()]
+  }
+  const responseTo = ({ from, to, term, round }: Extract<Message, { type: 'heartbeat' }>): Message => ({
+    type: 'heartbeatResponse',
+    from: to,
+    to: from,
+    term,
+    round,
+    stamp: 0,
+  })
+  const read = (node: IsolatedCore, alive: readonly number[]) => exchange(node, ask(node, 2), alive)
+  const asked = (messages: readonly Message[]) => messages.filter(({ type }) => type === 'heartbeat').map(({ to }) => to)
+  const ANSWERED = { type: 'readIndexResponse', index: 1 }
+
+  it.each([
+    [5, 6],
+    [7, 8],
+  ])("makes a follower's read among %i members take %i messages", (size, messages) => {
+    const ids = Array.from({ length: size }, (_, at) => at + 1)
+    const node = leader(configurationOf(ids))
+    read(node, ids)
+    const afterRequest = read(node, ids)
+    expect(afterRequest.at(-1)).toMatchObject(ANSWERED)
+    expect(1 + afterRequest.length).toBe(messages)
+    node.tick(5)
+    expect(node.outbox()).toEqual([])
+  })
+
+  it('goes to the others after commitNotifyMs if a chosen follower is silent, and then leaves that one out', () => {
+    const node = leader(configurationOf([1, 2, 3, 4, 5]))
+    read(node, [2, 3, 4, 5])
+    expect(read(node, [2, 4, 5]).at(-1)).not.toMatchObject(ANSWERED)
+    expect(node.core.deadlineMs()).toBe(node.nowMs + 5)
+    node.tick(5)
+    expect(exchange(node, node.outbox(), [2, 4, 5]).at(-1)).toMatchObject(ANSWERED)
+    expect(asked(read(node, [2, 4, 5]))).toEqual([2, 4])
+  })
+
+  it('lets faster followers replace the chosen ones', () => {
+    const node = leader(configurationOf([1, 2, 3, 4, 5]))
+    read(node, [2, 3, 4, 5])
+    node.tick(0.6 * (node.core.deadlineMs() - node.nowMs))
+    read(node, [5, 4, 3, 2])
+    expect(asked(read(node, [5, 4, 3, 2]))).toEqual([4, 5])
   })
 })

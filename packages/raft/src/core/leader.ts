@@ -13,7 +13,7 @@ import { AdaptiveTimeout } from './adaptive-timeout.js'
 import { commitDelayMs, endDelay, paceAfterCommit, paceAfterSync } from './pacing.js'
 import { Progress } from './progress.js'
 import { isVoter, quorumValue } from './quorum.js'
-import { confirmReads, refuseAllReads, startRound } from './read-index.js'
+import { confirmReads, refuseAllReads, startRound, widenRound } from './read-index.js'
 import { replicate, sendEntries } from './replication.js'
 import { startRetryTimer, retransmit } from './retry.js'
 import { compactLog } from './snapshot-receiving.js'
@@ -40,6 +40,7 @@ export function becomeLeader(state: CoreState): void {
     retiresAtMs: null,
     rounds: [],
     provenRound: null,
+    widenRoundAtMs: Infinity,
     leaseAboveRound: -1,
     timeout,
   }
@@ -271,6 +272,7 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
     retire(state, leadership)
     return
   }
+  if (state.nowMs >= leadership.widenRoundAtMs) widenRound(state, leadership)
   compactLog(state)
   let isDue = false
   for (const progress of leadership.peers) if (tickPeer(state, leadership, progress) || isHeartbeatDue(progress, state.nowMs)) isDue = true
@@ -323,6 +325,7 @@ export function leaderDeadlineMs(state: CoreState, leadership: Leadership): numb
     checkQuorumDeadlineMs(state, leadership),
     leadership.transfer?.deadlineMs ?? Infinity,
     leadership.retiresAtMs ?? Infinity,
+    leadership.widenRoundAtMs,
   )
   for (const { pacing, retry } of leadership.peers) {
     deadline = Math.min(deadline, pacing.nextHeartbeatMs, pacing.notifyAtMs, pacing.appendAtMs, retry.atMs)

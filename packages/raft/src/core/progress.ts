@@ -43,6 +43,8 @@ export interface SnapshotSending {
 interface ReadState {
   /** The highest round that the follower has confirmed. */
   confirmedRound: number
+  /** Whether the follower was in the quorum that confirmed the last reads. */
+  isPrompt: boolean
   /** The latest timestamp that the follower sent, for bounded stale reads. 0 if there is none. */
   stamp: number
   /** The latest freshness proof for one of the follower's timestamps. */
@@ -96,7 +98,7 @@ export class Progress {
   readonly retry: RetryState = { atMs: Infinity, count: 0 }
   readonly catchUp: CatchUp = new CatchUp()
   readonly roundTrip: RoundTrip = new RoundTrip()
-  readonly reads: ReadState = { confirmedRound: 0, stamp: 0, fresh: null }
+  readonly reads: ReadState = { confirmedRound: 0, isPrompt: false, stamp: 0, fresh: null }
 
   constructor(id: MemberId, nextIndex: LogIndex, nowMs: number) {
     this.id = id

@@ -1,10 +1,10 @@
-import type { LogIndex } from '../base/types.js'
+import type { LogIndex, MemberId } from '../base/types.js'
 import type { CoreState, Leadership } from './state.js'
 import { lacksCommit, sendHeartbeat, sendHeartbeats } from './leader.js'
 import { confirmedRound, recordConfirmedRound, leaseHolds, recordRound } from './lease.js'
 import { FIRST_UNCOUNTED_REQUEST, type ReadIndexRequest, type ReadIndexResponse } from './messages.js'
 import type { Progress } from './progress.js'
-import { quorumValue } from './quorum.js'
+import { isVoter, quorumValue } from './quorum.js'
 import type { ReadOrigin } from './reads.js'
 import { sendEntries } from './replication.js'
 
@@ -51,8 +51,30 @@ export function startRound(state: CoreState, leadership: Leadership): void {
   if (state.log.termAt(state.commitIndex) !== state.term) return
   state.reads.startRound(state.commitIndex)
   recordRound(state, leadership)
-  sendHeartbeats(state, leadership)
+  sendRound(state, leadership)
   confirmReads(state, leadership)
+}
+
+/**
+ * Sends a read round to the quorum that confirmed the last one, and to the others only if it takes `commitNotifyMs`. A follower that has
+ * had no message for half a heartbeat interval takes part too, so that it can replace a slower one.
+ */
+function sendRound(state: CoreState, leadership: Leadership): void {
+  const { nowMs, options } = state
+  const isChosen = (id: MemberId): number => (id === state.id || leadership.progress.get(id)?.reads.isPrompt === true ? 1 : 0)
+  if (options.commitNotifyMs === 0 || quorumValue(state.configuration, isChosen) !== 1) return sendHeartbeats(state, leadership)
+  leadership.widenRoundAtMs = nowMs + options.commitNotifyMs
+  for (const progress of leadership.peers) {
+    const { reads, pacing } = progress
+    // A reading follower must learn that the round's index is committed.
+    const needsCommit = nowMs < pacing.readsUntilMs && lacksCommit(state, progress)
+    if (reads.isPrompt || needsCommit || pacing.nextHeartbeatMs <= nowMs + options.heartbeatIntervalMs / 2) sendHeartbeat(state, progress)
+  }
+}
+
+export function widenRound(state: CoreState, leadership: Leadership): void {
+  leadership.widenRoundAtMs = Infinity
+  for (const progress of leadership.peers) if (!progress.reads.isPrompt) sendHeartbeat(state, progress)
 }
 
 /** Called when a peer responds to a message that carried this round. */
@@ -76,6 +98,8 @@ export function confirmReads(state: CoreState, leadership: Leadership): void {
   recordConfirmedRound(state, leadership, round)
   const confirmed = state.reads.confirm(round)
   if (confirmed === null) return
+  leadership.widenRoundAtMs = Infinity
+  for (const { id, reads } of leadership.peers) reads.isPrompt = reads.confirmedRound >= round && isVoter(state.configuration, id)
   for (const origin of confirmed.origins) releaseRead(state, origin, confirmed.index)
   startRound(state, leadership)
 }

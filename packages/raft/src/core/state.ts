@@ -38,6 +38,8 @@ export interface Leadership {
   readonly rounds: RoundRecord[]
   /** The latest round whose confirmation has been processed. */
   provenRound: RoundRecord | null
+  /** When the read round in flight goes to the followers that it has left out, or Infinity. */
+  widenRoundAtMs: number
   /** Only rounds above this number give a lease. Until such a round is confirmed, an aborted transfer may still take effect. */
   leaseAboveRound: number
   /** The cached check-quorum deadline. */
