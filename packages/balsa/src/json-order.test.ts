@@ -1,15 +1,22 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { testStore } from './index.js'
 
-it("a JSON view's writes keep their order while an asynchronous parser validates or refuses them", async () => {
+it('no later call overtakes a put whose view has an asynchronous parser', async () => {
   const store = await testStore()
   onTestFinished(() => store.close())
   const view = store.json<unknown>(async (value) => {
-    if (value === 'slow') await new Promise((resolve) => setImmediate(resolve))
+    await new Promise((resolve) => setImmediate(resolve))
     if (value === 'bad') throw new Error('refused')
     return value
   })
-  const writes = [view.put('a', 'slow'), view.put('a', 'bad'), view.put('a', 'fast'), view.put('b', 'slow'), view.delete('b')]
-  expect((await Promise.allSettled(writes)).map(({ status }) => status === 'fulfilled')).toEqual([true, false, true, true, true])
-  expect([await view.get('a'), await view.get('b')]).toEqual(['fast', undefined])
+  const keys = ['view', 'store', 'other', 'update']
+  await Promise.all([
+    ...keys.map((key) => view.put(key, key === 'view' ? 'bad' : 1)),
+    view.delete('view'),
+    store.put('store', '2'),
+    store.json().put('other', 3),
+    store.json<number>().update('update', (value = 0) => value + 3),
+  ])
+  expect(await store.json().getMany(keys)).toEqual([undefined, 2, 3, 4])
+  await expect(Promise.all([view.put('last', 1), store.close()])).resolves.toHaveLength(2)
 })

@@ -18,13 +18,17 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
     const change = { key: keyText(event), revision: event.revision }
     return event.type === 'put' ? { type: 'put', ...change, value: parse(event.entry.json()) } : { type: 'delete', ...change }
   }
-  const inOrder = writeOrder()
   return {
     get: async (key, options) => read(await store.get(key, options)),
     getMany: async (keys, options) => (await store.getMany(keys, options)).map(read),
-    put: async (key, value, options) => inOrder((text) => store.put(key, text, options), encode(key, value, parser)),
-    delete: (selection, options) => inOrder(() => store.delete(selection, options)),
-    touch: (key, ttlMs, options) => inOrder(() => store.touch(key, ttlMs, options)),
+    async put(key, value, options) {
+      const text = stringify(value)
+      // Do not wait for an asynchronous parser: later calls would overtake the put. Holding them would deadlock a parser that writes.
+      checkReadable(key, text, parser)?.catch(() => undefined)
+      return store.put(key, text, options)
+    },
+    delete: (selection, options) => store.delete(selection, options),
+    touch: (key, ttlMs, options) => store.touch(key, ttlMs, options),
     async update(key, updater, options) {
       let written: T | undefined
       await store.update(key, async (current) => encode(key, (written = await updater(read(current))), parser), options)
@@ -53,24 +57,13 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
   }
 }
 
-/** Returns a function that sends a view's writes in call order. It sends at once, unless a text awaits an asynchronous parser. */
-function writeOrder(): <Result>(send: (text: string) => Promise<Result>, text?: string | Promise<string>) => Promise<Result> {
-  let last: Promise<unknown> | null = null
-  return (send, text = '') => {
-    if (last === null && typeof text === 'string') return send(text)
-    // Wrap the result, so that the next write waits only until this one is sent.
-    const sent = Promise.allSettled([last, text]).then(async () => ({ result: send(await text) }))
-    const turn: Promise<void> = Promise.allSettled([sent]).then(() => {
-      if (last === turn) last = null
-    })
-    last = turn
-    return sent.then(({ result }) => result)
-  }
-}
-
-/** Returns the value's JSON text. Throws INVALID if `parse` rejects what a read of that text would give it. */
 function encode(key: string, value: unknown, parse?: (value: unknown) => unknown): string | Promise<string> {
   const text = stringify(value)
+  return checkReadable(key, text, parse)?.then(() => text) ?? text
+}
+
+/** Throws INVALID if `parse` rejects what a read of the text would give it. For an asynchronous parser, returns a promise of that check. */
+function checkReadable(key: string, text: string, parse?: (value: unknown) => unknown): Promise<unknown> | null {
   const refuse = (cause: unknown): never => {
     const message = `cannot store ${JSON.stringify(key)}, because the view's parser could not read the value: ${messageOf(cause)}`
     throw new BalsaError('INVALID', message, {
@@ -80,7 +73,7 @@ function encode(key: string, value: unknown, parse?: (value: unknown) => unknown
   }
   try {
     const parsed = parse?.(JSON.parse(text))
-    return parsed instanceof Promise ? parsed.then(() => text, refuse) : text
+    return parsed instanceof Promise ? parsed.catch(refuse) : null
   } catch (cause) {
     return refuse(cause)
   }

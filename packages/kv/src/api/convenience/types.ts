@@ -131,7 +131,8 @@ export type Namespace = Omit<Store, 'close' | typeof Symbol.asyncDispose>
 /**
  * A store of JSON values. A missing key reads as `undefined`, because `null` is a JSON value.
  * Reads reject with INVALID if the stored value is not JSON, and writes if JSON would lose the value (NaN, a Map, an Error, a cycle)
- * or the parser could not read it. `entries`, `watch` and `mirror` leave out the keys of locks, elections and jobs.
+ * or the parser could not read it. `put` does not wait for an asynchronous parser, so that writes keep their order.
+ * `entries`, `watch` and `mirror` leave out the keys of locks, elections and jobs.
  */
 export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   /** Returns the parsed value, or undefined if the key does not exist. */
