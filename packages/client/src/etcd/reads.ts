@@ -65,8 +65,9 @@ async function answerOf(send: Send, query: ClientQuery, stale: boolean): Promise
       const response = await send(LeaseLeases, {})
       return { type: 'leases', revision: revisionOf(response), leases: response.leases.map(({ ID }) => ID), more: false }
     }
+    case 'gets':
     case 'leaseTimes':
-      throw new BalsaError('UNSUPPORTED', 'etcd reads one lease at a time')
+      throw new BalsaError('UNSUPPORTED', 'etcd reads one key or lease at a time')
     case 'txn': {
       const response = await send(Txn, encodeTxn(query.txn))
       const revision = revisionOf(response)

@@ -230,6 +230,9 @@ function mayQuery(rights: Rights, query: KvQuery, tables: TableReader | null): b
   switch (query.type) {
     case 'get':
       return covers(rights.read, ofKey(query.key))
+    case 'gets':
+      // Keys share hash slots, so the response tells a little about writes to other keys.
+      return false
     case 'range':
     case 'scan':
       return covers(rights.read, boundsOf(query.request))

@@ -4,6 +4,7 @@ import { Guard } from '../auth/guard.js'
 import type { Backend, BackendDisk, WriteBatch } from '../backend/backend.js'
 import { MemoryBackend } from '../backend/memory-backend.js'
 import type { Command } from '../model/command.js'
+import { BatchedGets } from './batched-gets.js'
 import { CommandBatch, type DecodedEntry } from './command-batch.js'
 import { durableState } from './durable-state.js'
 import { type HashMark, HashMarks } from './hash-marks.js'
@@ -92,6 +93,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   #stateHash = new StateHash()
   readonly #hashMarks = new HashMarks()
   #reads: StoreReads
+  readonly #gets: BatchedGets
   #appliedIndex = 0
   #bytesSinceSnapshot = 0
   readonly #longCommands: LongCommands
@@ -112,6 +114,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     this.#take(loadMachine(this.#backend))
     this.#store = this.#newStore()
     this.#reads = new StoreReads(this.#store, this.#pacing, this.#options)
+    this.#gets = new BatchedGets(this.#journal.changes, this.#pacing.stepTimer())
     this.durable = this.#backend.persistent ? durableState(this.#backend, () => this.clusterVersion) : null
     this.watches = this.#newHub(options.watch ?? {})
     this.#snapshotAfterBytes = options.snapshotAfterBytes ?? Number.POSITIVE_INFINITY
@@ -318,6 +321,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     commit((tables) => this.#save(tables, writes.cluster.version))
     this.#held = null
     this.guard.saved()
+    // A long command records no keys. It may also end a lease of which it deletes only a part, which hides the other keys.
+    this.#journal.changes.allChanged()
     this.watches.appliedUnwritten(changed)
     this.#timeSeenAtMs = this.#clock?.now() ?? 0
     return next.value
@@ -339,6 +344,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
     switch (query.type) {
       case 'get':
         return this.#reads.get(query, this.timeMs)
+      case 'gets':
+        return this.#gets.answer(this.#store, query, this.timeMs)
       case 'range':
         return this.#reads.range(query, this.timeMs)
       case 'scan':
@@ -406,6 +413,7 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
       this.#hashMarks.clear()
       this.#bytesSinceSnapshot = 0
     } finally {
+      this.#journal.changes.allChanged()
       this.watches.restored()
     }
   }

@@ -25,6 +25,31 @@ export interface GetQuery extends TimedQuery {
   readonly key: Uint8Array
 }
 
+/** Reads several keys, and confirms the copies that the caller has from earlier responses on the same connection. */
+export interface GetsQuery extends TimedQuery {
+  readonly type: 'gets'
+  readonly gets: readonly BatchedGet[]
+}
+
+export interface BatchedGet {
+  readonly key: ByteString
+  /** The number of the read that returned or confirmed the caller's copy, or 0 without a copy. */
+  readonly read: number
+  /** The cluster time up to which that copy cannot expire, as the member reported it. */
+  readonly liveUntilMs: number
+}
+
+/** A `skipped` key needs a `get` of its own: it may have expired, or the query has used up its time or bytes. */
+export type GetsOutcome = 'unchanged' | 'skipped' | { readonly record: KeyRecord | null; readonly liveUntilMs: number }
+
+export interface GetsAnswer {
+  readonly type: 'gets'
+  readonly revision: number
+  /** This read's number. */
+  readonly read: number
+  readonly outcomes: readonly GetsOutcome[]
+}
+
 export interface StatsQuery {
   readonly type: 'stats'
 }
@@ -174,6 +199,15 @@ export interface KvStats {
   readonly stateHash: string
 }
 
-export type KvQuery = GetQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery | LeaseTimesQuery
-export type KvAnswer = GetAnswer | KvStats | RangeAnswer | ScanAnswer | TxnAnswer | LeaseAnswer | LeasesAnswer | LeaseTimesAnswer
+export type KvQuery = GetQuery | GetsQuery | StatsQuery | RangeQuery | ScanQuery | TxnQuery | LeaseQuery | LeasesQuery | LeaseTimesQuery
+export type KvAnswer =
+  | GetAnswer
+  | GetsAnswer
+  | KvStats
+  | RangeAnswer
+  | ScanAnswer
+  | TxnAnswer
+  | LeaseAnswer
+  | LeasesAnswer
+  | LeaseTimesAnswer
 export type AnswerOf<Query extends KvQuery> = Extract<KvAnswer, { readonly type: Query['type'] }>

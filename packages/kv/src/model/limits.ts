@@ -118,5 +118,8 @@ export const MAX_HISTORY_BYTES = 64 * 1024 * 1024
 /** A history above this size means that the gradual removal of compacted blocks has fallen behind. No command may then let it grow. */
 export const OVERRUN_HISTORY_BYTES: number = 1.25 * MAX_HISTORY_BYTES
 
+/** The most keys in one `gets` query. */
+export const MAX_BATCHED_GETS = 64
+
 /** The most leases in one `leaseTimes` query, which a member answers without yielding. */
 export const MAX_TIMED_LEASES = 512

@@ -2,6 +2,7 @@
 import { type ByteString, keyFromString } from '../backend/byte-string.js'
 import type { Bounds } from '../model/key-range.js'
 import type { KeyRecord, KeyValueRecord, StoreEvent } from '../model/key-record.js'
+import { KeyChanges } from './key-changes.js'
 import { decodeRecord } from './record.js'
 
 /** The memory overhead of an event, besides its keys and values. */
@@ -77,6 +78,8 @@ export const shown = ({ createRevision, modRevision, version, lease, value }: Ke
 export class EventJournal {
   /** Whether writes are recorded. Changes only between batches. */
   isOpen = false
+  /** Learns of each changed key, even while the journal is closed. */
+  readonly changes: KeyChanges = new KeyChanges()
   #events: SharedEvent[] = []
   #revision = 0
   #place = 0

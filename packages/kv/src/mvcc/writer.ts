@@ -6,6 +6,7 @@ import { isSharing, SHARED_HEAD_BYTES } from '../backend/sharing-batch.js'
 import type { Counters } from './counters.js'
 import type { HistoryEnd } from './history.js'
 import { EventFlag } from './history-block.js'
+import type { KeyChanges } from './key-changes.js'
 import { VersionReader } from './reader.js'
 import { decodeHead, decodeRecord, encodePrefix, encodeRecord, type RecordHead, type StoredHead } from './record.js'
 import { historyKey, leaseKey, pastKey, u32Key } from './table-keys.js'
@@ -45,6 +46,7 @@ export class VersionWriter {
   readonly #counters: Counters
   readonly #history: HistoryEnd
   readonly #journal: EventJournal | ChangedKeys | null
+  readonly #changes: KeyChanges | null
   #place = 0
 
   constructor(batch: WriteBatch, counters: Counters, history: HistoryEnd, journal: EventJournal | ChangedKeys | null = null) {
@@ -52,6 +54,7 @@ export class VersionWriter {
     this.#counters = counters
     this.#history = history
     this.#journal = journal?.isOpen === true ? journal : null
+    this.#changes = journal instanceof EventJournal ? journal.changes : null
     this.reader = new VersionReader(batch)
   }
 
@@ -201,5 +204,6 @@ export class VersionWriter {
     if ((flags & EventFlag.inPast) !== 0) this.#batch.put('past', pastKey(key, revision), keyFromString(u32Key(this.#place)))
     this.#counters.historyBytes += this.#history.add(this.#batch, revision, this.#place, flags, key, superseded, currentBytes)
     this.#place += 1
+    this.#changes?.changed(key)
   }
 }

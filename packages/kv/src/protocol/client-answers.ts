@@ -12,6 +12,7 @@ export const inSlices = (query: ClientQuery): KvQuery => (query.type === 'range'
 /** Awaits the response of a sliced query. Throws INVALID for a response type that clients do not query. */
 export async function clientAnswer(answer: KvAnswer): Promise<ClientQueryAnswer> {
   switch (answer.type) {
+    case 'gets':
     case 'range':
     case 'lease':
     case 'leases':

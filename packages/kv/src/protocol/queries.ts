@@ -6,6 +6,7 @@
  *              u8 3 leases | 8 bytes from
  *              u8 4 txn    | read-only transaction (txn-codec.ts)
  *              u8 5 leaseTimes | varint count, 8 bytes each (from cluster version 5)
+ *              u8 6 gets   | see gets.ts, also for its answer
  *     answer   u8 1 range  | varint revision | u8 refusal (0 none, else its number + 1) | when none: range result (txn-codec.ts)
  *              u8 2 lease  | varint revision | u8 present | when present: varint ttlMs | varint remainingMs | varint count, keys as bytes | u8 more
  *              u8 3 leases | varint revision | varint count, 8 bytes each | u8 more
@@ -15,6 +16,8 @@
 import type { ByteReader, ByteWriter } from '@balsa/raft'
 import { keyFromString, keyToString } from '../backend/byte-string.js'
 import type {
+  GetsAnswer,
+  GetsQuery,
   LeaseAnswer,
   LeaseQuery,
   LeasesAnswer,
@@ -41,17 +44,20 @@ import {
 import { canWrite, type Txn } from '../model/txn.js'
 import { REFUSAL_CODES, type RefusalCode } from '../model/result.js'
 import { MAX_TIMED_LEASES } from '../model/limits.js'
+import { readGets, readGetsAnswer, writeGets, writeGetsAnswer } from './gets.js'
 
-export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery | LeaseTimesQuery
+export type ClientQuery = RangeQuery | LeaseQuery | LeasesQuery | TxnQuery | LeaseTimesQuery | GetsQuery
 /** The result of a read-only transaction. The store owns the values. */
 export type TxnQueryAnswer = { readonly type: 'txn' } & TxnReading
-export type ClientQueryAnswer = RangeAnswer | LeaseAnswer | LeasesAnswer | TxnQueryAnswer | LeaseTimesAnswer
+export type ClientQueryAnswer = RangeAnswer | LeaseAnswer | LeasesAnswer | TxnQueryAnswer | LeaseTimesAnswer | GetsAnswer
 
-const Kind = { range: 1, lease: 2, leases: 3, txn: 4, leaseTimes: 5 } as const
+const Kind = { range: 1, lease: 2, leases: 3, txn: 4, leaseTimes: 5, gets: 6 } as const
 
 export function writeQuery(writer: ByteWriter, query: ClientQuery): void {
   writer.u8(Kind[query.type])
   switch (query.type) {
+    case 'gets':
+      return writeGets(writer, query)
     case 'range':
       writeRangeRequest(writer, query.request)
       return writer.varint(query.maxBytes)
@@ -73,6 +79,8 @@ export function writeQuery(writer: ByteWriter, query: ClientQuery): void {
 export function readQuery(reader: ByteReader): ClientQuery {
   const kind = reader.u8('query')
   switch (kind) {
+    case Kind.gets:
+      return readGets(reader)
     case Kind.range:
       return { type: 'range', request: readRangeRequest(reader), maxBytes: reader.varint('maxBytes') }
     case Kind.lease:
@@ -105,6 +113,8 @@ export function writeQueryAnswer(writer: ByteWriter, answer: ClientQueryAnswer):
   writer.u8(Kind[answer.type])
   writer.varint(answer.revision)
   switch (answer.type) {
+    case 'gets':
+      return writeGetsAnswer(writer, answer)
     case 'range':
       writer.u8(refusalNumber(answer.refusal))
       if (answer.refusal === null) writeRangeResult(writer, answer.result ?? NOTHING)
@@ -141,6 +151,8 @@ export function readQueryAnswer(reader: ByteReader): ClientQueryAnswer {
   const kind = reader.u8('answer')
   const revision = reader.varint('revision')
   switch (kind) {
+    case Kind.gets:
+      return readGetsAnswer(reader, revision)
     case Kind.range: {
       const refusal = readRefusal(reader)
       return { type: 'range', revision, refusal, result: refusal === null ? readRangeResult(reader) : null }

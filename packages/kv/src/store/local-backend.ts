@@ -22,6 +22,8 @@ export interface LocalChannel {
     handlers: { onAnswer(answer: StoreAnswer): void; onError(error: BalsaError): void },
   ): Pick<Attempt, 'cancel'>
   watch(request: WatchRequest, credit: number, handlers: ChannelWatchHandlers): Omit<WatchAttempt, 'silent'>
+  /** Sends the buffered requests now, instead of in the next event-loop iteration. */
+  flush?(): void
   close(reason: string): void
 }
 

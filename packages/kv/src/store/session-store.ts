@@ -100,6 +100,7 @@ import type { EntriesUpdater } from '../api/convenience/update-many.js'
 export type { SessionStoreOptions }
 
 const DEFAULT_DEADLINE_MS = 10_000
+const NO_OPTIONS = {}
 
 /** A watch reconnects after this long without a message. A healthy member reports progress several times in this period. */
 const WATCH_SILENCE_MS = 35_000
@@ -166,7 +167,8 @@ export class SessionStore implements Store {
     backend.listen?.({ onDisconnect: () => this.#coordinator.renewLeases(), onFailure: (error) => this.#fail(error) })
   }
 
-  get(key: BytesLike, options: GetOptions = {}): Promise<KeyValue | null> {
+  get(key: BytesLike, options: GetOptions = NO_OPTIONS): Promise<KeyValue | null> {
+    if (this.#environment.backend.batchesGets === true && (options === NO_OPTIONS || isEmpty(options))) return this.#calls.batchedGet(key)
     if ((options?.revision ?? 0) !== 0) return this.#getAt(key, options)
     return this.#calls.run('get', options, false, (resolve, reject) => {
       const keyBytes = toKey(key)
@@ -482,6 +484,13 @@ export class SessionStore implements Store {
     })
   }
 }
+
+/** Whether a call has no options. An instance of a class may have inherited ones. */
+const isEmpty = (options: unknown): boolean =>
+  typeof options === 'object' &&
+  options !== null &&
+  Object.getPrototypeOf(options) === Object.prototype &&
+  Object.getOwnPropertyNames(options).length === 0
 
 /** Throws if the state machine would refuse this command regardless of its state. */
 function requireAllowed(command: Draft, backend: StoreBackend): void {

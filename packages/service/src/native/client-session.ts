@@ -96,10 +96,17 @@ function requestKind(request: MemberRequest): RequestKind {
   if (request.type === 'get') return request.consistency === 'stale' ? 'getStale' : 'get'
   if (request.type === 'status' || request.type === 'admin') return request.type
   if (request.type === 'history') return 'status'
-  if (request.type === 'query') return request.query.type === 'leaseTimes' ? 'lease' : request.query.type
+  if (request.type === 'query') {
+    const { type } = request.query
+    return type === 'gets' ? 'get' : type === 'leaseTimes' ? 'lease' : type
+  }
   const { type } = request.parsed
   return type === 'openSession' || type === 'closeSession' || type === 'keepAlive' ? 'session' : 'write'
 }
+
+/** A batch counts as the gets that it has served. */
+const callsIn = (response: MemberAnswer): number =>
+  response.type === 'answer' && response.answer.type === 'gets' ? response.answer.outcomes.filter((each) => each !== 'skipped').length : 1
 
 const outcomeOf = (answer: MemberAnswer): Outcome => {
   if (answer.type === 'error') return answer.error.family
@@ -351,7 +358,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       if (request.type === 'query') this.#longQueries.delete(request.id)
       this.#inFlight--
       host.inFlight--
-      host.metrics.requests.increment({ type: kind, outcome: outcomeOf(response) })
+      host.metrics.requests.increment({ type: kind, outcome: outcomeOf(response) }, callsIn(response))
       host.metrics.requestDuration.observe((host.clock.now() - startMs) / 1000)
       if (this.#closed) return
       this.#send(this.#bounded(response))

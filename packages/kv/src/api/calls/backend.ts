@@ -81,6 +81,8 @@ export interface StoreBackend {
   readonly clusterVersion?: number | undefined
   /** Whether the cluster is known to check the order of a session's writes. Absent for a server that has no sessions. */
   readonly checksOrder?: boolean
+  /** True if the gets of one event-loop iteration should be sent as one `gets` query. The receiver owns the values of its response. */
+  readonly batchesGets?: boolean
   /** Starts one attempt. At most one handler is called, once, and never synchronously. */
   attempt(request: StoreRequest, handlers: AttemptHandlers): Attempt
   /** Starts one attempt of a watch, which may deliver `credit` bytes of events. Handlers are never called synchronously. */

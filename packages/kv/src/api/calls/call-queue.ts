@@ -1,5 +1,5 @@
 import { BalsaError } from '@balsa/raft'
-import type { CallOptions } from '../store-types.js'
+import type { BytesLike, CallOptions, KeyValue } from '../store-types.js'
 import { atCaller } from './at-caller.js'
 import type { StoreAnswer, StoreRequest } from './backend.js'
 import { Call, type CallEnvironment, type CallOwner } from './call.js'
@@ -7,7 +7,8 @@ import { CallMap } from './call-map.js'
 import { type CallName, checkCall } from './call-options.js'
 import type { ClientSession } from './client-session.js'
 import type { Draft, Reservation } from './commands.js'
-import { positive } from './selection.js'
+import { GetBatcher } from './get-batcher.js'
+import { positive, toKey } from './selection.js'
 import { SessionKeeper } from './session-keeper.js'
 import type { SessionStoreOptions } from './store-options.js'
 import { WriteQueue } from './write-queue.js'
@@ -62,6 +63,9 @@ export class CallQueue {
   readonly #reads = new Lane()
   /** Lease renewals have limits of their own, so that a backlog of other calls costs no lock. */
   readonly #renewals = new Lane()
+  readonly #gets: GetBatcher
+  /** The requests of `#gets`. Its gets count against the limits, so these do not. */
+  readonly #batches = new Lane()
   readonly #writes: WriteQueue
   #bytes = 0
   #onFinished = (): void => undefined
@@ -86,11 +90,16 @@ export class CallQueue {
       onFailed: (error) => this.#refuseWaitingWrites(error),
     })
     this.#writes = new WriteQueue(this.#environment, this.#keeper, this.#maxInFlight)
+    this.#gets = new GetBatcher(environment, (request, given, resolve, reject) => {
+      this.#batches.waiting.add(new Call(environment, this.#owner, false, given, resolve, reject), { request, bytes: 0 })
+      this.#batches.pump(this.#maxInFlight)
+    })
   }
 
   /** Every call that is waiting or in flight. */
   get all(): Call[] {
-    return [...this.#renewals.calls, ...this.#reads.calls, ...this.#writes.calls]
+    this.#gets.flush()
+    return [...this.#renewals.calls, ...this.#reads.calls, ...this.#batches.calls, ...this.#writes.calls]
   }
 
   /** Validates the call and queues it. An error thrown by `prepare` rejects the call. */
@@ -109,11 +118,23 @@ export class CallQueue {
         throw new BalsaError('ABORTED', 'the signal was aborted before the call', { cause: options.signal.reason })
       const { work, answered } = prepare(resolve, reject)
       const lane = name === 'keepLeaseAlive' ? this.#renewals : this.#reads
-      this.#admit(work, lane === this.#renewals ? lane.size : this.#size)
+      this.#admit(work.bytes, lane === this.#renewals ? lane.size : this.#size)
+      this.#bytes += work.bytes
+      if ('draft' in work) this.#gets.beforeWrite(work.draft)
       const call = new Call(this.#environment, this.#owner, changes, options, answered, reject)
       if ('draft' in work) this.#writes.add(call, work.draft, work.bytes)
       else lane.waiting.add(call, work)
       this.#pump()
+    })
+  }
+
+  /** Queues a get without options. It needs no timer or request of its own. */
+  batchedGet(key: BytesLike): Promise<KeyValue | null> {
+    return new Promise((resolve) => {
+      this.#requireOpen('get')
+      const bytes = toKey(key)
+      this.#admit(bytes.length, this.#size)
+      this.#gets.add(bytes, resolve)
     })
   }
 
@@ -149,28 +170,29 @@ export class CallQueue {
   }
 
   get #size(): number {
-    return this.#renewals.size + this.#reads.size + this.#writes.size
+    return this.#renewals.size + this.#reads.size + this.#gets.size + this.#writes.size
   }
 
-  #admit(work: Work, calls: number): void {
-    if (calls >= this.#maxCalls || this.#bytes + work.bytes > this.#maxCallBytes) {
-      throw new BalsaError('OVERLOADED', `${calls} calls with ${this.#bytes} bytes are waiting already`, {
+  #admit(bytes: number, calls: number): void {
+    const heldBytes = this.#bytes + this.#gets.bytes
+    if (calls >= this.#maxCalls || heldBytes + bytes > this.#maxCallBytes) {
+      throw new BalsaError('OVERLOADED', `${calls} calls with ${heldBytes} bytes are waiting already`, {
         hint: 'Await earlier calls before making more.',
       })
     }
-    this.#bytes += work.bytes
   }
 
   /** Starts as many waiting calls as the limits allow. */
   #pump(hasWritten = false): void {
     this.#renewals.pump(this.#maxInFlight)
     this.#reads.pump(this.#maxInFlight)
+    this.#batches.pump(this.#maxInFlight)
     this.#writes.pump(hasWritten)
   }
 
   #finished(call: Call, unanswered: boolean): void {
     const writeBytes = this.#writes.remove(call)
-    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#renewals.remove(call))?.bytes ?? 0
+    this.#bytes -= writeBytes ?? (this.#reads.remove(call) ?? this.#batches.remove(call) ?? this.#renewals.remove(call))?.bytes ?? 0
     if (unanswered) this.#environment.clock.defer(() => this.#pump())
     else this.#pump(writeBytes !== null)
     this.#onFinished()

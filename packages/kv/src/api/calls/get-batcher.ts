@@ -1,0 +1,99 @@
+import { type BalsaError, invariant } from '@balsa/raft'
+import { bytesEqual, keyToString } from '../../backend/byte-string.js'
+import { MAX_BATCHED_GETS } from '../../model/limits.js'
+import { type CallOptions, KeyValue } from '../store-types.js'
+import { atCaller } from './at-caller.js'
+import type { StoreAnswer, StoreRequest } from './backend.js'
+import type { CallEnvironment } from './call.js'
+import type { Draft } from './commands.js'
+import { valueOf } from './results.js'
+
+interface Get {
+  readonly key: Uint8Array
+  readonly resolve: (entry: KeyValue | null | Promise<never>) => void
+}
+
+/** Starts a read that has already been admitted. */
+type Send = (
+  request: StoreRequest,
+  options: CallOptions,
+  resolve: (answer: StoreAnswer) => void,
+  reject: (error: BalsaError) => void,
+) => void
+
+/** Sends the gets of one event-loop iteration as one linearizable read. It starts after all of them, so it is linearizable for each. */
+export class GetBatcher {
+  /** The gets that have not settled, and the bytes of their keys. */
+  size = 0
+  bytes = 0
+  readonly #environment: CallEnvironment
+  readonly #send: Send
+  #unsent: Get[] = []
+
+  constructor(environment: CallEnvironment, send: Send) {
+    this.#environment = environment
+    this.#send = send
+  }
+
+  add(key: Uint8Array, resolve: Get['resolve']): void {
+    this.size += 1
+    this.bytes += key.length
+    const count = this.#unsent.push({ key, resolve })
+    if (count === 1) this.#environment.clock.defer(this.flush)
+    else if (count === MAX_BATCHED_GETS) this.flush()
+  }
+
+  /** Keeps a write from overtaking earlier gets of its keys. They go alone, because a batch may skip a key and read it later. */
+  beforeWrite(draft: Draft): void {
+    if (this.#unsent.length === 0) return
+    const only = draft.type === 'put' || draft.type === 'delete' || draft.type === 'increment' ? draft.key : null
+    for (const get of this.#unsent.splice(0)) {
+      if (only === null || bytesEqual(get.key, only)) this.#sendAlone(get, {})
+      else this.#unsent.push(get)
+    }
+  }
+
+  readonly flush = (): void => {
+    const batch = this.#unsent
+    if (batch.length === 0) return
+    this.#unsent = []
+    const gets = batch.map(({ key }) => ({ key: keyToString(key), read: 0, liveUntilMs: 0 }))
+    const sentMs = this.#environment.clock.now()
+    this.#send(
+      { type: 'query', query: { type: 'gets', gets }, consistency: 'linearizable' },
+      {},
+      (response) => this.#answered(batch, response, sentMs),
+      (error) => {
+        for (const get of batch) this.#settle(get, atCaller(error))
+      },
+    )
+  }
+
+  #answered(batch: readonly Get[], response: StoreAnswer, sentMs: number): void {
+    const { clock, defaultDeadlineMs } = this.#environment
+    invariant(response.type === 'answer' && response.answer.type === 'gets', 'the response has the type of the query')
+    const { revision, outcomes } = response.answer
+    batch.forEach((get, at) => {
+      const outcome = outcomes[at]
+      if (typeof outcome !== 'object')
+        return this.#sendAlone(get, { deadlineMs: Math.max(1, Math.ceil(sentMs + defaultDeadlineMs - clock.now())) })
+      const { record } = outcome
+      this.#settle(get, record === null ? null : new KeyValue(get.key, record.value, record, revision, response.ageMs))
+    })
+  }
+
+  #sendAlone(get: Get, options: CallOptions): void {
+    this.#send(
+      { type: 'get', key: get.key, consistency: 'linearizable' },
+      options,
+      (response) => this.#settle(get, valueOf(response, get.key)),
+      (error) => this.#settle(get, atCaller(error)),
+    )
+  }
+
+  #settle({ key, resolve }: Get, outcome: KeyValue | null | Promise<never>): void {
+    this.size -= 1
+    this.bytes -= key.length
+    resolve(outcome)
+  }
+}
