@@ -89,6 +89,7 @@ export const SLOW_TESTS = [
   'packages/service/src/store/lag-watch.test.ts',
   'packages/service/src/store/pending-writes.test.ts',
   'packages/service/src/store/read-clock.test.ts',
+  'packages/service/src/value-cache.test.ts',
   'packages/service/src/write-order.test.ts',
   'packages/sim/src/coordination/',
   'packages/sim/src/lab/raft-suites.test.ts',

@@ -374,12 +374,17 @@ export class ServerConnection {
     this.#unflushed.push(pending)
   }
 
+  /** @internal Sends the buffered requests now. */
+  flush(): void {
+    if (!this.#closed) this.#flush()
+  }
+
   #scheduleFlush(): void {
     if (this.#flushScheduled) return
     this.#flushScheduled = true
     this.#options.clock.defer(() => {
       this.#flushScheduled = false
-      if (!this.#closed) this.#flush()
+      this.flush()
     })
   }
 

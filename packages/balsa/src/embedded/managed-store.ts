@@ -8,6 +8,7 @@ import {
   type SessionStoreOptions,
   type StoreBackend,
 } from '@balsa/kv'
+import { CachingBackend } from '@balsa/kv/internal'
 import { BalsaError } from '@balsa/raft'
 import { NODE_JOB_PORTS } from '../jobs/job-ports.js'
 import type { ManagementRequest } from './management.js'
@@ -46,7 +47,8 @@ export class ManagedStore extends SessionStore implements MembershipCalls {
   ) {
     const { deadlineMs = DEFAULT_DEADLINE_MS, maxTxnOperations = DEFAULT_TXN_OPERATIONS } = options
     const ports = { ...session, random: new NodeRandom() }
-    super('backend' in member ? member.backend : new LocalBackend(member, ports), {
+    const Backend = options.members === undefined ? LocalBackend : CachingBackend
+    super('backend' in member ? member.backend : new Backend(member, ports), {
       jobs: { ...NODE_JOB_PORTS, member: options.id ?? '' },
       ...ports,
       deadlineMs,
