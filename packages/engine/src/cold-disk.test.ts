@@ -11,7 +11,7 @@ const ALL = { ...PLAIN_RANGE, key: bytes('k'), rangeEnd: bytes('l') }
 const keyOf = (at: number): Uint8Array => bytes(`k${at}`)
 
 /** Opens a state machine with a cold cache on a disk that takes 8 ms per read. Records the most reads in one event-loop iteration. */
-async function onColdDisk() {
+async function onColdDisk(readMs = (_nth: number) => READ_MS) {
   const fileSystem = new MemoryFileSystem()
   const disk = { nowMs: 0, reads: 0, maxReads: 0, total: 0 }
   const clock: Clock = {
@@ -37,7 +37,7 @@ async function onColdDisk() {
     const handle = await openFile(...parameters)
     const readSync = handle.readSync?.bind(handle)
     handle.readSync = (position, into) => {
-      disk.nowMs += READ_MS
+      disk.nowMs += readMs(disk.total)
       disk.total += 1
       disk.maxReads = Math.max(disk.maxReads, ++disk.reads)
       return readSync?.(position, into) ?? 0
@@ -116,5 +116,18 @@ describe('disk reads with a cold cache', () => {
     expect(await work(setup)).toBe(KEYS)
     expect(setup.disk.total).toBeGreaterThan(KEYS / 2)
     expect(setup.disk.maxReads).toBeLessThanOrEqual(FEW_READS)
+  })
+
+  // A sliced command freezes the tables, so all later writes copy their leaves: twice the CPU time, and 64 MiB more memory.
+  it('does not slice transactions on a fast disk because of one pause in each', async () => {
+    const { write, reset, disk } = await onColdDisk((nth) => (nth === 3 ? 50 : 0))
+    const pauses = []
+    for (let first = 0; first < KEYS; first += 100) {
+      reset()
+      const results = write(Array.from({ length: 100 }, (_, at) => ({ ...PUT, key: keyOf(first + at) })))
+      expect(results).toMatchObject([{ type: 'txn' }])
+      pauses.push(disk.nowMs / 50)
+    }
+    expect(pauses).toEqual([1, 2, 3])
   })
 })

@@ -16,13 +16,18 @@ const KEY_BYTES_PER_UNIT = 256
 const KEYS_PER_SAMPLE = 8
 /** Chooses the samples. The fractional parts of its multiples are evenly spread, so no periodic pattern of value sizes is missed. */
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2
+/**
+ * The disk counts as slow once the samples have used up this many steps. One proves nothing, since the collector or another process may
+ * have paused the thread. A mistake is costly: after a sliced command, the backend copies each changed node again.
+ */
+const SLOW_STEPS = 2
 
 /** A cheap pre-check for `isHeavy` that reads no state. */
 export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(txn) >= KEYS_PER_SAMPLE
 
 /**
  * Whether the transaction should run in time slices: its ranges have more than `maxKeys` keys, its values cost as much as that, or reading
- * a sample of them takes a whole step. False if the transaction will be refused.
+ * a sample of them is repeatedly slow. False if the transaction will be refused.
  */
 export function isHeavy(tables: TableReader, txn: Txn, maxKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
@@ -34,7 +39,7 @@ export function isHeavy(tables: TableReader, txn: Txn, maxKeys: number, clusterV
 }
 
 function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTimer): boolean {
-  let [seen, bytes] = [0, 0]
+  let [seen, bytes, steps] = [0, 0, 0]
   timer.start()
   for (const key of keysRead(tables, txn, maxKeys + 1)) {
     seen += 1
@@ -43,7 +48,9 @@ function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTi
     if (bytes > maxKeys * VALUE_BYTES_PER_UNIT) return true
     // Read the value to measure whether the disk is slow, which its length does not show.
     if (timer !== UNTIMED) tables.get('current', nameOf(key))
-    if (timer.isUp()) return true
+    if (!timer.isUp()) continue
+    if (++steps === SLOW_STEPS) return true
+    timer.start()
   }
   return false
 }
