@@ -84,11 +84,13 @@ export function readValue(
 
 /** Small values are allocated from a shared buffer of this size, because a separate allocation costs more than the read. */
 const SLAB_BYTES = 16 * 1024
+const EMPTY = new Uint8Array(0)
 let slab = new ArrayBuffer(0)
 let slabUsed = SLAB_BYTES
 
 function allocate(length: number): Uint8Array {
-  if (length === 0 || length > SLAB_BYTES / 4) return new Uint8Array(length)
+  if (length === 0) return EMPTY
+  if (length > SLAB_BYTES / 4) return new Uint8Array(length)
   if (slabUsed + length > SLAB_BYTES) {
     slab = new ArrayBuffer(SLAB_BYTES)
     slabUsed = 0

@@ -9,6 +9,7 @@ import { copy, setU16, u16At } from '../files/pointer.js'
 
 const HEADER_BYTES = 6
 const MAX_CELL_BYTES = 0xffff
+const MAX_REMEMBERED_KEY_BYTES = 128
 
 /** The place of a key in a leaf: its entry, or the entry before which it belongs. */
 export class Position {
@@ -27,10 +28,23 @@ const decodedKey = (length: number): ByteString => keyToString(keyViews[length] 
 
 const start = new Position()
 
+/**
+ * `last` sorts after some entry, and shares `shared` bytes with it. Returns how many bytes `key` shares with that entry if the first
+ * `shared` + 1 bytes prove that `key` sorts after it too, and otherwise -1.
+ */
+function sharedIfAfter(key: ByteString, last: ByteString, shared: number): number {
+  let same = 0
+  while (same < shared && same < key.length && key.charCodeAt(same) === last.charCodeAt(same)) same++
+  return same < key.length && key.charCodeAt(same) >= last.charCodeAt(same) ? same : -1
+}
+
 export class Leaf {
   /** The leaf's buffer. Only the first `length` bytes are in use. */
   bytes: Uint8Array
   length = 0
+  /** The last seek's key and position. Keys often repeat or ascend, and such a seek resumes there. A change before it resets `at` to 0. */
+  #lastKey: ByteString = ''
+  readonly #last = new Position()
 
   constructor(capacity: number) {
     this.bytes = new Uint8Array(capacity)
@@ -60,9 +74,11 @@ export class Leaf {
   /** Finds the position of `key`. Most entries are skipped by their shared prefix length alone, without a comparison of bytes. */
   seek(key: ByteString, position: Position): void {
     const { bytes, length } = this
-    let at = 0
-    let index = 0
-    let matched = 0
+    const last = this.#last
+    const sharedBefore = last.at === 0 ? -1 : sharedIfAfter(key, this.#lastKey, last.sharedBefore)
+    let at = sharedBefore < 0 ? 0 : last.at
+    let index = sharedBefore < 0 ? 0 : last.index
+    let matched = Math.max(0, sharedBefore)
     let same = 0
     position.isFound = false
     for (; at < length; at = this.cellEnd(at), index++) {
@@ -78,9 +94,11 @@ export class Leaf {
       if (order >= 0) break
       matched = same
     }
+    this.#lastKey = key.length <= MAX_REMEMBERED_KEY_BYTES ? key : ''
+    last.at = this.#lastKey === '' ? 0 : at
     position.at = at
-    position.index = index
-    position.sharedBefore = matched
+    position.index = last.index = index
+    position.sharedBefore = last.sharedBefore = matched
     position.sharedAfter = same
   }
 
@@ -155,8 +173,12 @@ export class Leaf {
     const separator = decodedKey(shared + 1)
     right.assign(this.bytes.subarray(at, this.length))
     right.#reshare(0, 0, separator)
-    this.length = at
+    this.truncate(at)
     return separator
+  }
+
+  truncate(length: number): void {
+    this.#splice(length, this.length - length, 0)
   }
 
   assign(bytes: Uint8Array): void {
@@ -175,6 +197,8 @@ export class Leaf {
   }
 
   #splice(at: number, removed: number, added: number): void {
+    // A cell is never empty, so a change at `#last.at` leaves the entries before it alone.
+    if (at < this.#last.at) this.#last.at = 0
     if (added === removed) return
     const length = this.length + added - removed
     if (length > this.bytes.length) {

@@ -92,7 +92,7 @@ export class NodeStore {
 
   recycle(leaf: Leaf): void {
     if (leaf.bytes.length !== this.#leafCapacity || this.#freeLeaves.length * this.#leafCapacity > this.limits.dirtyBytes) return
-    leaf.length = 0
+    leaf.truncate(0)
     this.#freeLeaves.push(leaf)
   }
 
