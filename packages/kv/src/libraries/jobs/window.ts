@@ -52,9 +52,12 @@ export class Window {
     return this.#end === null
   }
 
-  /** Reads the next page if the window is running low. Returns null if no read was started. */
+  /**
+   * Reads the next page if less than one is left, and otherwise returns null. Only a share of the tokens is assigned to this worker, and
+   * once those run out it competes for the others.
+   */
   refill(read: (from: string, to: string) => Promise<Pick<RangePage, 'entries' | 'more'>>): Promise<void> | null {
-    if (this.#end === null || this.#missed !== null || this.candidates.length >= PAGE_TOKENS / 2) return null
+    if (this.#end === null || this.#missed !== null || this.candidates.length >= PAGE_TOKENS) return null
     const missed = (this.#missed = new Map<string, TokenEntry | null>())
     return read(this.#end, endOf(this.prefix)).then(({ entries, more }) => {
       for (const entry of entries) this.candidates.push(candidateOf(this.#layout.tokenOf(entry)))
