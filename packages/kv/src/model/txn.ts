@@ -203,9 +203,22 @@ interface Touched {
 
 /** Refuses a transaction if any path through its branches puts a key twice, or puts a key that it also deletes. */
 function duplicateRefusal(txn: Txn): Refusal | null {
-  for (const branch of [txn.success, txn.failure]) if (touchedBy(branch) === null) return duplicate
+  for (const branch of [txn.success, txn.failure])
+    if (!writesDistinctKeys(branch, new Set()) && touchedBy(branch) === null) return duplicate
   return null
 }
+
+/** Whether all writes, at every level, are to different single keys. Most transactions pass, and need no analysis of their paths. */
+const writesDistinctKeys = (operations: readonly TxnOperation[], seen: Set<number>): boolean =>
+  operations.every((operation) => {
+    if (operation.type === 'range') return true
+    if (operation.type === 'txn') return writesDistinctKeys(operation.txn.success, seen) && writesDistinctKeys(operation.txn.failure, seen)
+    if (operation.type === 'delete' && operation.rangeEnd.length > 0) return false
+    // Compare hashes, which need no strings. A collision only costs the analysis.
+    let hash = 0
+    for (let at = 0; at < operation.key.length; at++) hash = Math.imul(hash ^ (operation.key[at] as number), 0x0100_0193)
+    return seen.size < seen.add(hash >> 1).size
+  })
 
 const duplicate: Refusal = { code: 'DUPLICATE_KEY', message: 'a key is written twice in one transaction' }
 

@@ -31,6 +31,7 @@ import { PAGE_KEYS } from './walks.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, compareBytes, keyToString } from '../backend/byte-string.js'
 import { PAGE_BYTES } from '../backend/page.js'
+import { valueLengthIn } from '../backend/sharing-batch.js'
 import {
   COUNTED_KEY_BYTES,
   ENTRY_HEAP_BYTES,
@@ -146,7 +147,7 @@ function* holdsForAll(reader: VersionReader, compare: Compare, stepKeys: number,
 function* pagesOf(reader: VersionReader, range: KeyRange, pageKeys: number): Generator<readonly ByteString[], void, void> {
   const { from, to } = boundsOf(range)
   // A point read is much cheaper than a range seek.
-  if (range.rangeEnd.length === 0) return yield reader.current(from) === undefined ? [] : [from]
+  if (range.rangeEnd.length === 0) return yield valueLengthIn(reader.tables, 'current', from) === 0 ? [] : [from]
   for (let [next, limit] = [from, pageKeys]; ; ) {
     const keys = reader.tables.keys('current', { from: next, to }, limit)
     yield keys

@@ -32,6 +32,7 @@ import { keyRefusal, type Txn } from '../model/txn.js'
 import { VALUE_BYTES_PER_UNIT } from './txn-weight.js'
 import type { VersionWriter } from './writer.js'
 import { type ByteString, keyToString } from '../backend/byte-string.js'
+import { valueLengthIn } from '../backend/sharing-batch.js'
 import { isKeyLease, keyLeaseId } from '../model/lease-ids.js'
 import { type ClusterState, downtimeOf, isKeyClockSet } from './cluster-state.js'
 import { decodeHead } from './record.js'
@@ -95,7 +96,7 @@ export function endsHeavyLeases(
     const keys = keysOfLease(tables, id, '', left + 1)
     left -= keys.length
     for (const key of keys) {
-      if (left >= 0) left -= Math.floor((key.length + (tables.get('current', key)?.length ?? 0)) / VALUE_BYTES_PER_UNIT)
+      if (left >= 0) left -= Math.floor((key.length + valueLengthIn(tables, 'current', key)) / VALUE_BYTES_PER_UNIT)
       if (left < 0) return true
     }
   }
@@ -126,7 +127,7 @@ export class LeaseWrites {
     const existing = leaseOf(this.#batch, id)
     if (existing !== undefined && !hasRule(this.#counters.cluster.version, 'atomicLeaseExpiry') && timeMs > existing.deadlineMs)
       toEnd(this.#end(existing, timeMs, STEP_KEYS))
-    if (leaseOf(this.#batch, id) !== undefined) return null
+    if (existing !== undefined && leaseOf(this.#batch, id) !== undefined) return null
     const granted = grantedTtlMs(ttlMs)
     return this.#set(id, granted, timeMs + granted)
   }
@@ -202,7 +203,7 @@ export class LeaseWrites {
 
   keepAlive(id: bigint, timeMs: number): CommandResult {
     const lease = livingLease(this.#batch, id, timeMs, this.#counters.cluster)
-    if (lease !== undefined) this.#set(id, lease.ttlMs, timeMs + lease.ttlMs)
+    if (lease !== undefined) this.#set(id, lease.ttlMs, timeMs + lease.ttlMs, lease)
     return { type: 'leaseKept', lease: id, ttlMs: lease?.ttlMs ?? 0, revision: this.#counters.revision }
   }
 

@@ -41,8 +41,8 @@ export class VersionReader {
   }
 
   /** Returns up to `limit` current entries of the range, fewer for large values or a slow disk. An empty page means an empty range. */
-  page(range: TableRange, limit: number): readonly TableEntry[] {
-    const page = this.tables.page('current', this.timer === UNTIMED ? range : { ...range, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
+  page({ from, to, reverse = false }: TableRange, limit: number): readonly TableEntry[] {
+    const page = this.tables.page('current', { from, to, reverse, isTimeUp: this.timer.isUp }, limit, PAGE_BYTES)
     for (const { key, value } of page) this.recordRead(value.length, key)
     return page
   }

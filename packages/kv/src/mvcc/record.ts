@@ -47,8 +47,12 @@ export function putVarint(bytes: Uint8Array, at: number, value: number): number 
   return next
 }
 
+/** Converts lease ids. Creating a view on each record would cost more than the rest of its metadata. */
+const leaseBits = new DataView(new ArrayBuffer(LEASE_BYTES))
+
 function putLease(bytes: Uint8Array, at: number, lease: bigint): number {
-  new DataView(bytes.buffer, bytes.byteOffset).setBigInt64(at, lease)
+  leaseBits.setBigInt64(0, lease)
+  for (let byte = 0; byte < LEASE_BYTES; byte++) bytes[at + byte] = leaseBits.getUint8(byte)
   return at + LEASE_BYTES
 }
 
@@ -116,11 +120,21 @@ export function encodePrefix(head: RecordHead, valueBytes: number): Uint8Array {
 /** The offset for `readVarint`. A module variable is safe, because decoding is synchronous. */
 let cursor = 0
 
+function readByte(bytes: Uint8Array): number {
+  const byte = bytes[cursor++]
+  if (byte === undefined) throw new BalsaError('CORRUPT', 'a record of the key/value state cannot be read')
+  return byte
+}
+
+function readLease(bytes: Uint8Array): bigint {
+  for (let byte = 0; byte < LEASE_BYTES; byte++) leaseBits.setUint8(byte, readByte(bytes))
+  return leaseBits.getBigInt64(0)
+}
+
 function readVarint(bytes: Uint8Array): number {
   let value = 0
   for (let factor = 1; ; factor *= 128) {
-    const byte = bytes[cursor++]
-    if (byte === undefined) throw new BalsaError('CORRUPT', 'a record of the key/value state cannot be read')
+    const byte = readByte(bytes)
     if (byte < 0x80) return value + byte * factor
     value += (byte & 0x7f) * factor
   }
@@ -136,11 +150,7 @@ export function decodeHead(bytes: Uint8Array, length: number = bytes.length): St
   const createRevision = readVarint(bytes)
   const modRevision = readVarint(bytes)
   const version = readVarint(bytes)
-  let lease = 0n
-  if ((flags & Flag.lease) !== 0) {
-    lease = new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(cursor)
-    cursor += LEASE_BYTES
-  }
+  const lease = (flags & Flag.lease) === 0 ? 0n : readLease(bytes)
   const chain = (flags & Flag.chain) === 0 ? 0 : readVarint(bytes)
   const place = (flags & Flag.place) === 0 ? 0 : readVarint(bytes)
   const isPrefix = (flags & Flag.prefix) !== 0
