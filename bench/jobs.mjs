@@ -19,7 +19,7 @@ import { until } from '../tests/support/local-cluster.mjs'
 import { HOST, pickPort } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 import { readFlags, refuse, wholeNumber } from '../scripts/usage.mjs'
-import { median } from './load/median.mjs'
+import { median, withRange } from './load/median.mjs'
 import { VALKEY } from './load/valkey.mjs'
 
 /** @typedef {import('node:child_process').ChildProcess} App */
@@ -97,7 +97,7 @@ async function rates() {
     for (const [at, name] of Object.keys(sides).entries()) {
       const base = hasBullmq ? 0 : at % 2
       const ratios = turns.map((turn) => Number(turn[at]) / Number(turn[base]))
-      const ratio = `, ratio ${median(ratios).toFixed(2)} (${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)})`
+      const ratio = `, ratio ${withRange(ratios)}`
       console.log(`    ${name}: ${median(turns.map((turn) => Number(turn[at]))).toFixed(0)}/s${at === base ? '' : ratio}`)
     }
   }

@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util'
 import { pickPort } from '../tests/support/ports.mjs'
 import { root } from '../scripts/processes.mjs'
 import { releasedBuild } from '../tests/release/released-build.mjs'
-import { median } from './load/median.mjs'
+import { median, withRange } from './load/median.mjs'
 
 const { values } = parseArgs({
   options: { only: { type: 'string' }, megabytes: { type: 'string', default: '100' }, rounds: { type: 'string', default: '9' } },
@@ -76,9 +76,7 @@ async function compare(title, first, second) {
   while (turns.length < Number(values.rounds)) turns.push({ a: await first(), b: await second() })
   const ratios = turns.map(({ a, b }) => a / b)
   const both = `${median(turns.map(({ a }) => a)).toFixed(0)}/s and ${median(turns.map(({ b }) => b)).toFixed(0)}/s`
-  console.log(
-    `  ${title}: ${both}, ratio ${median(ratios).toFixed(2)} (${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)})`,
-  )
+  console.log(`  ${title}: ${both}, ratio ${withRange(ratios)}`)
 }
 
 async function rates() {
