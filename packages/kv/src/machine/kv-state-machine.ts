@@ -287,7 +287,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #endsHeavyLeases({ command, entry: { timeMs } }: DecodedEntry, tables: StoreWrites['tables'], cluster: StoreWrites['cluster']): boolean {
-    return this.#store.mayEndWholeLease(command, timeMs) && endsHeavyLeases(tables, command, timeMs, this.#maxKeys, cluster)
+    if (!this.#store.mayEndWholeLease(command, timeMs)) return false
+    return endsHeavyLeases(tables, command, timeMs, this.#maxKeys, cluster, this.#store.mayEndWholeLease(null, timeMs))
   }
 
   #isLongTxn(command: Command | null): boolean {

@@ -86,9 +86,10 @@ export function endsHeavyLeases(
   timeMs: number,
   maxKeys: number,
   cluster: ClusterState,
+  mayBeOverdue: boolean,
 ): boolean {
   if (command?.type === 'clock' && hasKeyLeases(tables)) return true
-  const ending = overdueLeases(tables, timeMs, LEASES_ENDED_PER_COMMAND, downtimeOf(cluster))
+  const ending = mayBeOverdue ? overdueLeases(tables, timeMs, LEASES_ENDED_PER_COMMAND, downtimeOf(cluster)) : []
   if (ending.length > 0) ending.push(...overdueNamedBy(tables, command, timeMs, cluster))
   if (command?.type === 'leaseRevoke') ending.push(command.lease)
   let left = maxKeys
