@@ -21,7 +21,7 @@ import { basename, dirname } from 'node:path'
 import { BalsaError } from '@balsa/raft'
 import { codeOf } from '@balsa/raft/internal'
 import { FORK_PAUSES_MS } from '../runtime/fork-pauses.js'
-import { Claims, listClaims, listen, ownPrefix, pidOf, shortAlias } from './lock-claim.js'
+import { Claims, listClaims, listen, ownPrefix, pidOf, removeClaim, shortAlias } from './lock-claim.js'
 import { fileError } from './node-file-system.js'
 import { type Release, trySystemLock } from './system-lock.js'
 
@@ -100,7 +100,7 @@ async function tryOnUnix(directory: string, releases: Release[], pause: Pause, f
         hint: `If that process has ended, delete ${claims.pathOf(other)}. With the flock program in both containers, Balsa can tell.`,
       })
     }
-    await claims.remove(other)
+    removeClaim(claims.pathOf(other))
   }
   const renew = () => (claim = drop().then(() => claims.make(own, lock).catch(() => null)))
   const { look, ...watch } = watchClaim(claims.pathOf(own), names, lock.state === 'held')

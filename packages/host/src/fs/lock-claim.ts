@@ -13,7 +13,7 @@
  */
 import { execFile } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
-import { lstatSync, readdirSync, rmSync } from 'node:fs'
+import { lstatSync, readdirSync, unlinkSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { hostname } from 'node:os'
@@ -28,6 +28,7 @@ const MAX_SOCKET_PATH_BYTES = 103
 /** With a process ID of ten digits. Connecting to a truncated socket path would fail, so its owner would look dead. */
 const MAX_NAME_BYTES = 37
 const NO_SOCKETS = new Set(['ENOTSUP', 'EOPNOTSUPP', 'EAFNOSUPPORT', 'ENOSYS', 'EPERM', 'EACCES', 'EINVAL', 'EIO'])
+const nullWithoutSockets = (error: Error) => (NO_SOCKETS.has(String(codeOf(error))) ? null : Promise.reject(error))
 
 /** Whether a claim's owner still runs. `unknown`: it ran in another container, with no kind of lock that this process can test. */
 type Liveness = 'alive' | 'dead' | 'unknown'
@@ -93,21 +94,34 @@ export class Claims {
   /** Creates this process's claim, which lasts until it is released or the process exits. */
   async make(name: string, lock: SystemLock): Promise<Release> {
     const path = this.pathOf(name)
-    const stopListening = await this.#create(name, lock).catch(async (error: unknown) => {
-      await this.remove(name)
-      throw error
-    })
-    if (claimsAtExit.add(path).size === 1) process.on('exit', removeClaims)
-    return async () => {
+    let stopListening: Release | null = null
+    const release = async (): Promise<void> => {
       await stopListening?.()
-      await this.remove(name)
+      removeClaim(path)
       if (claimsAtExit.delete(path) && claimsAtExit.size === 0) process.off('exit', removeClaims)
     }
-  }
-
-  /** Deletes a claim and ignores failures: a sticky directory may protect another user's dead claim, which is harmless. */
-  remove(name: string): Promise<void> {
-    return fs.unlink(this.pathOf(name)).catch(() => undefined)
+    if (claimsAtExit.add(path).size === 1) process.on('exit', removeClaims)
+    try {
+      if (process.platform !== 'linux' && lock.state === 'held') {
+        await this.#write(name, '')
+        if ((await tryConnect(join(this.#alias, name))) === 'ENOTSOCK') return release
+        removeClaim(path)
+      }
+      // On a shared volume, make the socket writable for all: after a crash, another user must connect to see that its owner is dead.
+      const isShared = (await fs.stat(this.#directory)).uid !== process.geteuid?.()
+      stopListening = await listen(join(this.#alias, name), isShared).catch(nullWithoutSockets)
+      if (stopListening !== null) return release
+      // Remove the entry that some file systems create although the listen fails.
+      removeClaim(path)
+      if (process.platform === 'linux') stopListening = await listen(abstractAddress(name)).catch(() => null)
+      const here = await whereAmI()
+      const record: ClaimRecord = { ...here, hasSystemLock: lock.state === 'held', network: stopListening === null ? null : here.network }
+      await this.#write(name, process.platform === 'linux' ? JSON.stringify(record) : '')
+      return release
+    } catch (error) {
+      await release()
+      throw error
+    }
   }
 
   async accepts(name: string): Promise<boolean> {
@@ -127,36 +141,6 @@ export class Claims {
     if (outcome !== 'ECONNREFUSED') return stat() === undefined ? 'dead' : 'alive'
     // A paused owner with a full accept queue also refuses connections, except on Linux, where that gives EAGAIN.
     return process.platform !== 'linux' && (await hasRunSince(pidOf(name), stats.mtimeMs)) ? 'alive' : 'dead'
-  }
-
-  async #create(name: string, lock: SystemLock): Promise<Release | null> {
-    if (process.platform !== 'linux' && lock.state === 'held') {
-      await this.#write(name, '')
-      if ((await tryConnect(join(this.#alias, name))) === 'ENOTSOCK') return null
-      await this.remove(name)
-    }
-    try {
-      // On a shared volume, make the socket writable for all: after a crash, another user must connect to see that its owner is dead.
-      const isShared = (await fs.stat(this.#directory)).uid !== process.geteuid?.()
-      return await listen(join(this.#alias, name), isShared)
-    } catch (error) {
-      if (!NO_SOCKETS.has(String(codeOf(error)))) throw error
-      // Remove the entry that some file systems create although the listen fails.
-      await this.remove(name)
-      return this.#createWithoutSocket(name, lock)
-    }
-  }
-
-  async #createWithoutSocket(name: string, lock: SystemLock): Promise<Release | null> {
-    if (process.platform !== 'linux') return this.#write(name, '').then(() => null)
-    const stopListening = await listen(abstractAddress(name)).catch(() => null)
-    const here = await whereAmI()
-    const record: ClaimRecord = { ...here, hasSystemLock: lock.state === 'held', network: stopListening === null ? null : here.network }
-    await this.#write(name, JSON.stringify(record)).catch(async (error: unknown) => {
-      await stopListening?.()
-      throw error
-    })
-    return stopListening
   }
 
   /** Writes a claim file that all users can read, so that the next user of a shared volume can test whether its owner is alive. */
@@ -220,13 +204,12 @@ async function hasRunSince(pid: number, timeMs: number): Promise<boolean> {
 }
 
 const claimsAtExit = new Set<string>()
+const removeClaims = (): void => claimsAtExit.forEach(removeClaim)
 
-function removeClaims(): void {
-  for (const path of claimsAtExit) {
-    try {
-      rmSync(path, { force: true })
-    } catch {
-      // Ignore the error: the directory's next owner removes the claim.
-    }
+export function removeClaim(path: string): void {
+  try {
+    unlinkSync(path)
+  } catch {
+    // Ignore the error: a sticky directory may protect another user's dead claim, which is harmless.
   }
 }
