@@ -17,23 +17,25 @@ import { BalsaError } from '../base/errors.js'
 import type { DurableStorage } from '../log/durable-storage.js'
 import { findIdentity, type StoredIdentity, writeIdentity } from '../log/identity-file.js'
 import { IncarnationTable } from '../log/incarnation-table.js'
-import type { StoreOptions } from '../log/survey.js'
+import { type StoreOptions, surveyStore } from '../log/survey.js'
 import type { Clock, Random } from '../ports/clock.js'
+import { LASTING_MS } from '../ports/passing-errors.js'
+import type { DurableState } from '../ports/state-machine.js'
 import type { Transport } from '../ports/transport.js'
 import { PEER_PROTOCOL } from '../wire/handshake.js'
 import { type DiskSpace, isDiskFull } from '../space/disk-space.js'
 import { findIntactLog, type IntactLog, installState } from './fetch.js'
-import { isDamage, locateFiles, type MemberFiles } from './files.js'
+import { isDamage, locateFiles, type MemberFiles, nullIfDamaged } from './files.js'
 import { GuardedTransport } from './guarded-transport.js'
 import { REPAIR_VERSION } from './messages.js'
-import { LOCAL_REPAIRS, type LocalDamage, type StateRepairs } from './local-repairs.js'
 import { drawNonce } from '../replica/state-messages.js'
 import { type DamagedBatch, nextPatch, patchBatch } from './patch.js'
 import { loadPositions } from './peer-positions.js'
-import { type RebuildOptions, resetLog } from './rebuild.js'
+import { type RebuildOptions, rebuildState, resetLog } from './rebuild.js'
 import { salvageMembership } from './salvage.js'
 import { NO_ENTRIES, RepairSession } from './session.js'
 import type { StateDamage, StatePatcher } from './state-patcher.js'
+import { trimLog } from './trim.js'
 
 export type RepairMethod = 'patch' | 'rebuild' | 'trim' | 'rewind' | 'compact' | 'reopen' | 'fetch' | 'reset'
 
@@ -43,10 +45,18 @@ export type RepairEvent =
   | { readonly type: 'waiting'; readonly for: 'peers' | 'space' }
   | { readonly type: 'repaired'; readonly method: RepairMethod }
 
-export interface SelfRepairOptions extends StoreOptions, RebuildOptions, StateRepairs {
+export interface SelfRepairOptions extends StoreOptions, RebuildOptions {
   readonly clock: Clock
   readonly random: Random
   readonly statePatcher?: StatePatcher
+  /** Opens the state machine's own files for the duration of `use`. If omitted, a trim relies on the snapshot alone. */
+  readonly withState?: <Result>(use: (state: DurableState | null) => Promise<Result>) => Promise<Result>
+  /** Rolls a single node's closed state back to an intact checkpoint from which the log can be replayed. Returns whether it did. */
+  readonly rewindState?: () => Promise<boolean>
+  /** Drops damaged history from the closed state of a single node, and returns whether the rest is intact. */
+  readonly dropDamagedHistory?: () => Promise<boolean>
+  /** Reads the whole closed state, and returns its applied index or null if there is none. Throws CORRUPT. */
+  readonly verifyState?: () => Promise<number | null>
   /** Whether the member is configured with peers. Used only if the membership cannot be read from the log. */
   readonly expectsPeers?: boolean
   readonly maxClusterVersion?: number | undefined
@@ -70,9 +80,12 @@ const ROLLBACK_HINT = `${RECOVER_HINT} Add --accept-rollback if all of them were
 const unrepairable = (damage: BalsaError, reason: string, hint: string): BalsaError =>
   new BalsaError(damage.code, `${damage.message}; automatic repair is not possible: ${reason}`, { cause: damage, hint })
 
+const isReadError = (error: unknown): boolean => error instanceof BalsaError && (error.code === 'IO_ERROR' || isReadError(error.cause))
+
 export class SelfRepair {
   readonly #options: SelfRepairOptions
   #recent: { readonly atMs: number; readonly method: RepairMethod }[] = []
+  #signal: AbortSignalLike | undefined
 
   constructor(options: SelfRepairOptions) {
     this.#options = options
@@ -88,10 +101,11 @@ export class SelfRepair {
     open: () => Promise<Opened>,
     { damage, signal }: { readonly damage?: BalsaError | undefined; readonly signal?: AbortSignalLike | undefined } = {},
   ): Promise<Opened> {
+    this.#signal = signal
     let mayReopen = true
     for (let found = damage; ; ) {
       // Try the `reopen` repair only once. It fixes only data written after the checkpoint, so corruption that remains is elsewhere.
-      if (found !== undefined && (await this.#repair(found, mayReopen, signal)) === 'reopen') mayReopen = false
+      if (found !== undefined && (await this.#repair(found, mayReopen)) === 'reopen') mayReopen = false
       try {
         return await open()
       } catch (error) {
@@ -146,7 +160,7 @@ export class SelfRepair {
     await writeIdentity(fileSystem, directory, { ...identity, repair: { stage: 'lost' } }, crc32)
   }
 
-  async #repair(damage: BalsaError, mayReopen: boolean, signal?: AbortSignalLike): Promise<RepairMethod> {
+  async #repair(damage: BalsaError, mayReopen: boolean): Promise<RepairMethod> {
     const options = this.#options
     const { fileSystem, directory, crc32, clock } = options
     if ((await findIdentity(fileSystem, directory, crc32)) === null) {
@@ -159,7 +173,7 @@ export class SelfRepair {
     await this.remember(damage)
     options.onEvent({ type: 'damaged', error: damage })
     this.#recent = this.#recent.filter(({ atMs }) => clock.now() - atMs < WINDOW_MS)
-    const method = await this.#attempt(await locateFiles(options), damage, mayReopen, signal)
+    const method = await this.#attempt(await locateFiles(options), damage, mayReopen)
     if (method !== 'patch') this.#recent.push({ atMs: clock.now(), method })
     options.onEvent({ type: 'repaired', method })
     return method
@@ -170,12 +184,12 @@ export class SelfRepair {
     return this.#options.dropDamagedHistory === undefined ? KEEP_HINT : SALVAGE_HINT
   }
 
-  async #attempt(files: MemberFiles, damage: BalsaError, mayReopen: boolean, signal?: AbortSignalLike): Promise<RepairMethod> {
+  async #attempt(files: MemberFiles, damage: BalsaError, mayReopen: boolean): Promise<RepairMethod> {
     const options = this.#options
     const { identity } = files
     const { repair } = identity
-    if (repair?.stage === 'reset') return this.#withSpace(() => resetLog(files, repair, options), signal).then(() => 'reset')
-    await this.#withSpace(() => this.#markLost(damage), signal)
+    if (repair?.stage === 'reset') return this.#withSpace(() => resetLog(files, repair, options)).then(() => 'reset')
+    await this.#withSpace(() => this.#markLost(damage))
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     // This reads every segment header, so a segment in a newer format aborts the repair before anything is changed.
     const membership = await salvageMembership(files)
@@ -189,10 +203,19 @@ export class SelfRepair {
     const isLost = damage instanceof LostLogError || repair?.stage === 'lost'
     const batch = isLost ? null : await nextPatch(files)
     const mayRebuild = isAlone || this.#recent.filter(({ method }) => method === 'rebuild').length < 2
-    const local: LocalDamage = { ...options, files, batch, mayRebuild, pause: () => this.#sleep('the disk', signal) }
-    for (const each of isLost ? [] : LOCAL_REPAIRS.filter(({ isForSingleNode }) => !hasPeers || isForSingleNode !== true)) {
-      if ((await this.#withSpace(async () => each.run(local), signal)) !== true) continue
-      if (each.method !== 'reopen' || (isAlone && mayReopen)) return each.method
+    const trim = (state: DurableState | null): Promise<boolean> => trimLog(files, state, options)
+    // The methods that need no peer, in order, each with its condition. Only the last one loses anything.
+    const methods: [RepairMethod, boolean, () => Promise<boolean | undefined>][] = [
+      ['patch', true, async () => batch !== null && patchBatch(files, batch, [])],
+      ['rebuild', mayRebuild, () => rebuildState(files, options)],
+      ['trim', !hasPeers, async () => (await options.withState?.(trim).catch(nullIfDamaged)) ?? trim(null)],
+      ['reopen', !hasPeers, () => this.#isIntactAtRest(files)],
+      ['rewind', !hasPeers, async () => options.rewindState?.()],
+      ['compact', !hasPeers, async () => options.dropDamagedHistory?.()],
+    ]
+    for (const [method, applies, run] of methods) {
+      if (isLost || !applies || (await this.#withSpace(run)) !== true) continue
+      if (method !== 'reopen' || (isAlone && mayReopen)) return method
       // The files are intact, so no later method may change them.
       break
     }
@@ -204,7 +227,7 @@ export class SelfRepair {
     const session = new RepairSession(files, transport, { ...options, membership, ownVersion, position: log?.position ?? null })
     try {
       await session.start()
-      const method = await this.#fromPeers(files, session, batch, log, signal)
+      const method = await this.#fromPeers(files, session, batch, log)
       if (method !== null) return method
       if (session.lacksBase) {
         throw unrepairable(damage, 'peers at cluster version 1 cannot send the lost membership', 'Run balsactl member replace.')
@@ -215,14 +238,32 @@ export class SelfRepair {
     throw unrepairable(damage, 'the healthy members are not a majority', isLost || session.rollback !== null ? ROLLBACK_HINT : RECOVER_HINT)
   }
 
-  async #fetch(files: MemberFiles, session: RepairSession, log: IntactLog, signal?: AbortSignalLike): Promise<boolean> {
+  /** Whether the checkpoint and the log are both intact, and the log can be replayed from the checkpoint. */
+  async #isIntactAtRest(files: MemberFiles): Promise<boolean> {
+    const { clock, verifyState } = this.#options
+    for (let untilMs: number | undefined; ; await this.#pause(0, 'the disk')) {
+      try {
+        const applied = (await verifyState?.()) ?? null
+        if (applied === null) return false
+        const { snapshotIndex, lastIndex } = await surveyStore(files)
+        return snapshotIndex <= applied && applied <= lastIndex
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        // A wrong checksum is a fact. A failed read must last, because the later methods give up the unreadable bytes.
+        untilMs ??= clock.now() + LASTING_MS
+        if (!isReadError(error) || clock.now() >= untilMs) return false
+      }
+    }
+  }
+
+  async #fetch(files: MemberFiles, session: RepairSession, log: IntactLog): Promise<boolean> {
     let isInstalled = false
     for (const peer of session.stateSources) {
-      const chunks = session.states.chunks(peer, log.need, signal)
-      isInstalled ||= await installState(files, log, chunks, this.#options, (step) => this.#withSpace(step, signal))
+      const chunks = session.states.chunks(peer, log.need, this.#signal)
+      isInstalled ||= await installState(files, log, chunks, this.#options, (step) => this.#withSpace(step))
     }
     // A peer may have reported a rollback during the transfer. Record it now: the newly stored term would hide it at the next startup.
-    await this.#withSpace(() => this.#markLost(session.rollback), signal)
+    await this.#withSpace(() => this.#markLost(session.rollback))
     return isInstalled
   }
 
@@ -231,7 +272,6 @@ export class SelfRepair {
     session: RepairSession,
     first: DamagedBatch | null,
     log: IntactLog | null,
-    signal?: AbortSignalLike,
   ): Promise<RepairMethod | null> {
     let next = first
     // Search for damaged values at most once, because that reads the whole state.
@@ -240,16 +280,16 @@ export class SelfRepair {
       const batch = next
       if (values === undefined && batch === null && session.isStuck) values = await files.statePatcher?.findDamage()
       session.round(values ? { ...NO_ENTRIES, values: values.request } : batch?.request)
-      await this.#pause(round, 'peers', signal)
-      if (log !== null && (await this.#fetch(files, session, log, signal))) return 'fetch'
+      await this.#pause(round, 'peers')
+      if (log !== null && (await this.#fetch(files, session, log))) return 'fetch'
       if (await values?.patch(session.values)) return 'patch'
       const point = session.resetPoint
-      if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, session.entries), signal))) {
+      if (batch !== null && (await this.#withSpace(() => patchBatch(files, batch, session.entries)))) {
         session.progressed()
         next = await nextPatch(files)
         if (next === null) return 'patch'
       } else if (point !== null) {
-        await this.#withSpace(async () => resetLog(await locateFiles(files), point, this.#options), signal)
+        await this.#withSpace(async () => resetLog(await locateFiles(files), point, this.#options))
         return 'reset'
       }
     }
@@ -257,25 +297,21 @@ export class SelfRepair {
   }
 
   /** Every step of a repair can be repeated, as after a crash. */
-  async #withSpace<Result>(step: () => Promise<Result>, signal?: AbortSignalLike): Promise<Result> {
+  async #withSpace<Result>(step: () => Promise<Result>): Promise<Result> {
     for (let round = 0; ; round++) {
       try {
         return await step()
       } catch (error) {
         if (!isDiskFull(error)) throw error
       }
-      await this.#pause(round, 'space', signal)
+      await this.#pause(round, 'space')
     }
   }
 
-  #pause(round: number, reason: 'peers' | 'space', signal?: AbortSignalLike): Promise<void> {
-    if (round % REMINDER_ROUNDS === 0) this.#options.onEvent({ type: 'waiting', for: reason })
-    return this.#sleep(reason, signal)
-  }
-
-  async #sleep(reason: string, signal?: AbortSignalLike): Promise<void> {
+  async #pause(round: number, reason: 'peers' | 'space' | 'the disk'): Promise<void> {
+    if (reason !== 'the disk' && round % REMINDER_ROUNDS === 0) this.#options.onEvent({ type: 'waiting', for: reason })
     await new Promise<void>((resolve) => this.#options.clock.setTimer(ROUND_MS, resolve))
-    if (signal?.aborted === true)
+    if (this.#signal?.aborted === true)
       throw new BalsaError('ABORTED', `the repair of ${this.#options.directory} was aborted while it waited for ${reason}`)
   }
 }
