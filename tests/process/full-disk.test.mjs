@@ -2,7 +2,8 @@
 /** A member on a full disk stays up, refuses writes, serves reads and resumes by itself. The disk is a small tmpfs. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import fs, { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -255,3 +256,20 @@ test('compacts history early on a small disk, and allows deletes on a disk full 
   for (let at = 0; at < 30; at++) await put(`again${at}`)
   assert.equal((await store.get('same'))?.value.length, MIB)
 })
+
+for (const [figure, wrong] of Object.entries({ missing: { blocks: 0 }, zero: { bavail: 0 }, 'too high': { bavail: 2 ** 30 } })) {
+  test(`overwrites more than the disk holds although the free space is reported as ${figure}`, { skip }, async (context) => {
+    const dataDir = join(root, figure)
+    mount(dataDir, 128)
+    const statfs = context.mock.method(fs, 'statfsSync', () => ({ bsize: 4096, blocks: 2 ** 30, bavail: 0, ...wrong }))
+    syncBuiltinESMExports()
+    const store = await openStore({ dataDir, deadlineMs: 60_000 })
+    context.after(() => {
+      statfs.mock.restore()
+      syncBuiltinESMExports()
+      return store.close()
+    })
+    for (let at = 0; at < 600; at++) await until(() => store.put('same', valueOf(at)).catch(() => null), { what: `space for put ${at}` })
+    assert.ok((await store.get('same'))?.text() === valueOf(599) && statfs.mock.callCount() > 0)
+  })
+}

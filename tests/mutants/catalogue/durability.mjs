@@ -120,10 +120,10 @@ export const durability = [
     patches: [
       [
         'raft/log/spare-pool',
-        'await this.#fileSystem.rename(path, this.#path(name));\n        return name;',
-        'await this.#fileSystem.rename(path, this.#path(name));\n        this.#ready.push(name);\n        return name;',
+        'await this.#fileSystem.rename(path, spare);\n        return spare;',
+        'await this.#fileSystem.rename(path, spare);\n        this.#ready.push(spare);\n        return spare;',
       ],
-      ['raft/log/spare-pool', 'this.#ready.push(...names);', 'void names;'],
+      ['raft/log/spare-pool', 'this.#ready.push(...paths);', 'void paths;'],
       [
         'raft/log/segment-writer',
         'await fileSystem.syncDirectory(directory);\n        spares.recycled(retired);',

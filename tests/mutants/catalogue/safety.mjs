@@ -113,7 +113,7 @@ export const safety = [
   {
     key: 'I14',
     title: 'a preallocated segment is reused after a restart, although its fsync may have failed',
-    patches: [['raft/log/spare-pool', 'await this.#fileSystem.remove(this.#path(name));', 'this.#ready.push(name);']],
+    patches: [['raft/log/spare-pool', 'await this.#fileSystem.remove(`', 'this.#ready.push(`']],
     swarm: [],
     tests: ['packages/sim/src/swarm/failed-sync.test.ts'],
   },

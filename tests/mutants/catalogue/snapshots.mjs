@@ -8,8 +8,8 @@ export const snapshots = [
     patches: [
       [
         'raft/replica/snapshot-taking',
-        "this.#finish('whole', this.#storage",
-        "this.#hooks.input({ type: 'snapshotTaken', meta: { index, term, timeMs, configuration, sizeBytes: 1, checksum: 0 }, firstIndexToKeep: asIndex(Math.max(1, index + 1 - this.#policy.trailingEntries)) });\n        this.#finish('whole', this.#storage",
+        "this.#finish('whole', this.#core",
+        "this.#hooks.input({ type: 'snapshotTaken', meta: { index, term, timeMs, configuration, sizeBytes: 1, checksum: 0 }, firstIndexToKeep: asIndex(Math.max(1, index + 1 - this.#policy.trailingEntries)) });\n        this.#finish('whole', this.#core",
       ],
       ['raft/core/snapshot-receiving', 'meta.index <= state.snapshotMeta.index)', 'meta.index < state.snapshotMeta.index)'],
       ['raft/log/wal', 'invariant(compactBelow <= covered + 1,', 'invariant(true || covered,'],
@@ -80,7 +80,7 @@ export const snapshots = [
         'const iterator = this.#machine.snapshot()[Symbol.asyncIterator]();\n        const first = iterator.next();',
         'let iterator;\n        const first = Promise.resolve();\n        const begin = () => (iterator = this.#machine.snapshot()[Symbol.asyncIterator]());',
       ],
-      ['raft/replica/snapshot-taking', 'for (let result = await first;;', 'for (let result = await begin().next();;'],
+      ['raft/replica/snapshot-taking', 'for (let result = await first;', 'for (let result = await begin().next();'],
     ],
     swarm: ['snapshots', 'default'],
   },

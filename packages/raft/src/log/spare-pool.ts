@@ -38,11 +38,8 @@ export class SparePool {
   readonly #segmentBytes: number
   #ready: string[] = []
   #nextNumber = 1
+  /** After a failure, probably on a full disk, it stays set until `take`. Each further try would briefly take the free space. */
   #preparing: Promise<void> | null = null
-  /**
-   * Whether preparing a spare has failed, probably on a full disk. If so, `prepare` stops trying: each try briefly takes the free space.
-   */
-  #hasFailed = false
 
   constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, space?: LogSpace) {
     this.#space = space
@@ -56,12 +53,8 @@ export class SparePool {
     return Math.max(0, ((this.#space?.keeper.logLevel ?? 'ample') === 'ample' ? MAX_SPARES : 1) - this.#ready.length)
   }
 
-  #path(name: string): string {
-    return `${this.#directory}/${name}`
-  }
-
-  #newName(): string {
-    return spareName(this.#nextNumber++)
+  #newPath(): string {
+    return `${this.#directory}/${spareName(this.#nextNumber++)}`
   }
 
   /**
@@ -71,7 +64,7 @@ export class SparePool {
   async removeLeftovers(names: readonly string[]): Promise<void> {
     for (const name of names.filter(isSpareName)) {
       this.#nextNumber = Math.max(this.#nextNumber, Number(/\d+/.exec(name)?.[0]) + 1)
-      await this.#fileSystem.remove(this.#path(name))
+      await this.#fileSystem.remove(`${this.#directory}/${name}`)
     }
   }
 
@@ -80,30 +73,26 @@ export class SparePool {
    * bring back the old name with new contents.
    */
   async retire(path: string): Promise<string> {
-    const name = this.#newName()
-    await this.#fileSystem.rename(path, this.#path(name))
-    return name
+    const spare = this.#newPath()
+    await this.#fileSystem.rename(path, spare)
+    return spare
   }
 
   /** Makes retired files available for reuse. Call it after the directory has been synced. */
-  recycled(names: readonly string[]): void {
-    this.#ready.push(...names)
+  recycled(paths: readonly string[]): void {
+    this.#ready.push(...paths)
   }
 
   /** Starts creating a spare in the background if none is ready. After a failure, only `take` retries and reports the error. */
   prepare(): void {
-    if (this.#preparing !== null || this.#ready.length > 0 || this.#hasFailed) return
+    if (this.#preparing !== null || this.#ready.length > 0) return
     this.#preparing = this.#create(this.#segmentBytes)
       .then(async ({ handle, path }) => {
         await handle.close()
-        this.#ready.push(path.slice(this.#directory.length + 1))
-      })
-      .catch(() => {
-        this.#hasFailed = true
-      })
-      .finally(() => {
+        this.#ready.push(path)
         this.#preparing = null
       })
+      .catch(() => undefined)
   }
 
   /** Resolves when no spare is being created. */
@@ -132,27 +121,26 @@ export class SparePool {
   async #take(bytes: number): Promise<Spare> {
     if (bytes > this.#segmentBytes) return this.#create(bytes)
     await this.#preparing
-    this.#hasFailed = false
-    const ready = this.#ready.shift()
-    if (ready === undefined) return this.#create(this.#segmentBytes)
-    const path = this.#path(ready)
+    this.#preparing = null
+    const path = this.#ready.shift()
+    if (path === undefined) return this.#create(this.#segmentBytes)
     return { handle: await this.#fileSystem.open(path, 'readwrite'), path, capacity: this.#segmentBytes }
   }
 
   async #create(bytes: number, fileSystem = this.#space?.givesWay === true ? this.#space.nonWaiting : this.#fileSystem): Promise<Spare> {
-    const name = this.#newName()
-    const handle = await fileSystem.open(this.#path(name), 'create')
+    const path = this.#newPath()
+    const handle = await fileSystem.open(path, 'create')
     try {
       for (let position = 0; position < bytes; ) {
         handle.write(position, ZEROS.subarray(0, Math.min(ZEROS.length, bytes - position)))
         position += ZEROS.length
         if (position % SYNCED_BYTES === 0 || position >= bytes) await syncOrFail(handle)
       }
-      return { handle, path: this.#path(name), capacity: bytes }
+      return { handle, path, capacity: bytes }
     } catch (error) {
       await handle.close()
       // Ignore a failed removal, so that the original error is reported. The next startup removes the file.
-      await this.#fileSystem.remove(this.#path(name)).catch(() => undefined)
+      await this.#fileSystem.remove(path).catch(() => undefined)
       throw error
     }
   }

@@ -1,4 +1,3 @@
-import type { Input } from '../core/effects.js'
 import { BalsaError, invariant } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
 import type { Timer } from '../ports/clock.js'
@@ -12,14 +11,12 @@ import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
 import type { LogSpace } from '../space/log-space.js'
 import { entriesToKeep, isLogCostly, isSnapshotDue, type LogFacts, type SnapshotPolicy } from './snapshot-policy.js'
+import type { TransferHooks } from './snapshot-transfer.js'
 
 export type { SnapshotPolicy }
 
-export interface TakingHooks {
-  input(input: Input): void
+interface TakingHooks extends TransferHooks {
   taken(meta: SnapshotMeta): void
-  failed(error: unknown): void
-  track(work: Promise<unknown>): void
 }
 
 const MIN_RETRY_MS = 250
@@ -42,8 +39,7 @@ type Phase =
   | { readonly type: 'requested'; kind: Kind }
   /** Waits for the durable state machine, before a reference is written. */
   | { readonly type: 'flushing' }
-  /** `unread` is the captured state, until the storage starts to read it. */
-  | { readonly type: 'writing'; readonly sinceMs: number; unread: AsyncIterator<Uint8Array> | null }
+  | { readonly type: 'writing'; readonly sinceMs: number }
   /** The last attempt did not fit on the disk. */
   | { readonly type: 'pausing'; readonly timer: Timer }
 
@@ -65,6 +61,8 @@ export class SnapshotTaker<Result> {
   readonly #policy: SnapshotPolicy
   readonly #hooks: TakingHooks
   readonly #space: LogSpace | undefined
+  /** Set if a snapshot that does not fit is given up. */
+  readonly #keeper: LogSpace['keeper'] | undefined
   #waiters: Waiter[] = []
   #phase = IDLE
   /** Index of the newest snapshot, taken or installed. */
@@ -78,10 +76,6 @@ export class SnapshotTaker<Result> {
   }
   /** The checksums, by index, of the snapshots that are known to contain the whole state rather than a reference. */
   readonly #whole = new Map<LogIndex, number>()
-  /** The next whole snapshot may replace a reference at the same index. */
-  #mayReplace = false
-  /** Set while the disk counts as full because a snapshot did not fit. */
-  #endShortage: (() => void) | null = null
 
   constructor(options: {
     readonly core: ConsensusCore
@@ -99,6 +93,7 @@ export class SnapshotTaker<Result> {
     this.#policy = options.policy
     this.#hooks = options.hooks
     this.#space = options.space
+    this.#keeper = options.space?.givesWay === true ? options.space.keeper : undefined
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
     this.#log.appliedBytes = this.#bytesAppliedBeforeStart()
     if (options.space !== undefined) options.space.keeper.replica = { machine: options.machine, onFull: () => this.applied(0) }
@@ -110,7 +105,7 @@ export class SnapshotTaker<Result> {
     const { appliedIndex } = this.#applyLoop
     if (this.#phase !== IDLE || appliedIndex <= this.#snapshotIndex || !this.#hasConfigurationAt(appliedIndex)) return
     if (isSnapshotDue(this.#policy, this.#measure(bytes)) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
-      this.#request(this.#refers ? 'reference' : 'whole')
+      this.#request(!this.#core.isWitness && this.#durable?.needsWholeSnapshots !== true && this.#durable !== null ? 'reference' : 'whole')
     }
   }
 
@@ -124,10 +119,6 @@ export class SnapshotTaker<Result> {
     return entries <= 0 ? 0 : (this.#storage.logBytes * entries) / (lastIndex + 1 - firstIndex)
   }
 
-  get #refers(): boolean {
-    return !this.#core.isWitness && this.#durable !== null && this.#durable.needsWholeSnapshots !== true
-  }
-
   get #durable(): DurableState | null {
     return this.#machine.durable ?? null
   }
@@ -135,12 +126,7 @@ export class SnapshotTaker<Result> {
   /** Returns null if `meta` contains the whole state. Otherwise resolves to a snapshot that does, or rejects like `take`. */
   wholeInsteadOf(meta: SnapshotMeta): Promise<SnapshotMeta> | null {
     if (this.#durable === null || this.#isWhole(meta)) return null
-    return this.take().then((latest) => {
-      if (this.#isWhole(latest)) return latest
-      // Overwrite the reference with a whole snapshot at the same index. A later index may not commit until the peer has caught up.
-      this.#mayReplace = true
-      return this.#awaitWhole(latest.index)
-    })
+    return this.take().then((latest) => (this.#isWhole(latest) ? latest : this.#awaitWhole(latest.index)))
   }
 
   #isWhole({ index, checksum }: SnapshotMeta): boolean {
@@ -162,8 +148,7 @@ export class SnapshotTaker<Result> {
   take(): Promise<SnapshotMeta> {
     const index = this.#applyLoop.appliedIndex
     const latest = this.#storage.snapshots.latest
-    if (this.#storage.snapshots.isLatestLost === true) this.#mayReplace = true
-    else if (latest !== null && latest.index >= index) {
+    if (this.#storage.snapshots.isLatestLost !== true && latest !== null && latest.index >= index) {
       // A snapshot at the applied index contains the whole state, unless it is a reference to a directly transferred state.
       if (this.#durable?.transfer === undefined) this.#whole.set(latest.index, latest.checksum)
       return Promise.resolve(latest)
@@ -188,7 +173,7 @@ export class SnapshotTaker<Result> {
   stop(cause?: unknown): void {
     if (this.#phase.type === 'pausing') this.#phase.timer.cancel()
     this.#phase = { type: 'stopped' }
-    this.#fitted()
+    this.#keeper?.setShortage(null)
     for (const waiter of this.#waiters) waiter.reject(stopped(cause))
     this.#waiters = []
   }
@@ -230,91 +215,70 @@ export class SnapshotTaker<Result> {
     this.#log.appliedBytes = 0
     const description = { ...before, configuration: this.#core.configurationAt(before.index) }
     // `close` must not wait for the flush: after a log failure, the state may never become durable.
-    durable.flush(index).then(
-      () => {
-        if (this.#phase !== phase) return
-        this.#phase = { type: 'writing', sinceMs: 0, unread: null }
-        this.#finish('reference', this.#storage.snapshots.write(description, durable.reference(before.index)), before.index)
-      },
-      (error: unknown) => this.#failed(error),
-    )
+    durable.flush(index).then(() => {
+      if (this.#phase !== phase) return
+      this.#phase = { type: 'writing', sinceMs: 0 }
+      this.#finish('reference', this.#storage.snapshots.write(description, durable.reference(before.index)), before.index)
+    }, this.#failed)
   }
 
   #write({ index, term, timeMs }: SnapshotPoint): void {
-    const replace = this.#mayReplace && index === this.#snapshotIndex
-    this.#mayReplace = false
-    if (index <= this.#snapshotIndex && !replace) return this.#fitted()
-    const phase: Phase = { type: 'writing', sinceMs: this.#space?.keeper.clock.now() ?? 0, unread: null }
-    this.#phase = phase
+    // A caller that still waits cannot use the snapshot at this index: it is lost, or only a reference. A later index may never commit.
+    const replace = this.#waiters.length > 0 && index === this.#snapshotIndex
+    if (index <= this.#snapshotIndex && !replace) return this.#keeper?.setShortage(null)
+    this.#phase = { type: 'writing', sinceMs: this.#keeper?.clock.now() ?? 0 }
     this.#log.appliedBytes = 0
     const configuration = this.#core.configurationAt(index)
-    let chunks: AsyncIterable<Uint8Array> | null
+    const write = (chunks: AsyncIterable<Uint8Array> | null) =>
+      this.#storage.snapshots.write({ index, term, timeMs, configuration }, chunks, replace)
     try {
-      chunks = this.#core.isWitness ? null : this.#captureChunks(phase)
+      this.#finish('whole', this.#core.isWitness ? write(null) : this.#withCapture(write), index)
     } catch (error) {
       this.#hooks.failed(machineFailure('snapshot', error))
-      return
     }
-    this.#finish('whole', this.#storage.snapshots.write({ index, term, timeMs, configuration }, chunks, replace), index)
   }
 
   #finish(kind: Kind, writing: Promise<SnapshotMeta>, index: LogIndex): void {
-    const written = writing.then(
-      // If a received snapshot overtook this write, `meta` is that snapshot, which may be a reference.
-      (meta) => this.#written(meta, meta.index === index ? kind : 'reference'),
-      (error: unknown) => this.#failed(error),
-    )
-    this.#hooks.track(written)
+    // If a received snapshot overtook this write, `meta` is that snapshot, which may be a reference.
+    this.#hooks.track(writing.then((meta) => this.#written(meta, meta.index === index ? kind : 'reference'), this.#failed))
   }
 
   /** A snapshot that does not fit is taken again later, from the state of that time. Meanwhile the member counts as full. */
-  #failed(error: unknown): void {
+  readonly #failed = (error: unknown): void => {
     const phase = this.#phase
     if (this.#stopped) return
-    if (this.#space?.givesWay !== true || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
-    const { keeper } = this.#space
-    this.#endShortage ??= keeper.declare(error)
-    // Release the failed attempt's capture, or the state machine would keep one for each attempt.
-    phase.unread?.return?.().catch(() => undefined)
+    const keeper = this.#keeper
+    if (keeper === undefined || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
+    keeper.setShortage(error)
     const timer = keeper.clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (keeper.clock.now() - phase.sinceMs)), () => {
       this.#phase = IDLE
-      this.#mayReplace ||= this.#storage.snapshots.isLatestLost === true
       this.#request('whole')
     })
     this.#phase = { type: 'pausing', timer }
   }
 
-  #fitted(): void {
-    this.#endShortage?.()
-    this.#endShortage = null
-  }
-
   /** Captures the state by requesting the first chunk now. A generator runs only on that request, and would otherwise see a later state. */
-  #captureChunks(phase: Extract<Phase, { type: 'writing' }>): AsyncIterable<Uint8Array> {
+  #withCapture(write: (chunks: AsyncIterable<Uint8Array>) => Promise<SnapshotMeta>): Promise<SnapshotMeta> {
     const isStopped = (): boolean => this.#stopped
     const iterator = this.#machine.snapshot()[Symbol.asyncIterator]()
     const first = iterator.next()
     // The consumer handles a failure later. Avoid an unhandled rejection until then.
     first.catch(() => undefined)
-    phase.unread = iterator
+    let isExhausted = false
     async function* chunks(): AsyncGenerator<Uint8Array> {
-      phase.unread = null
-      let exhausted = false
       try {
-        for (let result = await first; ; result = await iterator.next()) {
-          exhausted = result.done === true
-          if (result.done === true) return
+        for (let result = await first; result.done !== true; result = await iterator.next()) {
           if (isStopped()) throw stopped()
           if (!isBytes(result.value)) throw new TypeError('a chunk of a snapshot must be a Uint8Array')
           yield result.value
         }
+        isExhausted = true
       } catch (error) {
         throw isStopped() ? error : machineFailure('snapshot', error)
-      } finally {
-        if (!exhausted) await iterator.return?.()
       }
     }
-    return chunks()
+    // Release the capture here, because the storage may end without having read from it.
+    return write(chunks()).finally(() => isExhausted || Promise.allSettled([iterator.return?.()]))
   }
 
   #written(meta: SnapshotMeta, kind: Kind): void {
@@ -332,7 +296,7 @@ export class SnapshotTaker<Result> {
   }
 
   #covered(meta: SnapshotMeta, kind: Kind): void {
-    this.#fitted()
+    this.#keeper?.setShortage(null)
     if (meta.index > this.#snapshotIndex) this.#snapshotIndex = meta.index
     if (kind === 'reference') return
     this.#whole.set(meta.index, meta.checksum)
@@ -340,9 +304,7 @@ export class SnapshotTaker<Result> {
   }
 
   #serve(meta: SnapshotMeta): void {
-    const served = this.#waiters.filter((waiter) => waiter.index <= meta.index)
-    if (served.length === 0) return
+    for (const waiter of this.#waiters) if (waiter.index <= meta.index) waiter.resolve(meta)
     this.#waiters = this.#waiters.filter((waiter) => waiter.index > meta.index)
-    for (const waiter of served) waiter.resolve(meta)
   }
 }

@@ -61,7 +61,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
   it('releases the reserve for a blocked write, and admits only deletes until it is back, even after a restart', async () => {
     const { clock, fileSystem, keeper, keep, fill, admitted } = await member(100, figure)
     await keep()
-    await fill()
+    await fill(11)
     expect([keeper.isFull, keeper.isBlocked, admitted()]).toEqual([true, false, [DELETE]])
     expect([keeper.logLevel, keeper.logLimit(0)]).toEqual(['full', 4 * MIB])
     expect(keeper.workingBytes('data')).toBeLessThanOrEqual(25 * MIB)
@@ -71,7 +71,19 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect([keeper.isFull, admitted()]).toEqual([true, [DELETE]])
     await fileSystem.remove('data/ballast')
     await clock.advanceAsync(3000)
-    expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 79 * MIB])
+    expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 69 * MIB])
+  })
+
+  it('lacks room at once when its own growth fills the disk', async () => {
+    const { clock, sizes, keep, write, needs } = await member(100, figure)
+    await keep()
+    for (let step = 0; step < 9; step++) {
+      void write(`history${step}`, 10 * MIB)
+      sizes.fileBytes += 10 * MIB
+      sizes.historyBytes += 10 * MIB
+      await clock.advanceAsync(1000)
+    }
+    expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps: true })
   })
 
   it('lacks room only when another program has filled the disk for long', async () => {
@@ -101,6 +113,36 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect(needs.at(-1)?.lacksRoom).toBe(expected)
   })
 })
+
+it.each(FIGURES.slice(1))('with a figure that is %s, spends half of the reserve on writes while it waits', async (_, figure) => {
+  const { clock, fileSystem, keeper, keep, fill, write, hasLackedRoom } = await member(100, figure)
+  await keep()
+  await clock.advanceAsync(LASTING_MS)
+  await fill()
+  expect([keeper.isFull, hasLackedRoom(), fileSystem.freeBytes]).toEqual([false, false, 9 * MIB])
+  await clock.advanceAsync(LASTING_MS)
+  expect([keeper.isFull, hasLackedRoom()]).toEqual([false, true])
+  void write('more', 10 * MIB)
+  await clock.advanceAsync(3000)
+  expect([keeper.isFull, keeper.isBlocked]).toEqual([true, false])
+})
+
+it.each(['data', 'log', 'tables'])(
+  'does not blame its growth when another program fills the volume of %s between two polls',
+  async (full) => {
+    const { clock, keeper, ports, sizes, keep, hasLackedRoom } = await member(100)
+    let isFilled = false
+    const freeBytes = (directory: string) => (isFilled && directory === full ? 0 : 5000 * MIB)
+    await keeper.open({ ...ports, storage: { walDirectory: 'log' }, repair: { stateDirectory: 'tables' }, freeBytes })
+    await keep()
+    sizes.fileBytes += 10 * MIB
+    isFilled = true
+    keeper.declare(new BalsaError('DISK_FULL', 'full'))
+    isFilled = false
+    await clock.advanceAsync(5000)
+    expect(hasLackedRoom()).toBe(false)
+  },
+)
 
 it('holds its reserve, and is not full, although the figure says that the reserve does not fit', async () => {
   const { fileSystem, keeper, keep } = await member(100, () => MIB)

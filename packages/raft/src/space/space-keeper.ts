@@ -4,15 +4,15 @@
  *  - Only a failed write makes a disk `full`. The file system's figure may be wrong or missing, so it can only make a disk `low`.
  *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
  *    has it back, it stays full and accepts only commands that free space.
- *  - What cannot be undone goes by the lasting free space. The member's own growth lowers that at once, and anything else after LASTING_MS.
- *    A lasting shortage that returns within LASTING_MS has not ended.
+ *  - What cannot be undone needs a shortage that the member's own growth explains, or that has lasted for LASTING_MS. One that returns
+ *    within LASTING_MS has not ended.
+ *  - If neither growth nor a falling figure explains a failed write, half of the reserve carries all writes through that wait.
  */
 import { BalsaError } from '../base/errors.js'
-import type { Clock, Random, Timer } from '../ports/clock.js'
-import type { FileSystem } from '../ports/file-system.js'
+import type { Clock, Timer } from '../ports/clock.js'
 import { LASTING_MS } from '../ports/passing-errors.js'
 import type { StateMachine } from '../ports/state-machine.js'
-import { DiskReserve } from './disk-reserve.js'
+import { type ReservePorts, resizeReserve } from './disk-reserve.js'
 import { DiskSpace, isDiskFull } from './disk-space.js'
 
 /** The thresholds, in MiB. */
@@ -34,14 +34,11 @@ const POLL_MS = { min: 50, unknown: 200, max: 1000 }
 /** The time that blocked writes need to notice free space. */
 const RELEASE_MS = 1000
 
-export interface SpacePorts {
-  /** Must fail on a full disk, not wait. */
-  readonly fileSystem: FileSystem
-  readonly directory: string
-  readonly random: Random
+export interface SpacePorts extends ReservePorts {
   /** Returns a directory's free disk space, or null if it is unknown. Without it, the member only waits when its disk is full. */
   readonly freeBytes?: ((directory: string) => number | null) | undefined
   readonly storage?: { readonly walDirectory?: string | undefined }
+  readonly repair?: { readonly stateDirectory?: string }
   /** What the thresholds count as one MiB. A simulation lowers it, so that small disks suffice. */
   readonly mibBytes?: number | undefined
 }
@@ -58,7 +55,7 @@ export interface SpaceUser {
 export interface SpaceNeed {
   /** More garbage than this should be removed. */
   readonly garbageBytes: number
-  /** Whether the history exceeds the lasting free space. */
+  /** Whether the history exceeds the free space, for a lasting cause. */
   readonly lacksRoom: boolean
   /** Whether giving up history would help. */
   readonly helps: boolean
@@ -69,27 +66,36 @@ export class SpaceKeeper extends DiskSpace {
   /** Set by the running replica. */
   replica: { readonly machine: Pick<StateMachine, 'freesSpace'>; onFull(): void } | null = null
   #ports: SpacePorts | null = null
-  #reserve: DiskReserve | null = null
   #user: SpaceUser | null = null
   #timer: Timer | null = null
   #storeBytes = 0
   #log: { readonly figure: number | null; appliedBytes: number } = { figure: null, appliedBytes: 0 }
-  /** The free space plus the member's own bytes, at each recent sample. */
-  #rooms: { atMs: number; readonly bytes: number }[] = []
-  /** When the member was last full for a lasting cause. */
+  /** The samples of the last LASTING_MS. `isShort`: the history exceeded the free space. */
+  #samples: { readonly atMs: number; readonly figure: number; readonly ownBytes: number; readonly isShort: boolean }[] = []
+  /** The lowest figure of the member's volumes when a write last failed. A poll could miss a short fault. */
+  #failedFigure = 0
+  /** When the member last ran out of space for a lasting cause. */
   #lackedAtMs = -Infinity
+  /** `isSpent`: writes have needed it. `releasedAtMs`: when it last gave space back, which it also does if it fails to grow. */
+  readonly #reserve = { bytes: 0, isSpent: false, releasedAtMs: -Infinity }
   #reserving: Promise<unknown> | null = null
-  /** When the reserve last gave space back, by a release or after it failed to grow. */
-  #releasedAtMs = -Infinity
-  /** Set while the disk counts as full because the reserve is missing. */
-  #endShortage: (() => void) | null = null
+  #endShortage: (() => void) | undefined
 
   constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
     super(clock, (error) => {
       onChange(error)
-      if (error !== null && this.replica !== null) clock.defer(() => this.replica?.onFull())
+      if (error === null) return
+      const { directory, storage, repair } = this.#ports ?? {}
+      this.#failedFigure = Math.min(...[directory, storage?.walDirectory, repair?.stateDirectory].map((each) => this.#sample(each) ?? 0))
+      if (this.replica !== null) clock.defer(() => this.replica?.onFull())
     })
     this.clock = clock
+  }
+
+  /** Counts the disk as full because the reserve or a snapshot does not fit, until it is called with null. */
+  setShortage(error: BalsaError | null): void {
+    if (error === null) this.#endShortage?.()
+    this.#endShortage = error === null ? undefined : (this.#endShortage ?? this.declare(error))
   }
 
   override admits = (command: Uint8Array): boolean => {
@@ -104,8 +110,7 @@ export class SpaceKeeper extends DiskSpace {
   /** Also releases the reserve that a crash has left, because recovery may need the space. */
   open(ports: SpacePorts): Promise<void> {
     this.#ports = ports
-    this.#reserve = new DiskReserve(ports.fileSystem, ports.directory, ports.random)
-    return this.#reserve.release()
+    return this.release()
   }
 
   get mibBytes(): number {
@@ -118,14 +123,17 @@ export class SpaceKeeper extends DiskSpace {
 
   /** Whether writes are blocked, and the reserve cannot help. */
   get isStuck(): boolean {
-    const isHeld = (this.#reserve?.bytes ?? 0) > 0 || this.#reserving !== null
-    return this.isBlocked && !isHeld && this.clock.now() - this.#releasedAtMs >= RELEASE_MS
+    const { bytes, releasedAtMs } = this.#reserve
+    return this.isBlocked && bytes === 0 && this.#reserving === null && this.clock.now() - releasedAtMs >= RELEASE_MS
   }
 
   /** The level of the log's volume. */
   get logLevel(): 'ample' | 'low' | 'full' {
-    return this.#level(this.#sample(this.#ports?.storage?.walDirectory))
+    if (this.isFull) return 'full'
+    return this.#isAmple(this.#sample(this.#ports?.storage?.walDirectory)) ? 'ample' : 'low'
   }
+
+  readonly #isAmple = (figure: number | null): boolean => (figure ?? 0) >= MIB.ample * this.mibBytes + this.#storeBytes / 16
 
   /** How much log fits beside a second snapshot of `snapshotBytes`. It samples when the calls' `appliedBytes` add up to a MiB. */
   logLimit(snapshotBytes: number, appliedBytes = Infinity): number {
@@ -138,32 +146,25 @@ export class SpaceKeeper extends DiskSpace {
   /** The space in `directory` for work that frees space only at its end. Null if unknown. */
   workingBytes(directory: string): number | null {
     const figure = this.#sample(directory)
-    // While no write fails, a figure of 0 says nothing: root can write beyond it.
-    return this.isFull ? Math.min(figure ?? Infinity, RESERVE_MARGIN * this.#reserveBytes) : figure || null
+    // A figure of 0 says nothing: root can write beyond it.
+    return this.isFull || this.#reserve.isSpent ? Math.min(figure || Infinity, RESERVE_MARGIN * this.#reserveBytes) : figure || null
   }
 
   #sample(directory = this.#ports?.directory ?? ''): number | null {
     return this.#ports?.freeBytes?.(directory) ?? null
   }
 
-  #level(figure: number | null): 'ample' | 'low' | 'full' {
-    if (this.isFull) return 'full'
-    return (figure ?? 0) < MIB.ample * this.mibBytes + this.#storeBytes / 16 ? 'low' : 'ample'
-  }
-
   /** Enough for a log segment, pending changes and the live part of a data file, but less for a small store. */
   get #reserveBytes(): number {
     const [mib, store] = [this.mibBytes, this.#storeBytes]
-    return Math.max(mib, Math.min(store / 2, 24 * mib + store / 8, 96 * mib))
+    return Math.ceil(Math.max(mib, Math.min(store / 2, 24 * mib + store / 8, 96 * mib)))
   }
 
   /** Samples the disk and holds a reserve for a store, until `release`. */
   keep(user: SpaceUser): void {
-    const { fileBytes, logBytes, historyBytes } = user.sizes()
     this.#user = user
-    this.#storeBytes = fileBytes
     // Assume that there was room until now, because a member may start during a passing fault.
-    this.#rooms = [{ atMs: this.clock.now(), bytes: fileBytes + logBytes + this.#reserveBytes + 2 * historyBytes }]
+    this.#samples = [{ atMs: this.clock.now(), figure: 2 * user.sizes().historyBytes, ownBytes: Infinity, isShort: false }]
     this.#poll(user)
   }
 
@@ -172,73 +173,60 @@ export class SpaceKeeper extends DiskSpace {
     this.#user = null
     this.#timer?.cancel()
     await this.#reserving
-    await this.#reserve?.release()
-    this.#setReserveMissing(false)
+    await this.#resize(0)
   }
 
   #poll(user: SpaceUser): void {
-    const figure = this.#sample()
+    const [figure, nowMs] = [this.#sample(), this.clock.now()]
     const { fileBytes, logBytes, historyBytes } = user.sizes()
-    const delayMs = this.isFull ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
+    const hasRunOut = this.isFull || this.#reserve.isSpent
+    const delayMs = hasRunOut ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
     this.#timer = this.clock.setTimer(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), () => this.#poll(user))
     this.#storeBytes = fileBytes
-    const isAmple = this.#level(figure) === 'ample'
-    if (!isAmple || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(figure)
-    const free = this.isFull ? 0 : figure || Infinity
-    // When the figure falls to 0, a write is about to fail. If none has after a while, the figure is wrong.
-    const isUndecided = figure === 0 && !this.isFull && this.clock.now() - (this.#rooms.at(-1)?.atMs ?? 0) < 2 * POLL_MS.max
-    const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
-    // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
-    const missing = this.isFull && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
-    const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
-    const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
-    if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
-    user.onSample({
-      garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
-      lacksRoom,
-      helps: !this.isStuck && historyBytes > Math.max(missing, this.leastBytes),
-    })
-  }
-
-  /** Records a sample, and returns the free space that the member would have with the most room of the last LASTING_MS. */
-  #lastingBytes(free: number, ownBytes: number): number {
-    const nowMs = this.clock.now()
-    const bytes = free + ownBytes + (this.#reserve?.bytes ?? 0)
+    const isAmple = !hasRunOut && this.#isAmple(figure)
+    const free = hasRunOut ? 0 : figure || Infinity
+    const [ownBytes, isShort] = [fileBytes + logBytes + this.#reserveBytes, !isAmple && historyBytes > free]
+    this.#samples.push({ atMs: nowMs, figure: figure ?? 0, ownBytes, isShort })
     // A sample holds until the next one, or a suspended process would decide from a single sample.
-    const previous = this.#rooms.at(-1)
-    if (previous !== undefined) previous.atMs = nowMs
-    this.#rooms = [...this.#rooms.filter((room) => room.bytes > bytes && nowMs - room.atMs < LASTING_MS), { atMs: nowMs, bytes }]
-    return (this.#rooms[0]?.bytes ?? bytes) - ownBytes - this.#reserveBytes
+    while (nowMs - (this.#samples[1]?.atMs ?? nowMs) >= LASTING_MS) this.#samples.shift()
+    const grown = ownBytes - Math.min(...this.#samples.map((sample) => sample.ownBytes))
+    const fallen = Math.max(...this.#samples.map((sample) => sample.figure)) - (hasRunOut ? this.#failedFigure : (figure ?? 0))
+    const haveOthersTaken = fallen > 2 * Math.max(grown, this.leastBytes)
+    const isLasting = this.#samples.every((sample) => sample.isShort) || (hasRunOut && nowMs - this.#lackedAtMs < LASTING_MS)
+    const lacksRoom = isShort && (isLasting || (grown > this.leastBytes && !haveOthersTaken))
+    if (lacksRoom && hasRunOut) this.#lackedAtMs = nowMs
+    // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
+    const missing = hasRunOut && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
+    const helps = !this.isStuck && historyBytes > Math.max(missing, this.leastBytes)
+    if (!isAmple || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(figure, helps && !lacksRoom && !haveOthersTaken)
+    user.onSample({ garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes), lacksRoom, helps })
   }
 
-  #keepReserve(figure: number | null): void {
-    const [reserve, wanted, sinceMs] = [this.#reserve, this.#reserveBytes, this.clock.now() - this.#releasedAtMs]
-    if (reserve === null || this.#reserving !== null) return
-    if (this.isBlocked) {
-      if (reserve.bytes === 0) return
-      this.#setReserveMissing(true)
-      this.#releasedAtMs = this.clock.now()
-      this.#reserving = reserve.release().then(() => (this.#reserving = null))
-      return
-    }
+  #keepReserve(figure: number | null, carriesWrites: boolean): void {
+    const { bytes, isSpent, releasedAtMs } = this.#reserve
+    const [wanted, sinceMs] = [this.#reserveBytes, this.clock.now() - releasedAtMs]
+    if (this.#reserving !== null || (isSpent && sinceMs < RELEASE_MS)) return
     // Without any reserve, try now and then even against the figure, because only a write can tell.
-    const mayFit = (figure || Infinity) >= RESERVE_MARGIN * wanted - reserve.bytes || (reserve.bytes === 0 && sinceMs >= LASTING_MS)
-    if (reserve.bytes >= 0.75 * wanted || !mayFit || sinceMs < RELEASE_MS) return
-    this.#reserving = reserve
-      .growTo(wanted, () => this.#user === null)
-      .then((error) => {
-        this.#reserving = null
-        if (error !== null) this.#releasedAtMs = this.clock.now()
-        this.#setReserveMissing(isDiskFull(error) && reserve.bytes === 0)
-      })
+    const mayFit = (figure || Infinity) >= RESERVE_MARGIN * wanted - bytes || (bytes === 0 && sinceMs >= LASTING_MS)
+    if (this.isBlocked) {
+      if (bytes > 0) this.#reserving = this.#resize(carriesWrites && !isSpent ? Math.floor(bytes / 2) : 0, true)
+    } else if ((isSpent || bytes < 0.75 * wanted) && mayFit && sinceMs >= RELEASE_MS) this.#reserving = this.#resize(wanted)
   }
 
-  #setReserveMissing(isMissing: boolean): void {
-    if (isMissing)
-      this.#endShortage ??= this.declare(new BalsaError('DISK_FULL', 'the remaining space is kept for deleting and compacting'))
-    else {
-      this.#endShortage?.()
-      this.#endShortage = null
+  /** Never rejects, because a failure to write the reserve must not stop the member. */
+  async #resize(bytes: number, isSpent = false): Promise<void> {
+    const reserve = this.#reserve
+    try {
+      if (isSpent && bytes === 0) this.setShortage(reserveMissing())
+      await (this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null))
+      Object.assign(reserve, { bytes, isSpent }, isSpent && { releasedAtMs: this.clock.now() })
+    } catch (error) {
+      reserve.isSpent = isSpent || (isDiskFull(error) && (reserve.isSpent || reserve.bytes === 0))
+      reserve.releasedAtMs = this.clock.now()
     }
+    this.setShortage(reserve.isSpent && reserve.bytes === 0 ? reserveMissing() : null)
+    this.#reserving = null
   }
 }
+
+const reserveMissing = (): BalsaError => new BalsaError('DISK_FULL', 'the remaining space is kept for deleting and compacting')
