@@ -19,13 +19,15 @@ export function isNewState(returned: object, state: object, initial: object, has
 }
 
 /** Describes a value that computing with `undefined` produces. */
-function flawOf(value: unknown, otherText?: string): string | undefined {
-  if (typeof value === 'string') return /undefined|NaN/.test(value) ? TEXT_FLAW : otherText
+function flawOf(value: unknown): string | undefined {
+  if (typeof value === 'string') return /undefined|NaN/.test(value) ? TEXT_FLAW : undefined
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'an invalid Date' : undefined
   return Number.isNaN(value) ? 'NaN' : undefined
 }
 
 export const TEXT_FLAW = 'text made from a missing value'
+export const SOUND = 'sound'
+const SOUND_TYPES = new Set(['String', 'Number', 'Date'])
 
 interface Place {
   readonly parent: Place | null
@@ -38,15 +40,15 @@ function nameOfPlace(place: Place): string {
   return nameOf(keys.reverse())
 }
 
-/** Lists the places of flawed values, by flaw. With `otherText`, it lists the remaining strings under that name. */
-export function findFlaws(root: object, contentsOf = (object: object): object => object, otherText?: string): Map<string, Set<string>> {
+/** Lists the places of flawed values, by flaw. With `listsAll`, it lists sound text, numbers and dates as SOUND. */
+export function findFlaws(root: object, contentsOf = (object: object): object => object, listsAll = false): Map<string, Set<string>> {
   const flaws = new Map<string, Set<string>>()
   // A work queue: the loop also visits entries that it adds, and each object only once.
   const pending = new Map<object, Place | null>([[root, null]])
   for (const [object, parent] of pending) {
     const contents = contentsOf(object)
     for (const [key, value] of isCollection(contents) ? contents.entries() : Object.entries(contents)) {
-      const flaw = flawOf(value, otherText)
+      const flaw = flawOf(value) ?? (listsAll && SOUND_TYPES.has(typeOf(value)) ? SOUND : undefined)
       if (flaw !== undefined) flaws.set(flaw, (flaws.get(flaw) ?? new Set<string>()).add(nameOfPlace({ parent, key })))
       if (isObject(value) && !ArrayBuffer.isView(value) && !pending.has(value)) pending.set(value, { parent, key })
     }

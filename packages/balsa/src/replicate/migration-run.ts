@@ -8,7 +8,7 @@ import { BalsaError, messageOf } from '@balsa/raft'
 import type { CommandMachine } from './command-machine.js'
 import type { BatchRecord } from './entries.js'
 import { type Field, nameOf, nameOfField, objectAt } from './fields.js'
-import { findFlaws, isNewState, TEXT_FLAW } from './migration-checks.js'
+import { findFlaws, isNewState, SOUND, TEXT_FLAW } from './migration-checks.js'
 import { type FieldPlan, NewFields } from './new-fields.js'
 import { isDigits, type Program } from './program.js'
 import { applyChanges, type Changes, newValuesOf } from './state/changes.js'
@@ -165,20 +165,18 @@ export class MigrationRun {
     })
   }
 
-  /** Refuses values that were computed from a missing property, and the first `NaN` or invalid Date of a program that has none. */
+  /** Refuses flawed values that null in place of a missing property makes sound. Others may be intended, and are only reported. */
   #requireValues(records: readonly BatchRecord[]): void {
     const written = findFlaws(records.map(({ changes }) => newValuesOf(changes)))
     if (this.#unknownReads.length === 0) written.delete(TEXT_FLAW)
     if (written.size === 0) return
     const flawsIn = ({ contentsOf }: Draft) => findFlaws(this.#state, contentsOf)
     const [before, intended, after] = [findFlaws(this.#state), findFlaws(this.#machine.initial), this.#after(records, flawsIn)]
-    const withNulls = this.#tryWith(this.#nulls, ({ contentsOf }) => findFlaws(this.#state, contentsOf, 'text'))
+    const withNulls = this.#tryWith(this.#nulls, ({ contentsOf }) => findFlaws(this.#state, contentsOf, true))
     // Random text can contain "NaN", but hardly twice in one place.
     const repeated = written.has(TEXT_FLAW) ? this.#tryWith([], flawsIn) : undefined
-    const isWrong = (flaw: string, place: string): boolean | undefined => {
-      if (flaw === TEXT_FLAW) return repeated?.get(flaw)?.has(place) && withNulls?.get('text')?.has(place)
-      return !(before.has(flaw) || intended.has(flaw)) || !withNulls?.get(flaw)?.has(place)
-    }
+    const isWrong = (flaw: string, place: string): boolean | undefined =>
+      withNulls?.get(SOUND)?.has(place) && (flaw !== TEXT_FLAW || repeated?.get(flaw)?.has(place))
     for (const [flaw, places] of after) {
       if (!written.has(flaw) || places.size <= (before.get(flaw)?.size ?? 0)) continue
       const fresh = [...places].filter((each) => !before.get(flaw)?.has(each) && !intended.get(flaw)?.has(each))

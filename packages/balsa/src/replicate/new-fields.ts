@@ -50,7 +50,7 @@ export class NewFields {
     const plan = { added: new Map<Field, object>(), withheld: [] as Field[], successors: [] as Field[], removed }
     // Without a record, a command may have deleted any field.
     if ((this.#schema?.fields ?? null) === null) return plan
-    const [replacesOther, mayReplace] = [this.#replacementTest(editor, false), this.#replacementTest(editor, true)]
+    const replacementOf = this.#replacementTest(editor)
     for (const field of this.#fields) {
       const object = objectLacking(field, this.#state, editor)
       if (object === null) continue
@@ -58,10 +58,10 @@ export class NewFields {
       // A command deleted the field.
       if (id !== null && this.#known.has(id) && !this.#before.has(id)) continue
       const isUnrecorded = this.#schema?.initial === undefined && pathOf(field.id).some(wasUnrecorded)
-      if (id === null || this.#before.has(id) || isUnrecorded || replacesOther(field, id)) plan.withheld.push(field)
+      if (id === null || this.#before.has(id) || isUnrecorded || replacementOf(field, id) === 'data') plan.withheld.push(field)
       else {
         plan.added.set(field, object)
-        if (mayReplace(field, id)) plan.successors.push(field)
+        if (replacementOf(field, id) === 'variable') plan.successors.push(field)
       }
     }
     return plan
@@ -77,29 +77,34 @@ export class NewFields {
 
   /**
    * Returns a test for whether a field takes the place of one that the previous `initial` had, as a generated key or an edited list of
-   * seeds does. `isStrict` treats the top level like any other object.
+   * seeds does. That is `data`, unless the earlier field was only a `variable` at the top level.
    */
-  #replacementTest(editor: Editor, isStrict: boolean): (field: Field, earlierId: string) => boolean {
+  #replacementTest(editor: Editor): (field: Field, earlierId: string) => 'data' | 'variable' | undefined {
     const previous = this.#schema?.initial ?? new Map([...this.#known].map((id) => [id, typeOf(this.#before.get(id))]))
     const own = new Set(this.#fields.map(({ id }) => id))
     // The top level holds the program's variables, which come and go independently, unless none of them has stayed. A key that
     // replaced another and is itself replaced at once is generated. So is one that release 0.4.0 would not have added.
     const isGenerated = (id: string, key: string): boolean => this.#schema?.successors?.includes(id) === true || wasUnrecorded(key)
-    const isTopStable = !isStrict && [...own].some((id) => previous.has(id))
+    const isTopStable = [...own].some((id) => previous.has(id))
     for (const field of this.#fields) own.add(this.#earlierId(field, objectAt(this.#state, field.parent, editor) ?? {}) ?? field.id)
     const vacancyOf = (id: string, type: string): string => idOf([...pathOf(id).slice(0, -1), type])
-    const [vacancies, deletedKeys] = [new Set<string>(), new Set<string>()]
+    const vacancies = { data: new Set<string>(), variable: new Set<string>() }
+    const deletedKeys = new Set<string>()
     for (const [id, type] of previous) {
       if (own.has(id)) continue
       const parent = pathOf(id)
       const key = parent.pop() as string
       const object = this.#before.get(idOf(parent)) as object
       if (!this.#before.has(id)) deletedKeys.add(key)
-      else if (!editor.has(object, key) || (parent.length === 0 && isTopStable && !isGenerated(id, key))) continue
-      vacancies.add(vacancyOf(id, type))
+      else if (!editor.has(object, key)) continue
+      const isVariable = this.#before.has(id) && parent.length === 0 && isTopStable && !isGenerated(id, key)
+      vacancies[isVariable ? 'variable' : 'data'].add(vacancyOf(id, type))
     }
     // A schema of release 0.4.0 has no types, so the type of a deleted field is `undefined`, which stands for any.
-    return ({ key, value }, id) => deletedKeys.has(key) || [value, undefined].some((each) => vacancies.has(vacancyOf(id, typeOf(each))))
+    return ({ key, value }, id) => {
+      const fills = (kind: keyof typeof vacancies) => [value, undefined].some((each) => vacancies[kind].has(vacancyOf(id, typeOf(each))))
+      return deletedKeys.has(key) ? 'data' : (['data', 'variable'] as const).find(fills)
+    }
   }
 
   #find(id: string, editor: Editor): { readonly value: unknown } | null {

@@ -13,7 +13,6 @@ describe('a migration and a new field', () => {
   it.each<[string, (state: Shop) => unknown]>([
     ['store NaN in state.total; it read state.total', (state) => state.sales.forEach((n) => (state.total += n))],
     ['store NaN in state.fee', (state) => (state.fee *= 100)],
-    ['store NaN in state.sales.0', (state) => (state.sales = state.sales.map((n) => Number(`${n} EUR`)))],
     ['store an invalid Date in state.at', (state) => (state.at = new Date(state.fee))],
     ['store text made from a missing value in state.label', (state) => (state.label += '!')],
     ['store undefined in state.total', (state) => (state.total = state.fee)],
@@ -95,6 +94,20 @@ describe('a migration and a new field', () => {
     const initial = { n: 1, mean: NaN, fee: 200 }
     const cluster = await (await single({ n: 1, mean: NaN })).deploy({ initial, commands, migrations: { migrate } })
     expect(await cluster.read(whole)).toEqual({ ...initial, ...stored })
+  })
+
+  it.each<(state: Loose) => unknown>([
+    (state) => (state['a'] = NaN),
+    (state) => (state['a'] ??= NaN),
+    (state) => 'a' in state || (state['a'] = NaN),
+    (state) => (state['a'] = Number(state['price'])),
+  ])('the first NaN is stored and reported if no missing field has caused it (%#)', async (migrate) => {
+    const initial = { price: '2 EUR' }
+    const cluster = await (await single(initial)).deploy({ initial, commands, migrations: { migrate } })
+    expect([await cluster.read(whole), cluster.warnings]).toEqual([
+      { ...initial, a: NaN },
+      [expect.stringContaining('stored NaN in state.a')],
+    ])
   })
 
   it.each([(state: Shop) => (state.fee *= 100), (state: Shop) => (state.label += '!')])(
