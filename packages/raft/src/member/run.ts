@@ -311,12 +311,13 @@ export class Run implements RunContext {
     if (failures.length > 0) throw failures[0]
   }
 
-  async #transferLeadership({ replica, electionTimeoutMs }: Consensus): Promise<void> {
+  async #transferLeadership({ replica }: Consensus): Promise<void> {
     const { logger } = this.#ports
     const { state, role, configuration } = replica.status()
     if (state !== 'running' || role !== 'leader' || configuration.voters.length < 2) return
     try {
-      const successor = await replica.transferLeadership(null, { timeoutMs: 2 * electionTimeoutMs })
+      // The core limits the transfer, and allows for the successor's round trip.
+      const successor = await replica.transferLeadership()
       logger.info({ successor: formatId(successor) }, 'leadership transferred')
     } catch (error) {
       const fields = { code: error instanceof BalsaError ? error.code : 'UNKNOWN', error: messageOf(error) }

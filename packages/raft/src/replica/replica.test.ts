@@ -287,6 +287,21 @@ describe('close', () => {
     await cluster.close()
   })
 
+  it.each(['replica', 'lifecycle'] as const)('the %s allows for the round trip when it closes with a transfer', async (part) => {
+    const cluster = await TestReplicas.open(3, { core: { electionTimeoutMs: 300 } })
+    for (let delayMs = 20; delayMs <= 260; delayMs += 20) {
+      cluster.network.conditions = { ...cluster.network.conditions, minDelayMs: delayMs, maxDelayMs: delayMs }
+      await cluster.clock.advanceAsync(1000)
+    }
+    const leader = await cluster.leader()
+    const { term } = leader.replica.status()
+    leader.replica.propose(Uint8Array.of(1)).catch(() => undefined)
+    await cluster.clock.advanceAsync(5)
+    await cluster.run(leader[part].close({ transferLeadership: true, timeoutMs: 0 }))
+    expect(leader.replica.status().term).toBeGreaterThan(term)
+    await cluster.close()
+  })
+
   it('close gives up a leadership transfer that no peer completes', async () => {
     const cluster = await TestReplicas.open(3)
     const leader = await cluster.leader()

@@ -43,7 +43,7 @@ export type { WaitCondition } from './waits.js'
 export interface CloseOptions {
   /** How long to wait for pending commands and reads, in ms; 0 stops at once. Default: one election timeout. */
   readonly timeoutMs?: number
-  /** If this member leads, first try to transfer leadership, for at most one election timeout. Failure is ignored. */
+  /** If this member leads, first try to transfer leadership, within the usual time limit of a transfer. Failure is ignored. */
   readonly transferLeadership?: boolean
 }
 
@@ -488,7 +488,7 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
     if (idle !== null) await idle.catch(() => undefined)
     if (transferLeadership && this.#driver.core.role === 'leader') {
       // Best effort: if the transfer fails, the other members hold an election.
-      await this.#transfer(null, { timeoutMs: this.#electionTimeoutMs }).catch(() => undefined)
+      await this.#transfer(null, {}).catch(() => undefined)
     }
     this.#driver.stop()
     await this.#release()
