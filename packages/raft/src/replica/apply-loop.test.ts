@@ -9,7 +9,8 @@ import { ProposalTable } from './proposals.js'
 import { configurationOf } from './configuration.test-support.js'
 import { entryOf, metaOf, ScriptedCore } from './scripted-core.test-support.js'
 import { bytesOf, WordList } from './word-list.test-support.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
+import { TestDisk } from '../testing/core/test-disk.test-support.js'
+import { TestStorage } from './storage.test-support.js'
 
 describe('apply loop', () => {
   let clock: ManualClock
@@ -55,7 +56,7 @@ describe('apply loop', () => {
   }
   /** Puts a snapshot of these words on the disk. */
   const install = (index: number, words: string): void => {
-    disk.snapshot = { meta: metaOf(index), chunks: words === '' ? [] : [bytesOf(words)] }
+    disk.writeSnapshot(metaOf(index), words === '' ? [] : [bytesOf(words)])
   }
 
   it('applies in order, one bounded batch per event-loop iteration', async () => {
@@ -106,7 +107,7 @@ describe('apply loop', () => {
     })
 
     it('reads entries from disk only once, even if the batch is interrupted', async () => {
-      disk.entries = words.map((word, position) => entryOf(position + 1, word))
+      disk.append(words.map((word, position) => entryOf(position + 1, word)))
       commit(7)
       await settle()
       expect(machine.words).toEqual(words)
@@ -116,7 +117,7 @@ describe('apply loop', () => {
     it('drops the rest of an interrupted batch if a snapshot covers it', async () => {
       inMemory(...words)
       commit(7)
-      disk.entries = core.memory.splice(0)
+      disk.append(core.memory.splice(0))
       install(5, 'restored')
       loop.restore(metaOf(5), Promise.resolve())
       await settle()
@@ -141,7 +142,7 @@ describe('apply loop', () => {
   })
 
   it('reads what is no longer in memory from storage', async () => {
-    disk.entries = ['a', 'b', 'c'].map((word, position) => entryOf(position + 1, word))
+    disk.append(['a', 'b', 'c'].map((word, position) => entryOf(position + 1, word)))
     core.memory = disk.entries.slice(2)
     commit(3)
     await settle()

@@ -14,7 +14,8 @@ import { Replica } from './replica.js'
 import { configurationOf } from './configuration.test-support.js'
 import { entryOf, metaOf, ScriptedCore } from './scripted-core.test-support.js'
 import { bytesOf, WordList } from './word-list.test-support.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
+import { TestDisk } from '../testing/core/test-disk.test-support.js'
+import { TestStorage } from './storage.test-support.js'
 
 class TestTransport implements Transport {
   flush?: () => void
@@ -255,7 +256,7 @@ describe('one iteration of the driver', () => {
   })
 
   it('serves load requests of the core from storage', async () => {
-    storage.disk.entries = [entryOf(1, 'a'), entryOf(2, 'b')]
+    storage.disk.append([entryOf(1, 'a'), entryOf(2, 'b')])
     core.script.push({ loads: [{ peer: asMemberId(2), from: asIndex(1), to: asIndex(2), maxBytes: 1000 }] })
     deliver(2, encodeMessage(heartbeat()))
     await turn()
@@ -408,7 +409,7 @@ describe('a snapshot from the leader', () => {
   it('delays reads while a snapshot is restored, even if their read index is already applied', async () => {
     let open = (): void => undefined
     machine.restoreGate = new Promise((resolve) => (open = resolve))
-    storage.disk.snapshot = { meta: metaOf(5), chunks: [bytesOf('new')] }
+    storage.disk.writeSnapshot(metaOf(5), [bytesOf('new')])
     core.onStep = (input: Input) => {
       if (input.type === 'read') core.script.push({ reads: [{ ref: input.ref, index: asIndex(0) }] })
       if (input.type !== 'message') return

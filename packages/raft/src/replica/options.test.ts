@@ -7,7 +7,8 @@ import { resolveReplicaOptions } from './options.js'
 import { Replica } from './replica.js'
 import { configurationOf } from './configuration.test-support.js'
 import { WordList } from './word-list.test-support.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
+import { TestDisk } from '../testing/core/test-disk.test-support.js'
+import { TestStorage } from './storage.test-support.js'
 
 const clock = new ManualClock()
 const base = () => ({

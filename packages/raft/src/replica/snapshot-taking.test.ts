@@ -13,7 +13,8 @@ import { SnapshotTaker } from './snapshot-taking.js'
 import { configurationOf } from './configuration.test-support.js'
 import { entryOf, metaOf, ScriptedCore } from './scripted-core.test-support.js'
 import { textOf, WordList } from './word-list.test-support.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
+import { TestDisk } from '../testing/core/test-disk.test-support.js'
+import { TestStorage } from './storage.test-support.js'
 
 type Taken = Extract<Input, { type: 'snapshotTaken' }>
 
@@ -58,14 +59,14 @@ function setUp(policy: { maxLogBytes: number; trailingEntries: number }, freeByt
 function write(...words: string[]): void {
   const entries = words.map((word, position) => entryOf(core.lastIndex + 1 + position, word))
   core.memory.push(...entries)
-  storage.disk.entries.push(...entries)
+  storage.disk.append(entries)
   loop.commit(core.lastIndex)
   loop.pump()
 }
 
 const settle = (): Promise<void> => clock.advanceAsync(0)
 /** Returns the words in the stored snapshot. */
-const contents = (): string => (storage.disk.snapshot?.chunks ?? []).map(textOf).join('').trim()
+const contents = (): string => storage.disk.chunks.map(textOf).join('').trim()
 
 describe('snapshots on a disk that is short of space', () => {
   const MIB = 1024 * 1024

@@ -7,7 +7,8 @@ import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.js'
 import { configurationOf } from './configuration.test-support.js'
 import { metaOf } from './scripted-core.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
+import { TestDisk } from '../testing/core/test-disk.test-support.js'
+import { TestStorage } from './storage.test-support.js'
 
 let clock: ManualClock
 let storage: TestStorage
@@ -33,7 +34,7 @@ beforeEach(() => {
 describe('sender', () => {
   it('the sender reads a snapshot in chunks and marks the last one', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('0123456789')])
     sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6, stored: 0 })
     await clock.advanceAsync(0)
     sender.read({ peer, meta: metaOf(4), offset: 6, maxBytes: 6, stored: 0 })
@@ -46,7 +47,7 @@ describe('sender', () => {
 
   it('requests the full state once if the snapshot is only a reference', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('reference')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('reference')])
     whole = Promise.reject(new Error('not now'))
     for (let time = 0; time < 3; time++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 6, stored: 0 })
     await clock.advanceAsync(0)
@@ -56,7 +57,7 @@ describe('sender', () => {
 
   it('the sender limits its total rate across all peers', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('0123456789')])
     for (const id of [2, 3, 4]) sender.read({ peer: asMemberId(id), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(150)
     expect(inputs).toHaveLength(2)
@@ -66,7 +67,7 @@ describe('sender', () => {
 
   it('queues each chunk once, however often it is requested', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('0123456789')])
     sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     for (const offset of [5, 0, 0, 5, 0]) sender.read({ peer, meta: metaOf(4), offset, maxBytes: 5, stored: 0 })
     await clock.advanceAsync(1000)
@@ -78,11 +79,11 @@ describe('sender', () => {
 
   it('replaces queued chunks with those of a newer snapshot, without extra delay', async () => {
     const sender = new SnapshotSender(storage, clock, 100, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('0123456789')])
     sender.read({ peer: asMemberId(3), meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(50)
-    storage.disk.snapshot = { meta: metaOf(6), chunks: [bytesOf('abcdefghij')] }
+    storage.disk.writeSnapshot(metaOf(6), [bytesOf('abcdefghij')])
     sender.read({ peer, meta: metaOf(6), offset: 0, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(51)
     expect(inputs.slice(1)).toMatchObject([{ type: 'snapshotRead', meta: { index: 6 } }])
@@ -113,7 +114,7 @@ describe('sender', () => {
 
   it('the sender fails on a disk error or a truncated snapshot file', async () => {
     const sender = new SnapshotSender(storage, clock, Infinity, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('01234')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('01234')])
     sender.read({ peer, meta: metaOf(4), offset: 5, maxBytes: 10, stored: 0 })
     await clock.advanceAsync(0)
     storage.readFile = () => Promise.reject(new BalsaError('IO_ERROR', 'bad sector'))
@@ -125,7 +126,7 @@ describe('sender', () => {
 
   it('the sender drops queued reads when it stops', async () => {
     const sender = new SnapshotSender(storage, clock, 1, hooks)
-    storage.disk.snapshot = { meta: metaOf(4), chunks: [bytesOf('0123456789')] }
+    storage.disk.writeSnapshot(metaOf(4), [bytesOf('0123456789')])
     for (let i = 0; i < 3; i++) sender.read({ peer, meta: metaOf(4), offset: 0, maxBytes: 10, stored: 0 })
     sender.stop()
     await clock.advanceAsync(0)

@@ -4,7 +4,8 @@ import { asIndex, type SnapshotMeta } from '../base/types.js'
 import { configurationOf } from './configuration.test-support.js'
 import { metaOf } from './scripted-core.test-support.js'
 import { StateReceiving } from './state-receiving.js'
-import { TestDisk, TestStorage } from './storage.test-support.js'
+import { TestDisk } from '../testing/core/test-disk.test-support.js'
+import { TestStorage } from './storage.test-support.js'
 import { bytesOf } from './word-list.test-support.js'
 
 const stateOf = (index: number, checksum = index): SnapshotMeta => ({ ...metaOf(index), sizeBytes: 10, checksum, form: 'state' })

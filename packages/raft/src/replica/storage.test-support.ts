@@ -2,19 +2,8 @@ import type { PersistEffect } from '../core/effects.js'
 import { BalsaError } from '../base/errors.js'
 import type { SnapshotDescription, SnapshotStore, Storage } from '../log/storage.js'
 import type { Clock } from '../ports/clock.js'
-import type { Configuration, Entry, HardState, LogIndex, SnapshotMeta } from '../base/types.js'
-import { asIndex, EntryType, ZERO_INDEX, ZERO_TERM } from '../base/types.js'
-import { decodeConfiguration } from '../base/configuration-codec.js'
-
-interface SnapshotFile {
-  readonly meta: SnapshotMeta
-  readonly chunks: readonly Uint8Array[]
-}
-
-interface PartialFile {
-  readonly meta: SnapshotMeta
-  bytes: Uint8Array
-}
+import type { Entry, LogIndex, SnapshotMeta } from '../base/types.js'
+import type { TestDisk } from '../testing/core/test-disk.test-support.js'
 
 const checksumOf = (bytes: Uint8Array): number => bytes.reduce((sum, byte) => (Math.imul(sum, 31) + byte) >>> 0, 7)
 
@@ -26,70 +15,6 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
     at += chunk.length
   }
   return bytes
-}
-
-/** The data that survives a crash. Successive storages of one member share it. */
-export class TestDisk {
-  readonly base: Configuration
-  hardState: HardState = { term: ZERO_TERM, votedFor: null }
-  entries: Entry[] = []
-  /** Index and term just below the first entry. */
-  previous = { index: ZERO_INDEX, term: ZERO_TERM }
-  snapshot: SnapshotFile | null = null
-  partial: PartialFile | null = null
-
-  constructor(base: Configuration) {
-    this.base = base
-  }
-
-  apply(effect: PersistEffect): void {
-    const install = effect.installSnapshot
-    if (install !== null) {
-      if (this.partial === null || this.partial.meta.index !== install.index) throw new Error('installs a file that is not there')
-      this.snapshot = { meta: install, chunks: [this.partial.bytes] }
-      this.partial = null
-      this.entries = []
-      this.previous = { index: install.index, term: install.term }
-    }
-    if (effect.hardState !== null) this.hardState = effect.hardState
-    const first = effect.entries[0]
-    if (first !== undefined) {
-      const keep = first.index - this.previous.index - 1
-      if (keep < this.entries.length) this.entries.length = keep
-      for (const entry of effect.entries) this.entries.push(entry)
-    }
-    const below = effect.compactBelow
-    if (below !== null) {
-      const drop = below - this.previous.index - 1
-      const last = this.entries[drop - 1]
-      if (last !== undefined) {
-        this.entries.splice(0, drop)
-        this.previous = { index: last.index, term: last.term }
-      }
-    }
-  }
-
-  recover(): Storage['recovered'] {
-    const termRuns: { term: Entry['term']; firstIndex: LogIndex }[] = []
-    for (const entry of this.entries) {
-      if (termRuns[termRuns.length - 1]?.term !== entry.term) termRuns.push({ term: entry.term, firstIndex: entry.index })
-    }
-    const snapshot = this.snapshot?.meta ?? null
-    const configurations = this.entries
-      .filter((entry) => entry.type === EntryType.configuration)
-      .map((entry) => ({ index: entry.index, configuration: decodeConfiguration(entry.payload) }))
-    return {
-      hardState: this.hardState,
-      snapshot,
-      firstIndex: asIndex(this.previous.index + 1),
-      lastIndex: asIndex(this.previous.index + this.entries.length),
-      previousTerm: this.previous.term,
-      termRuns,
-      configurations,
-      baseConfiguration: snapshot?.configuration ?? this.base,
-      timeMs: Math.max(snapshot?.timeMs ?? 0, this.entries[this.entries.length - 1]?.timeMs ?? 0),
-    }
-  }
 }
 
 /** An in-memory storage whose durability the test controls. With `manual`, writes wait for {@link complete}, and a crash loses them. */
@@ -125,12 +50,23 @@ export class TestStorage implements Storage, SnapshotStore {
   persist(effect: PersistEffect): Promise<void> | null {
     if (this.closed) return Promise.reject(new BalsaError('STOPPED', 'the storage is closed'))
     if (this.failure !== null) return Promise.reject(this.failure)
+    this.disk.issue(effect)
     if (!this.manual && this.slow === null && this.#waiting.length === 0) {
-      this.disk.apply(effect)
+      this.#makeDurable(effect)
       return Promise.resolve()
     }
     this.slow?.clock.setTimer(this.slow.ms, () => this.#completeUpTo(effect))
     return new Promise((resolve, reject) => this.#waiting.push({ effect, resolve, reject }))
+  }
+
+  #makeDurable({ installSnapshot }: PersistEffect): void {
+    const { disk } = this
+    if (installSnapshot !== null) {
+      if (disk.partial?.meta.index !== installSnapshot.index) throw new Error('installs a file that is not there')
+      disk.writeSnapshot(installSnapshot, [disk.partial.bytes], true)
+      disk.partial = null
+    }
+    disk.complete()
   }
 
   /** Makes all pending writes durable. */
@@ -141,7 +77,7 @@ export class TestStorage implements Storage, SnapshotStore {
   #completeUpTo(last: PersistEffect | null): void {
     if (last !== null && !this.#waiting.some(({ effect }) => effect === last)) return
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      this.disk.apply(next.effect)
+      this.#makeDurable(next.effect)
       next.resolve()
       if (next.effect === last) return
     }
@@ -164,10 +100,9 @@ export class TestStorage implements Storage, SnapshotStore {
     if (this.readGate !== null) await this.readGate
     const found: Entry[] = []
     let bytes = 0
-    const all = this.#written()
-    for (let at = from - this.disk.previous.index - 1; at >= 0 && at < all.length; at++) {
-      const entry = all[at]
-      if (entry === undefined || entry.index > to) break
+    for (let index: number = from; index <= to; index++) {
+      const entry = this.disk.view.at(index)
+      if (entry === undefined) break
       bytes += entry.payload.length
       if (bytes > maxBytes && found.length > 0) break
       found.push(entry)
@@ -175,20 +110,8 @@ export class TestStorage implements Storage, SnapshotStore {
     return found
   }
 
-  /** Returns the durable and the pending entries. */
-  #written(): readonly Entry[] {
-    if (this.#waiting.length === 0) return this.disk.entries
-    let all = [...this.disk.entries]
-    for (const { effect } of this.#waiting) {
-      const first = effect.entries[0]
-      if (effect.installSnapshot !== null) return []
-      if (first !== undefined) all = [...all.filter((entry) => entry.index < first.index), ...effect.entries]
-    }
-    return all
-  }
-
   get latest(): SnapshotMeta | null {
-    return this.disk.snapshot?.meta ?? null
+    return this.disk.snapshot
   }
 
   async write(description: SnapshotDescription, chunks: AsyncIterable<Uint8Array> | null, replace = false): Promise<SnapshotMeta> {
@@ -197,20 +120,18 @@ export class TestStorage implements Storage, SnapshotStore {
     if (this.writeGate !== null) await this.writeGate
     const bytes = joined(taken)
     const meta = { ...description, sizeBytes: bytes.length, checksum: chunks === null ? 0 : checksumOf(bytes) }
-    if (meta.index + Number(replace) > (this.latest?.index ?? 0)) this.disk.snapshot = { meta, chunks: taken }
+    this.disk.writeSnapshot(meta, taken, replace)
     return meta
   }
 
   async *readState(meta: SnapshotMeta): AsyncIterable<Uint8Array> {
-    const file = this.disk.snapshot
-    if (file === null || file.meta.index !== meta.index) throw new BalsaError('CORRUPT', `no snapshot ${meta.index}`)
-    yield* file.chunks
+    if (this.latest?.index !== meta.index) throw new BalsaError('CORRUPT', `no snapshot ${meta.index}`)
+    yield* this.disk.chunks
   }
 
   async readFile(meta: SnapshotMeta, offset: number, length: number): Promise<Uint8Array> {
-    const file = this.disk.snapshot
-    if (file === null || file.meta.index !== meta.index) throw new BalsaError('COMPACTED', 'the file is gone')
-    return joined(file.chunks).slice(offset, offset + length)
+    if (this.latest?.index !== meta.index) throw new BalsaError('COMPACTED', 'the file is gone')
+    return joined(this.disk.chunks).slice(offset, offset + length)
   }
 
   async receive(meta: SnapshotMeta, offset: number, data: Uint8Array, done: boolean): Promise<number | 'complete'> {

@@ -77,6 +77,9 @@ export class TestDisk {
   readonly base: Configuration
   hardState: HardState = { term: ZERO_TERM, votedFor: null }
   snapshot: SnapshotMeta | null = null
+  /** The snapshot's contents, and a snapshot that is being received. Only tests of the replica use them. */
+  chunks: readonly Uint8Array[] = []
+  partial: { readonly meta: SnapshotMeta; bytes: Uint8Array } | null = null
   /** The durable log. */
   log = new StoredLog()
   /** The log including pending writes, as a read returns it. */
@@ -126,8 +129,15 @@ export class TestDisk {
   }
 
   /** Stores a local snapshot, independently of pending log writes. */
-  writeSnapshot(meta: SnapshotMeta): void {
-    if (this.snapshot === null || meta.index > this.snapshot.index) this.snapshot = meta
+  writeSnapshot(meta: SnapshotMeta, chunks: readonly Uint8Array[] = [], replace = false): void {
+    if (this.snapshot !== null && meta.index + Number(replace) <= this.snapshot.index) return
+    this.snapshot = meta
+    this.chunks = chunks
+  }
+
+  /** Stores entries durably at once. */
+  append(entries: readonly Entry[]): void {
+    for (const entry of entries) for (const log of [this.log, this.view]) log.put(entry)
   }
 
   /** Whether the entry is durable, in the log or in the snapshot. */
