@@ -177,4 +177,40 @@ export const reads = [
     swarm: ['deposed', 'churn', 'elections', 'network', 'default'],
     tests: ['packages/raft/src/core/follower-reads.test.ts'],
   },
+  {
+    key: 'VC1',
+    title: 'the value cache misses all but the first key of a range delete',
+    patches: [
+      [
+        'kv/mvcc/writer',
+        'this.#changes?.changed(key);',
+        'if (this.#place === 1 || (flags & EventFlag.deletion) === 0) this.#changes?.changed(key);',
+      ],
+    ],
+    swarm: ['cache'],
+  },
+  {
+    key: 'VC2',
+    title: 'the value cache serves an expired key until it is deleted',
+    patches: [['kv/machine/batched-gets', 'latestMs <= liveUntilMs && ', '']],
+    swarm: ['cache'],
+  },
+  {
+    key: 'VC3',
+    title: 'the value cache survives a snapshot from the leader',
+    patches: [
+      [
+        'kv/machine/kv-state-machine',
+        'this.#journal.changes.allChanged();\n            this.watches.restored();',
+        'this.watches.restored();',
+      ],
+    ],
+    swarm: ['cache'],
+  },
+  {
+    key: 'VC4',
+    title: 'the value cache survives a restart of its member',
+    patches: [['kv/store/caching-backend', '() => new ValueCache(cacheBytes)', '() => (member.cache ??= new ValueCache(cacheBytes))']],
+    swarm: ['cache'],
+  },
 ]

@@ -1,6 +1,7 @@
+import { CALM_STREAMS } from '../network/sim-streams.js'
 import type { FaultRates, Plan, Profile } from './plan.js'
 
-const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'space', 'rewind', 'replicated', 'model', 'sites']
+const FOCUSED: readonly Profile[] = ['diverged', 'refetch', 'touched', 'space', 'rewind', 'replicated', 'model', 'cache', 'sites']
 
 /** Adjusts profiles with a final drill or an exclusive workload, which need a fixed membership, one version and intact disks. */
 export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
@@ -18,6 +19,7 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     rates: { ...noFaults, crash: 0.5, clusterCrash: 0.1, partition: 0.4, oneWay: 0.3, transfer: 1.5, takeSnapshot: 0.3 },
     service: { ...drawn.service, access: false, upgrade: false, maxHistoryRevisions: null },
   }
+  if (profile === 'cache') return withCaches(plan, drawn.service)
   if (profile === 'model') return { ...plan, durableState: true }
   if (profile === 'replicated') return { ...plan, durableState: false, network: { ...plan.network, duplicateRate: 0.2, lateCopyMs: 3000 } }
   const drill = {
@@ -54,6 +56,20 @@ export function withFocus(drawn: Plan, noFaults: FaultRates): Plan {
     durableState: true,
     snapshots: { maxLogBytes: 2000, trailingEntries: 5 },
     storage: { ...plan.storage, segmentBytes: 4096 },
+  }
+}
+
+/** Adjusts a plan for stores that each stay with one member. The log is short, so that a partitioned member needs a snapshot. */
+function withCaches(plan: Plan, service: NonNullable<Plan['service']>): Plan {
+  return {
+    ...plan,
+    maxDrift: 1,
+    streams: CALM_STREAMS,
+    core: { heartbeatIntervalMs: 30, electionTimeoutMs: 150 },
+    limits: { maxPendingProposals: 10_000, maxPendingReads: 10_000, maxCommandBytes: 1024 * 1024 },
+    snapshots: { maxLogBytes: 2000, trailingEntries: 2 },
+    rates: { ...plan.rates, partition: 0.1, oneWay: 0.1, transfer: 0.2 },
+    service: { ...service, access: false, upgrade: false, forwarding: 'always', maxHistoryRevisions: 30 },
   }
 }
 

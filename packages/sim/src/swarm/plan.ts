@@ -33,6 +33,7 @@ export const PROFILES = [
   'growth',
   'replacement',
   'touched',
+  'cache',
   'space',
   'rewind',
   'jobs',
@@ -232,6 +233,7 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
   13: 'growth',
   14: 'rewind',
   16: 'space',
+  17: 'cache',
   18: 'touched',
   19: 'sites',
 }

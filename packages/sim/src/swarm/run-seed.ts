@@ -4,6 +4,7 @@ import { StoreWorkload } from '../clients/store-workload.js'
 import { Workload } from '../clients/workload.js'
 import { AccessWorkload } from '../clients/access-workload.js'
 import { DirectClient } from '../clients/direct-client.js'
+import { CacheWorkload } from '../clients/cache-workload.js'
 import { CallLoops } from '../clients/call-loops.js'
 import type { ExclusiveWorkload } from '../clients/exclusive-workload.js'
 import { JobWorkload } from '../clients/job-workload.js'
@@ -107,6 +108,7 @@ interface Activity {
 }
 
 function exclusiveWorkload({ profile, seed }: Plan): ExclusiveWorkload | null {
+  if (profile === 'cache') return new CacheWorkload(seed)
   if (profile === 'model') return new ModelWorkload(seed)
   return profile === 'replicated' ? new SessionWorkload() : null
 }
@@ -300,7 +302,7 @@ class Run {
   async #playExclusive(workload: ExclusiveWorkload): Promise<void> {
     const { world, nemesis } = this
     const loops = new CallLoops(world, workload.name)
-    const call = workload.caller(world, this.members)
+    const call = workload.caller(world, this.members, this.streams)
     for (const meanPauseMs of [50, 100, 100, 200]) loops.repeat(meanPauseMs, call)
     nemesis.start()
     await world.run(this.plan.chaosMs)
