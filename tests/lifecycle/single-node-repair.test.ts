@@ -2,11 +2,13 @@
 import { cp, mkdtemp, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { NodeFileSystem } from '@balsa/host'
 import { TABLES } from '@balsa/kv'
+import { BalsaError } from '@balsa/raft'
 import { type Logger, Member, parseConfig } from '@balsa/server'
 import { connect, openStore } from 'balsa'
 import { freePorts } from 'test-ports'
-import { afterAll, assert, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, assert, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 import { listCheckpoints } from '../../packages/engine/src/internal/index.js'
@@ -163,4 +165,35 @@ describe('with 3,000 keys', () => {
     expect(keys).toBeGreaterThan(new Set(left).size - 40)
     expect(keys + lostKeys.reduce((sum, lost) => sum + lost.keys, 0)).toBe(KEYS + 2)
   })
+})
+
+it.each(EVERY_ENTRY_POINT)('%s keeps an old revision whose read errors pass during the repair', async (entryPoint) => {
+  const { dataDir, warnings, start } = await copyOfSource()
+  const { path, offset } = await find(dataDir, OLD)
+  let failuresLeft = 0
+  const failing =
+    <Size extends number | Uint8Array, Result>(read: (position: number, size: Size) => Result) =>
+    (position: number, size: Size): Result => {
+      const end = position + (typeof size === 'number' ? size : size.length)
+      if (position <= offset && offset < end && failuresLeft-- > 0) throw new BalsaError('IO_ERROR', `read ${path}: EIO`)
+      return read(position, size)
+    }
+  const openFile = Reflect.get(NodeFileSystem.prototype, 'open')
+  const spy = vi.spyOn(NodeFileSystem.prototype, 'open').mockImplementation(async function (this: NodeFileSystem, file, mode) {
+    const handle = await openFile.call(this, file, mode)
+    if (file !== path || handle.readSync === undefined) return handle
+    const read = failing(handle.read.bind(handle))
+    return Object.assign(handle, {
+      read: async (at: number, size: number) => read(at, size),
+      readSync: failing(handle.readSync.bind(handle)),
+    })
+  })
+  onTestFinished(() => spy.mockRestore())
+  const store = await start(entryPoint)
+  const revision = (await store.get('large'))?.createRevision ?? 0
+  failuresLeft = 8
+  await expect.poll(async () => (await store.get('large', { revision }))?.text().startsWith(OLD), PATIENT).toBe(true)
+  expect(warnings.filter((line) => line.startsWith('repair:'))).toEqual([
+    expect.stringContaining('the last checkpoint and the log are intact'),
+  ])
 })

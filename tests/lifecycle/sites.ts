@@ -9,6 +9,7 @@ import type { EmbeddingOptions } from '@balsa/server/internal'
 import { connect, openStore, Replica, replicate } from 'balsa'
 import { freePorts } from 'test-ports'
 import { onTestFinished, vi } from 'vitest'
+import { run as balsactl } from '../../packages/balsa/src/cli/cli.test-support.js'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 
 export interface Node {
@@ -17,6 +18,7 @@ export interface Node {
   view(): Promise<{ readonly isLeader: boolean; readonly addresses: readonly string[] }>
   addLearner(address: string): Promise<unknown>
   replace?(name: string): Promise<unknown>
+  backup?(path: string): Promise<unknown>
   metrics?(): string | Promise<string>
   readonly stopped: Promise<{ readonly code: string } | null>
   close(): Promise<void>
@@ -163,6 +165,10 @@ export const ENTRY_POINTS = {
             .map((old) => ({ type: 'replace', id: old.id, member: { ...old, id: asMemberId(0) } })),
         ),
       metrics: () => scrape(clientAddress),
+      async backup(path) {
+        const { code, err } = await balsactl(['--endpoints', clientAddress, '--timeout=60s', 'snapshot', 'save', path])
+        if (code !== 0) throw new Error(err)
+      },
       stopped: member.stopped,
       close: () => member.close(),
     }
@@ -190,6 +196,7 @@ export const ENTRY_POINTS = {
       addLearner: (address) => store.addMember('m4', address, { learner: true }),
       replace: (name) => store.replaceMember(name),
       metrics: () => scrape(clientAddress),
+      backup: (path) => store.backup(path),
       stopped: store.stopped,
       close: () => store.close(),
     }
@@ -213,6 +220,7 @@ export const ENTRY_POINTS = {
       addLearner: (address) => counter.addMember('m4', address, { learner: true }),
       replace: (name) => counter.replaceMember(name),
       metrics: () => counter.metrics(),
+      backup: (path) => counter.backup(path),
       stopped: counter.closed,
       close: () => counter.close(),
     }
@@ -254,6 +262,7 @@ export async function nodeSite(usual: EntryPoint) {
   return {
     spare,
     members: { m1, m2, m3 },
+    firstEndpoint: clients[0] ?? '',
     path,
     erase,
     async start(id: string, start: Start & { readonly alone?: boolean } = {}, entryPoint = usual) {
