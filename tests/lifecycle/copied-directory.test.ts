@@ -35,6 +35,31 @@ it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s never dials the former ad
   expect(site.log()).toContain('shares no address with the log')
 })
 
+it('takes a balsad without a list for a copy once it has seen its original run, and otherwise for a member that has moved', async () => {
+  const site = await nodeSite('balsad')
+  const [m1, , m3] = await Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
+  await m3.add()
+  await m3.close()
+  await site.copy('m3')
+  const errors: string[] = []
+  const logger = { ...SILENT_LOGGER, error: (_: object, message: string) => void errors.push(message) }
+  const start = (directory: string) => {
+    const config = parseConfig(['--name=m3', `--data-dir=${site.path(directory)}`, `--listen-peer-urls=http://${site.spare}`], {})
+    const embedding: EmbeddingOptions = { findPlace: (_, probes) => startingPoint(config, { logger, ...probes }) }
+    return Member.start({ ...config, ...embedding, logger, ports: 'peer' })
+  }
+  const original = await site.start('m3')
+  await (await start('copy')).close()
+  await original.close()
+  await using copy = await start('copy')
+  await expect.poll(() => copy.replica.role, { timeout: 60_000 }).toBe('preCandidate')
+  expect(copy.replica.status().configuration.voters.filter((id) => copy.isConnected(id))).toEqual([])
+  await copy.close()
+  await using _moved = await start('m3')
+  await expect.poll(async () => (await m1.view()).addresses, { timeout: 60_000 }).toContain(site.spare)
+  expect(errors.filter((message) => message.includes(`a copy of the member at ${site.members.m3}`))).toHaveLength(2)
+})
+
 it('finds members by name in a list that is spelled differently, if their ids do not derive from their names', async () => {
   const site = await nodeSite('replicate')
   await (await site.start('m1', { single: true })).close()

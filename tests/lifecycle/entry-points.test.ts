@@ -116,7 +116,7 @@ describe.each(REAL)('%s', (entryPoint) => {
     const site = await nodeSite(entryPoint)
     const node = await site.start('m1', { alone: true })
     await node.add()
-    expect(site.log()).toContain('"role":"leader"')
+    expect(site.log()).toMatch(/"role":"leader".*"leaderName":"m1"/)
     const metrics = await node.metrics?.()
     for (const line of [/^balsa_has_leader 1$/m, /^balsa_disk_full 0$/m, /^balsa_disk_written_bytes_total [1-9]/m])
       expect(metrics).toMatch(line)

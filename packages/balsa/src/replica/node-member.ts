@@ -9,7 +9,7 @@ import {
   type RepairEvent,
   type StoredIdentity,
 } from '@balsa/raft'
-import { type MemberNetwork, type ReplicaSettings, RULE_VERSIONS, type StateKind, StorageHealth } from '@balsa/raft/internal'
+import { MemberNames, type MemberNetwork, type ReplicaSettings, RULE_VERSIONS, type StateKind, StorageHealth } from '@balsa/raft/internal'
 import { ABSENCE_MS, clusterIdOf, DEFAULT_IDENTITY, type Logger, memberIdOf, soleMember } from '@balsa/server'
 import { ReplicaMetrics, transportLog } from '@balsa/server/internal'
 import type { Cluster } from '../cluster-options.js'
@@ -71,9 +71,11 @@ async function planMember<Result, Query, Answer>(
   place: Place,
   warn: (text: string) => void,
 ): Promise<MemberPlan<ReplicaFront, ReplicaFront, { readonly member: SupervisedReplica; readonly stopped: Promise<unknown> }>> {
-  const { kind, cluster, reopens, signal, deadlineMs, logger = errorsAsWarnings(warn) } = options
+  const { kind, cluster, reopens, signal, deadlineMs } = options
+  const names = new MemberNames(place.members)
+  const logger = names.inLog(options.logger ?? errorsAsWarnings(warn))
   const { clusterId, memberId } = place
-  const ports = { ...given, identity: { clusterId, memberId }, logger }
+  const ports = { ...given, identity: { clusterId, memberId }, logger, names }
   const health = new StorageHealth(ports.clock, logger)
   const metrics = new ReplicaMetrics(ports.clock, health, ports.directory)
   const token = cluster?.token ?? DEFAULT_IDENTITY.token
@@ -120,7 +122,11 @@ function warnOfRepair(event: RepairEvent, warn: (text: string) => void): void {
   if (event.type === 'repaired') warn(`repaired by a ${event.method}`)
 }
 
-function clusterNetwork(cluster: Cluster, place: Place, ports: NodePorts & { readonly logger: Logger }): MemberNetwork {
+function clusterNetwork(
+  cluster: Cluster,
+  place: Place,
+  ports: NodePorts & { readonly logger: Logger; readonly names: MemberNames },
+): MemberNetwork {
   const { own, listen, founding, token } = cluster
   // Do not advertise the address from `members` if it may be stale. Up to release 0.2.0, `members` could not change, so applications moved
   // a member with `listen` and a membership update. Advertising the old address would undo that move.

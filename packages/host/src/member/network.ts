@@ -1,15 +1,16 @@
 /** The peer network of a member on Node.js. */
 import type { BalsaError, Lane, Member, MemberId, TransportHandlers } from '@balsa/raft'
-import type { MemberNetwork, MemberPorts, TransportParts } from '@balsa/raft/internal'
+import type { MemberNames, MemberNetwork, MemberPorts, TransportParts } from '@balsa/raft/internal'
 import { TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
 import { entryOf, type FormerAddresses, formerAddresses } from './former-addresses.js'
 import { aloneAfterMs } from './own-directory.js'
 import { emptyJson, type PeerAccess, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
 
-interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'clock' | 'random' | 'crc32' | 'logger'> {
+interface NetworkPlan extends Pick<MemberPorts, 'directory' | 'fileSystem' | 'clock' | 'random' | 'crc32' | 'logger'> {
   readonly access: PeerAccess
   readonly place: Place
+  readonly names: MemberNames
   /** The address at which peers dial this member. */
   readonly address: string
   /** Returns the entry point's own settings for the next transport. */
@@ -32,6 +33,8 @@ export class MemberTransport extends TcpTransport {
   readonly #identity: TransportParts['identity']
   readonly #hints: Map<MemberId, string | readonly string[]>
   #former: FormerAddresses | undefined
+  /** The arguments of the latest `setPeers`. Nothing is dialed until `start` has read the former addresses. */
+  #logged: Parameters<TcpTransport['setPeers']> = [[]]
   /** The members that the configuration still lists at a former address. */
   #outdated: readonly Member[] = []
   #state: 'waiting' | 'open' | 'closed'
@@ -62,6 +65,9 @@ export class MemberTransport extends TcpTransport {
   }
 
   override async start(handlers: TransportHandlers): Promise<void> {
+    this.#former = await formerAddresses(this.#plan, this.#identity, this.#logged[0])
+    if (this.#state !== 'closed') await this.#former.save()
+    this.setPeers(...this.#logged)
     await super.start(handlers)
     if (this.#state !== 'waiting') return
     const { awaitMembers } = this.#plan.place
@@ -78,8 +84,11 @@ export class MemberTransport extends TcpTransport {
 
   override setPeers(members: readonly Member[], removed?: readonly MemberId[]): void {
     const { list } = this.#plan.place
-    const { entries, save } = (this.#former ??= formerAddresses(this.#plan, this.#identity, list, members))
-    save()
+    this.#plan.names.learn(members)
+    this.#logged = [members, removed]
+    if (this.#former === undefined || this.#state === 'closed') return
+    const { entries, save } = this.#former
+    void save()
     this.#outdated = members.filter((member) => entries.has(entryOf(member)))
     // Match by name, because the list cannot tell the id of a replacement or of a former single node.
     for (const { id, name } of this.#outdated) {
@@ -93,9 +102,8 @@ export class MemberTransport extends TcpTransport {
     if (this.#state !== 'waiting') super.send(to, lane, message, version)
   }
 
-  override close(): Promise<void> {
+  override async close(): Promise<void> {
     this.#state = 'closed'
-    this.#former?.save()
-    return super.close()
+    await Promise.all([this.#former?.save(), super.close()])
   }
 }

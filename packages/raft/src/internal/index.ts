@@ -1,6 +1,8 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
 export { hasRule, LATEST_VERSION, RULE_VERSIONS } from '../base/version-rules.js'
 export { codeOf, isErrorNamed } from '../base/is-error.js'
+export { describeId, MemberNames } from '../base/member-names.js'
+export { readFile, replaceFile } from '../log/replace-file.js'
 export { LostLogError } from '../core/lost-log.js'
 export { readIdentity } from '../log/identity-file.js'
 export { acceptRollback } from '../repair/accept-rollback.js'

@@ -2,6 +2,7 @@ import type { ChangeOutcome } from '../core/effects.js'
 import type { MembershipChange } from '../core/membership-change.js'
 import type { ErrorCode } from '../base/errors.js'
 import { BalsaError } from '../base/errors.js'
+import { MemberNames } from '../base/member-names.js'
 import type { Configuration, LogIndex, Member } from '../base/types.js'
 import { CallTable } from './call-table.js'
 import type { CallGuards, CallOptions } from './calls.js'
@@ -67,9 +68,10 @@ export class ChangeTable {
     return this.#calls.add(options, begin)
   }
 
-  outcomes(outcomes: readonly ChangeOutcome[], describe: DescribeMember): void {
+  outcomes(outcomes: readonly ChangeOutcome[], describe: DescribeMember, { members }: Configuration): void {
     for (const outcome of outcomes) {
-      if ('refused' in outcome) this.#calls.fail(outcome.ref, errorOf(outcome, describe))
+      if ('refused' in outcome)
+        this.#calls.fail(outcome.ref, errorOf({ ...outcome, reason: new MemberNames(members).inText(outcome.reason) }, describe))
       else this.#calls.resolve(outcome.ref, { index: outcome.index, configuration: outcome.configuration })
     }
   }

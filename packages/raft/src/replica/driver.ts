@@ -138,7 +138,7 @@ export class Driver<Result> {
     const shared = { ...ports, core, options, guards: this.guards, proposals: this.proposals, schedule: () => this.schedule() }
     this.forwardSender = new ForwardSender(shared)
     this.forwardReceiver = new ForwardReceiver(shared)
-    this.calls = new PeerCalls({ ...shared, id: core.id, maxVersion: options.versions.max })
+    this.calls = new PeerCalls({ ...shared, id: core.id, maxVersion: options.versions.max, members: () => core.configuration.members })
     this.#writeBatching = new GroupCommit(gatherMs)
     this.#readBatching = new GroupCommit(gatherMs / READ_SHARE)
     this.reads = new ReadTable({ maxPending: limits.maxPendingReads, guards: this.guards, clock, onResume: () => this.#resumeReads() })
@@ -421,7 +421,7 @@ export class Driver<Result> {
   #resolveCalls(effects: Effects): void {
     const { core, proposals } = this
     if (effects.transfers.length > 0) this.transfers.outcomes(effects.transfers, core.leaderId, this.describe)
-    if (effects.changes.length > 0) this.changes.outcomes(effects.changes, this.describe)
+    if (effects.changes.length > 0) this.changes.outcomes(effects.changes, this.describe, core.configuration)
     if (effects.reads.length > 0) this.reads.outcomes(effects.reads, this.describe)
     const leads = core.role === 'leader'
     if (proposals.hasAccepted && (!leads || core.term !== this.#lastTerm)) {

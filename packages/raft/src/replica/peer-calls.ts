@@ -1,7 +1,8 @@
 import { BalsaError, messageOf } from '../base/errors.js'
+import { describeId } from '../base/member-names.js'
 import type { Clock, Random } from '../ports/clock.js'
 import type { Transport } from '../ports/transport.js'
-import { formatId, type MemberId } from '../base/types.js'
+import type { Member, MemberId } from '../base/types.js'
 import { type Call, type CallResponse, encodeReplicaMessage, newStreamId, REPLICA_MESSAGE_VERSION } from '../wire/replica-messages.js'
 import { CallTable } from './call-table.js'
 import { type CallGuards, type CallOptions, isBytes, stopped } from './calls.js'
@@ -31,6 +32,7 @@ interface Parts {
   readonly transport: Transport
   readonly guards: CallGuards
   readonly maxVersion: number
+  readonly members: () => readonly Member[]
 }
 
 interface Peer {
@@ -88,13 +90,13 @@ export class PeerCalls {
   }
 
   peerLost(id: MemberId): void {
-    this.#peers.get(id)?.outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `the connection was lost: ${mayHaveRun(id)}`))
+    this.#peers.get(id)?.outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `the connection was lost: ${mayHaveRun(this.#describe(id))}`))
   }
 
   stop(): void {
     this.#stopped = true
     for (const [id, { outgoing }] of this.#peers)
-      outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `this replica stopped: ${mayHaveRun(id)}`))
+      outgoing.failAll(new BalsaError('OUTCOME_UNKNOWN', `this replica stopped: ${mayHaveRun(this.#describe(id))}`))
   }
 
   #refusal(to: MemberId, method: string, request: Uint8Array): BalsaError | null {
@@ -103,13 +105,13 @@ export class PeerCalls {
     if (!Number.isSafeInteger(to) || typeof method !== 'string' || !isBytes(request)) {
       return new BalsaError('INVALID', 'callPeer takes a member id, a method name and a Uint8Array')
     }
-    const cannot = `cannot call "${method}" on member ${formatId(to)}`
-    if (request.length > MAX_CALL_BYTES) return new BalsaError('TOO_LARGE', `${cannot}: ${request.length} bytes exceed ${MAX_CALL_BYTES}`)
+    const cannot = (): string => `cannot call "${method}" on ${this.#describe(to)}`
+    if (request.length > MAX_CALL_BYTES) return new BalsaError('TOO_LARGE', `${cannot()}: ${request.length} bytes exceed ${MAX_CALL_BYTES}`)
     if (to !== id) {
       const version = assumedVersion(transport, to)
-      if (version === null) return new BalsaError('UNAVAILABLE', `${cannot}: it is not connected`)
+      if (version === null) return new BalsaError('UNAVAILABLE', `${cannot()}: it is not connected`)
       if (Math.min(version, maxVersion) < REPLICA_MESSAGE_VERSION) {
-        return new BalsaError('UNSUPPORTED', `${cannot}: both members must support cluster version ${REPLICA_MESSAGE_VERSION}`)
+        return new BalsaError('UNSUPPORTED', `${cannot()}: both members must support cluster version ${REPLICA_MESSAGE_VERSION}`)
       }
     }
     return this.#peer(to).outgoing.size < MAX_CALLS_PER_PEER ? null : overloaded(`${MAX_CALLS_PER_PEER} calls to one member are in flight`)
@@ -117,19 +119,21 @@ export class PeerCalls {
 
   async #run(peer: Peer, from: MemberId, { method, request }: Call): Promise<CallResponse['response']> {
     const handler = this.#handlers.get(method)
-    const member = `member ${formatId(this.#parts.id)}`
-    if (handler === undefined) return new BalsaError('UNSUPPORTED', `${member} has no handler for "${method}"`)
-    if (peer.running >= MAX_CALLS_PER_PEER) return overloaded(`${member} is running ${MAX_CALLS_PER_PEER} calls of this member`)
+    const member = (): string => this.#describe(this.#parts.id)
+    if (handler === undefined) return new BalsaError('UNSUPPORTED', `${member()} has no handler for "${method}"`)
+    if (peer.running >= MAX_CALLS_PER_PEER) return overloaded(`${member()} is running ${MAX_CALLS_PER_PEER} calls of this member`)
     peer.running++
     try {
       const response = await handler(request, from)
       if (isBytes(response) && response.length <= MAX_CALL_BYTES) return response
       return new BalsaError(
         'OUTCOME_UNKNOWN',
-        `"${method}" ran on ${member}, but returned no Uint8Array of at most ${MAX_CALL_BYTES} bytes`,
+        `"${method}" ran on ${member()}, but returned no Uint8Array of at most ${MAX_CALL_BYTES} bytes`,
       )
     } catch (error) {
-      return error instanceof BalsaError ? error : new BalsaError('OUTCOME_UNKNOWN', `"${method}" failed on ${member}: ${messageOf(error)}`)
+      return error instanceof BalsaError
+        ? error
+        : new BalsaError('OUTCOME_UNKNOWN', `"${method}" failed on ${member()}: ${messageOf(error)}`)
     } finally {
       peer.running--
     }
@@ -143,14 +147,22 @@ export class PeerCalls {
     transport.send(to, bytes.length > MAX_CONTROL_BYTES ? 'append' : 'control', bytes, REPLICA_MESSAGE_VERSION)
   }
 
+  #describe(id: MemberId): string {
+    return `member ${describeId(this.#parts.members(), id)}`
+  }
+
   #peer(id: MemberId): Peer {
-    const peer = this.#peers.get(id) ?? { outgoing: new CallTable(this.#parts.guards, mayHaveRun(id)), seen: new Map(), running: 0 }
+    const peer = this.#peers.get(id) ?? {
+      outgoing: new CallTable(this.#parts.guards, mayHaveRun(this.#describe(id))),
+      seen: new Map(),
+      running: 0,
+    }
     this.#peers.set(id, peer)
     return peer
   }
 }
 
-const mayHaveRun = (id: MemberId): string => `member ${formatId(id)} may have run the call`
+const mayHaveRun = (member: string): string => `${member} may have run the call`
 
 function isFirstCopy({ seen }: Peer, { stream, sequence }: Call): boolean {
   const slots = seen.get(stream) ?? []

@@ -1,4 +1,5 @@
 import { BalsaError } from '../base/errors.js'
+import { describeId } from '../base/member-names.js'
 import type { Clock } from '../ports/clock.js'
 import { type CallOptions, type CancelReason, stopped } from './calls.js'
 import type { Driver } from './driver.js'
@@ -100,7 +101,8 @@ export class Waits {
     const voters = configuration.members
       .filter(({ id }) => configuration.voters.includes(id))
       .map(({ name, address }) => `${name} ${address}`)
-    return new BalsaError(reason, `${why}: ${leaderId === null ? 'no leader is known' : `member ${leaderId} leads`}`, {
+    const leader = leaderId === null ? 'no leader is known' : `member ${describeId(configuration.members, leaderId)} leads`
+    return new BalsaError(reason, `${why}: ${leader}`, {
       ...(leaderId === null ? { hint: `More than half of these must run and reach each other: ${voters.join(', ')}.` } : {}),
       ...(cause === undefined ? {} : { cause }),
     })

@@ -14,7 +14,14 @@ import {
 } from '@balsa/host/internal'
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
-import { type Lifecycle, type MemberNetwork, type RunContext, StorageHealth, waitingForDescriptors } from '@balsa/raft/internal'
+import {
+  type Lifecycle,
+  MemberNames,
+  type MemberNetwork,
+  type RunContext,
+  StorageHealth,
+  waitingForDescriptors,
+} from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, type KvReplica } from '@balsa/service'
 import type { Logger } from '../base/logger.js'
 import { createMemberMetrics, type MemberMetrics } from '../base/metrics/member-metrics.js'
@@ -51,6 +58,8 @@ interface MemberHost {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
+  readonly names: MemberNames
+  readonly fileSystem: NodePorts['fileSystem']
   readonly health: StorageHealth
   readonly directory: string
 }
@@ -83,7 +92,8 @@ interface Newest {
 }
 
 export async function startMember(given: MemberOptions & StartOptions & EmbeddingOptions): Promise<StartedMember> {
-  const settings = withDefaults(given)
+  const names = new MemberNames(given.members)
+  const settings = withDefaults(given.logger === undefined ? given : { ...given, logger: names.inLog(given.logger) })
   if (settings.ports !== 'none') requireOpenFiles(openFileLimit())
   const { logger, walDir, maxClusterVersion } = settings
   const { warn = (text) => (given.logger === undefined ? process.emitWarning(text, 'BalsaWarning') : logger.warn({}, text)) } = given
@@ -96,7 +106,7 @@ export async function startMember(given: MemberOptions & StartOptions & Embeddin
   return openMember<Parts, RunningMember, StartedMember>({ ...given, warn, access, clientListeners, whileLocking }, async (ports) => {
     const options = { ...settings, list: listOf(settings), ...(await given.findPlace?.(ports, access && probesOn(access))) }
     const { clusterId, memberId, fileSystem = ports.fileSystem } = options
-    const host = { ...ports, options, logger, health }
+    const host = { ...ports, options, logger, names, health }
     const newest: Newest = {}
     return {
       ...host,

@@ -10,7 +10,7 @@ import {
   type Random,
   type Replica,
 } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { describeId, hasRule } from '@balsa/raft/internal'
 import { allAlarms } from './alarms.js'
 import type { Divergence } from '../background/divergence-watch.js'
 import { memberDetails } from './member-details.js'
@@ -60,11 +60,11 @@ export class AdminRequests {
   }
 
   #requireLeader(): void {
-    const { role, leaderId } = this.#options.replica.status()
+    const { role, leaderId, configuration } = this.#options.replica.status()
     if (role === 'leader') return
     if (leaderId === null)
       throw new BalsaError('NO_LEADER', 'no leader is known: an election is in progress, or no majority can be reached')
-    throw new BalsaError('NOT_LEADER', `member ${leaderId} leads`, { leaderId })
+    throw new BalsaError('NOT_LEADER', `member ${describeId(configuration.members, leaderId)} leads`, { leaderId })
   }
 
   async #alarms(disarm: boolean): Promise<AlarmsView> {
@@ -116,7 +116,8 @@ export class AdminRequests {
     if (changes.some((change) => leaves(change, id)) && configuration.voters.length > 1) {
       // The leader is leaving. Transfer leadership first and let the successor make the change, which avoids an election.
       const leaderId = await this.#transferToAny()
-      throw new BalsaError('NOT_LEADER', `member ${leaderId} is the leader now and must make the change`, { leaderId })
+      const leader = describeId(configuration.members, leaderId)
+      throw new BalsaError('NOT_LEADER', `member ${leader} is the leader now and must make the change`, { leaderId })
     }
     const named = this.#withIds(changes)
     const { index } = await replica.changeMembership(named, { force, untilMs: clock.now() + requestTimeoutMs })

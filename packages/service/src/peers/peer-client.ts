@@ -9,14 +9,14 @@ import {
   type ServerResponse,
   type StoreAnswer,
 } from '@balsa/kv'
-import { BalsaError, formatId, type MemberId, type Replica } from '@balsa/raft'
-import { hasRule } from '@balsa/raft/internal'
+import { BalsaError, type MemberId, type Replica } from '@balsa/raft'
+import { describeId, hasRule } from '@balsa/raft/internal'
 import type { StoreCallOptions } from '../store/member-store.js'
 import type { LegacyLink } from '../legacy/legacy-link.js'
 import { encodePeerRequest, PEER_METHOD, type PeerRequest } from './peer-protocol.js'
 
 export interface PeerClientOptions {
-  readonly replica: Pick<Replica, 'id' | 'callPeer' | 'peerVersion'>
+  readonly replica: Pick<Replica, 'id' | 'callPeer' | 'peerVersion' | 'status'>
   readonly legacy: LegacyLink | null
   /** Returns a member's client address, or '' if it is unknown. */
   readonly clientAddressOf: (id: MemberId) => string
@@ -32,24 +32,28 @@ export class PeerClient {
 
   async write(to: MemberId, command: Uint8Array, options: StoreCallOptions): Promise<CommandResult> {
     const answer = await this.#request(to, { type: 'write', command }, options)
-    if (answer.type !== 'result') throw unexpected(to, answer)
+    if (answer.type !== 'result') throw unexpected(this.#describe(to), answer)
     return answer.result
   }
 
   async admin(to: MemberId, admin: AdminRequest, options: StoreCallOptions, principal: Principal = ''): Promise<AdminAnswer> {
     const answer = await this.#request(to, { type: 'admin', admin }, options, principal)
-    if (answer.type !== 'admin') throw unexpected(to, answer)
+    if (answer.type !== 'admin') throw unexpected(this.#describe(to), answer)
     return answer.admin
   }
 
   async status(to: MemberId, options: StoreCallOptions): Promise<MemberStatus> {
     const answer = await this.#request(to, { type: 'status' }, options)
-    if (answer.type !== 'status') throw unexpected(to, answer)
+    if (answer.type !== 'status') throw unexpected(this.#describe(to), answer)
     return answer.status
   }
 
   closeLegacyConnections(): void {
     this.#options.legacy?.retire()
+  }
+
+  #describe(id: MemberId): string {
+    return describeId(this.#options.replica.status().configuration.members, id)
   }
 
   async #request(
@@ -63,9 +67,9 @@ export class PeerClient {
     if (versions.some((version) => version !== null && !hasRule(version, 'peerCalls'))) return this.#legacyRequest(to, request, untilMs)
     const bytes = await replica.callPeer(to, PEER_METHOD, encodePeerRequest(request, principal), { untilMs }).catch((error: unknown) => {
       if (!(error instanceof BalsaError) || error.code !== 'UNSUPPORTED') throw error
-      throw new BalsaError('UNAVAILABLE', `member ${formatId(to)} is starting or stopping`, { cause: error })
+      throw new BalsaError('UNAVAILABLE', `member ${this.#describe(to)} is starting or stopping`, { cause: error })
     })
-    const response = decode(to, bytes)
+    const response = decode(() => this.#describe(to), bytes)
     if (response.type === 'error') throw errorFromWire(response.error)
     return response
   }
@@ -76,7 +80,7 @@ export class PeerClient {
     if (legacy !== null && address !== '') return legacy.request(address, request, untilMs)
     throw new BalsaError(
       'UNAVAILABLE',
-      `cannot call member ${formatId(to)}: cluster version 1 needs its client address, which is unknown`,
+      `cannot call member ${this.#describe(to)}: cluster version 1 needs its client address, which is unknown`,
       {
         hint: 'Upgrade all members, and remove --max-cluster-version.',
       },
@@ -85,13 +89,13 @@ export class PeerClient {
 }
 
 /** Decodes a response. A malformed one throws OUTCOME_UNKNOWN, because MALFORMED would imply that the call had no effect. */
-function decode(from: MemberId, bytes: Uint8Array): ServerResponse {
+function decode(from: () => string, bytes: Uint8Array): ServerResponse {
   try {
     return decodeResponse(bytes)
   } catch (cause) {
-    throw new BalsaError('OUTCOME_UNKNOWN', `member ${formatId(from)} sent a malformed response`, { cause })
+    throw new BalsaError('OUTCOME_UNKNOWN', `member ${from()} sent a malformed response`, { cause })
   }
 }
 
-const unexpected = (from: MemberId, { type }: { readonly type: string }): BalsaError =>
-  new BalsaError('OUTCOME_UNKNOWN', `member ${formatId(from)} sent an unexpected ${type} response`)
+const unexpected = (from: string, { type }: { readonly type: string }): BalsaError =>
+  new BalsaError('OUTCOME_UNKNOWN', `member ${from} sent an unexpected ${type} response`)
