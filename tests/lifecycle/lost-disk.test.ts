@@ -1,5 +1,7 @@
 /** Tests `replaceLostDisk` on real files and sockets. The simulator adds crashes and partitions (replacement-run.ts). */
-import { describe, expect, it } from 'vitest'
+import dns from 'node:dns/promises'
+import { syncBuiltinESMExports } from 'node:module'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 
 const HEALS = { replaceLostDisk: true }
@@ -23,6 +25,25 @@ describe.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s', (entryPoint) => {
       expect(await replacement.add()).toBe(4 + at)
     }
   })
+})
+
+it('waits for its own name to resolve, and names the listen option if it never does', async () => {
+  const site = await nodeSite('replicate')
+  const lookup = vi.spyOn(dns, 'lookup').mockRejectedValue(Object.assign(new Error('no record'), { code: 'ENOTFOUND' }))
+  const publish = () => {
+    lookup.mockRestore()
+    syncBuiltinESMExports()
+  }
+  onTestFinished(publish)
+  syncBuiltinESMExports()
+  const members = { m1: site.members.m1.replace('127.0.0.1', 'localhost') }
+  const refusal = { code: 'CONFIG', hint: expect.stringContaining('(listen,') }
+  await expect(site.start('m1', { members, openTimeoutMs: 1 }, 'openStore')).rejects.toMatchObject(refusal)
+  const starting = site.start('m1', { members })
+  await expect.poll(() => lookup.mock.calls.length, LONG_TIMEOUT).toBeGreaterThan(3)
+  publish()
+  expect((await (await starting).view()).addresses).toContain(members.m1)
+  expect(site.log()).toContain('waiting for localhost to resolve')
 })
 
 it('replaces a learner by a learner, by itself or with replaceMember', async () => {

@@ -41,6 +41,9 @@ export const CHECKS = {
       'Without a partition, a single node that starts within the wait of the others ends up in one cluster with them',
     ],
     'one-cluster': ['LG1', 'After two clusters for one member list have been in contact, only one takes writes, also after a restart'],
+    'new-identity': ['LH5', 'With `replaceLostDisk`, an empty machine never starts under a former id, or in a new cluster'],
+    'living-member-stays': ['LH1', 'A twin replaces no member that is restarting, or that it or any other member reaches'],
+    'lost-disk-heals': ['LH6', 'After the faults, new machines have the roles of the lost ones, and no acknowledged write is missing'],
     'history-kept': ['LS3', 'Neither a passing full disk nor a full minority compacts the history'],
     'space-suffices': ['LS5', 'Log and history never fill a disk for good'],
     'touched-files': [

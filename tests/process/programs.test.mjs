@@ -150,7 +150,7 @@ test('a second balsad on the same data directory exits with 1 and one line, and 
   assert.equal(await third.exited, 0)
 })
 
-test('balsad exits with one line, and with 2 for a wrong flag but 1 for a port in use', async (context) => {
+test('balsad exits with one line, and with 2 for a wrong flag but 1 for a port in use or an absent address', async (context) => {
   const { flags } = await memberFlags('wrong')
   const taken = createServer()
   const port = await pickPort()
@@ -160,11 +160,16 @@ test('balsad exits with one line, and with 2 for a wrong flag but 1 for a port i
   const wrong = [
     ['--nmae', 'x'],
     [...flags, '--election-timeout', '10'],
-    [...flags.slice(0, 4), '--listen-client-urls', `127.0.0.1:${port}`],
   ]
-  for (const args of wrong) {
+  const unusable = [
+    [...flags.slice(0, 4), '--listen-client-urls', `127.0.0.1:${port}`],
+    // No machine has this address, which is reserved for documentation, so binding fails with EADDRNOTAVAIL.
+    [...flags.slice(0, 4), '--listen-client-urls', `192.0.2.1:${port}`, '--insecure', '--log-outputs', '/dev/null'],
+  ]
+  for (const args of [...wrong, ...unusable]) {
     const { code, out, err } = await finish('balsad', args)
-    assert.equal(code, args === wrong.at(-1) ? 1 : 2, err)
+    assert.equal(code, wrong.includes(args) ? 2 : 1, err)
+    if (args === unusable[1]) assert.match(err, /EADDRNOTAVAIL/)
     assert.equal(out, '')
     assert.match(err, /^balsad: CONFIG: [^\n]+\n$/)
   }

@@ -10,7 +10,7 @@ import { appDirectory } from '../process/apps.mjs'
 import { releasedBuild } from './released-build.mjs'
 
 const LIMIT = { timeout: 150_000 }
-/** @param {'0.1.0' | '0.2.0' | '0.3.0'} version @returns {Promise<typeof current>} */
+/** @param {'0.1.0' | '0.2.0' | '0.3.0' | '0.4.0'} version @returns {Promise<typeof current>} */
 const load = (version) => import(pathToFileURL(releasedBuild(version).index).href)
 /** @param {string} dataDir */
 const dataFiles = (dataDir) => readdirSync(dataDir).filter((name) => !name.startsWith('lock'))
@@ -39,6 +39,28 @@ test('renames log segments only at cluster version 4, after which earlier releas
     assert.deepEqual(dataFiles(dataDir), names)
   }
   assert.equal(await add(current, { dataDir }), 5)
+})
+
+test('replaceLostDisk says that it waits while 0.4.0 leads, and works once the leader is upgraded', LIMIT, async (context) => {
+  const { directory, members } = await appDirectory(context)
+  const previous = await load('0.4.0')
+  const placeOf = (/** @type {string} */ id) => ({ dataDir: join(directory, id), id, members, worker: false })
+  const stores = await Promise.all(['a', 'b', 'c'].map((id) => previous.openStore(placeOf(id))))
+  try {
+    await stores[2]?.increment('n')
+    await stores[2]?.close()
+    const empty = { ...placeOf('c'), dataDir: join(directory, 'empty'), replaceLostDisk: true }
+    const waiting = new AbortController()
+    const info = (/** @type {object} */ fields) => /a release before 0\.5\.0/.test(JSON.stringify(fields)) && waiting.abort()
+    const logger = { debug: info, info, warn: info, error: info }
+    await assert.rejects(current.openStore({ ...empty, logger, signal: waiting.signal }), { code: 'ABORTED' })
+    await stores[0]?.close()
+    stores[0] = await current.openStore(placeOf('a'))
+    await stores[0].transferLeadership('a')
+    assert.equal(await add(current, empty), 2)
+  } finally {
+    await Promise.all(stores.map((store) => store.close()))
+  }
 })
 
 test('a new cluster stops when it meets a 0.3.0 node with data, because that release cannot stop itself', LIMIT, async (context) => {

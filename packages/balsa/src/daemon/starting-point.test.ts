@@ -47,6 +47,14 @@ describe('startingPoint', () => {
     expect(await begin(base, [])).toMatchObject({ clusterId: 11, memberId: 5, members: [] })
   })
 
+  it('joins through a peer whose name resolves only after 20 seconds', async () => {
+    const clock = fastClock()
+    const body = JSON.stringify({ clusterId: 'b', members: [row('9', 'n2', 'b:2380', 'learner')] })
+    const get = async () => (clock.now() < 20_000 ? Promise.reject(new Error('getaddrinfo EAI_AGAIN a')) : { code: 200, body })
+    const options = { clock, get, fileSystem: new MemoryFileSystem(), logger: { info: () => undefined, warn: () => undefined } }
+    expect(await startingPoint({ ...base, state: 'existing', join: ['a:2379'] }, options)).toMatchObject({ memberId: 9 })
+  })
+
   it.each([
     ['the data of etcd', 'member/wal', 'balsactl migrate'],
     ['an incomplete restore', 'store-1', 'balsactl snapshot restore again'],

@@ -61,7 +61,7 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
   const urls = [config.advertisePeer, ...(peerAddresses?.get(memberId) ?? []), ...(config.advertisePeerUrls ?? [])]
   const replaces = config.replaceLostDisk === true
   const givesUp = joins && !replaces
-  const untilMs = clock.now() + JOIN_TIMEOUT_MS
+  const startMs = clock.now()
   let loggedMs = clock.now()
   return {
     kind: 'store',
@@ -84,7 +84,8 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
         throw new BalsaError('CONFIG', `cannot join a cluster: ${dataDir} is empty, and no other member is named`, {
           hint: 'Set --initial-cluster or --join. To bootstrap a cluster, set --initial-cluster-state new.',
         })
-      if (givesUp && clock.now() >= untilMs) throw cannotJoin(config, reason)
+      const limitMs = /ENOTFOUND|EAI_AGAIN|cannot be resolved/.test(reason) ? 1000 * DNS_ATTEMPTS : JOIN_TIMEOUT_MS
+      if (givesUp && clock.now() - startMs >= limitMs) throw cannotJoin(config, reason)
       if (givesUp || clock.now() - loggedMs < WAIT_LOG_MS) return
       loggedMs = clock.now()
       logger.warn({ reason }, 'waiting for the other members')

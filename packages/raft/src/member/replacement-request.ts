@@ -67,7 +67,7 @@ export class ReplacementRequest {
     while (this.#isRunning && !this.#isGranted()) {
       const obstacle = await this.#ask()
       if (!this.#isRunning) return
-      if (obstacle !== null && obstacle !== this.#obstacle) logger.info({ reason: obstacle }, 'waiting to replace the lost disk')
+      if (!this.#hadPlace && obstacle !== null && obstacle !== this.#obstacle) logger.info({ reason: obstacle }, 'waiting to be admitted')
       this.#obstacle = obstacle
       await new Promise<void>((resolve) => {
         const timer = clock.setTimer(this.#electionTimeoutMs, resolve)
