@@ -8,6 +8,15 @@ import { root } from './processes.mjs'
 
 const OUTPUT = join(root, 'api-reference')
 
+const FRONT_PAGE = `| Start with | To get |
+|---|---|
+| {@link balsa!openStore openStore} | The store inside your process: a single node, or a member of a cluster |
+| {@link balsa!connect connect} | The same store, on a cluster that runs elsewhere |
+| {@link balsa!replicate replicate} | Your own state and commands, replicated |
+
+Most applications import only from {@link balsa! balsa}.
+`
+
 /** Writes a module per entry point that exports only the supported names, as TypeDoc's input. @param {string} folder */
 function writeModules(folder) {
   const supported = exportsOf(createProgram()).filter(
@@ -31,11 +40,14 @@ try {
   const tsconfig = join(folder, 'tsconfig.json')
   const compilerOptions = { strict: true, module: 'nodenext', target: 'es2023', lib: ['es2023', 'esnext.disposable'], types: ['node'] }
   writeFileSync(tsconfig, JSON.stringify({ compilerOptions, files: entryPoints }))
+  const readme = join(folder, 'README.md')
+  writeFileSync(readme, FRONT_PAGE)
   const typedoc = await Application.bootstrapWithPlugins({
     name: 'Balsa',
     entryPoints,
     tsconfig,
-    readme: 'none',
+    readme,
+    groupOrder: ['Functions', 'Classes', '*'],
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,
