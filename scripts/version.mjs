@@ -25,7 +25,7 @@ const COPIES = [
   ['packages/server/src/base/version.ts', IN_SOURCE],
 ]
 for (const name of readdirSync(join(root, 'packages'))) COPIES.push([`packages/${name}/package.json`, IN_MANIFEST])
-for (const path of ['README.md', 'docs/deployment.md', 'docs/tools.md', 'deploy/Dockerfile', 'deploy/statefulset.yaml'])
+for (const path of ['README.md', 'docs/deployment.md', 'docs/tools.md', 'docs/tutorial.md', 'deploy/Dockerfile', 'deploy/statefulset.yaml'])
   COPIES.push([path, IN_TARBALL_OR_IMAGE])
 
 /** Returns the distinct versions that each file in COPIES names. */

@@ -27,11 +27,13 @@ export async function prepare() {
 export async function run({ cluster, checks }) {
   for (const line of [
     'npx --yes --silent dockerfile-utils@0.16.3 lint Dockerfile',
+    'npx --yes --silent dockerfile-utils@0.16.3 lint ../examples/fastify/Dockerfile',
     'docker-compose config --quiet',
+    'docker-compose --file ../examples/fastify/compose.yaml config --quiet',
     'systemd-analyze verify ./balsa.service',
   ]) {
     const [program = '', ...args] = line.split(' ')
-    const options = { cwd: join(root, 'deploy'), env: { PEER_SECRET: 'example' } }
+    const options = { cwd: join(root, 'deploy'), env: { PEER_SECRET: 'example', BALSA_SECRET: 'example' } }
     await checks.check(line, async () => equal(await execute(program, args, options), { code: 0, out: '', err: '' }))
   }
   const [endpoint] = cluster.endpoints

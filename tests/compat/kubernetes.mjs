@@ -117,13 +117,14 @@ async function basics({ api, checks }) {
     await api.call('DELETE', `${MAPS}/one`)
     await assert.rejects(api.call('GET', `${MAPS}/one`), /: 404/)
   })
-  await checks.check('the API server accepts deploy/statefulset.yaml under strict validation', async () => {
-    for (const document of parseAllDocuments(readFileSync(join(root, 'deploy/statefulset.yaml'), 'utf8'))) {
+  await checks.check('the API server accepts the manifests under strict validation', async () => {
+    const manifests = ['deploy/statefulset.yaml', 'examples/fastify/kubernetes.yaml']
+    for (const document of manifests.flatMap((path) => parseAllDocuments(readFileSync(join(root, path), 'utf8')))) {
       const object = document.toJS()
       const group = object.apiVersion === 'v1' ? 'api' : 'apis'
       await api.call(
         'POST',
-        `/${group}/${object.apiVersion}/namespaces/default/${object.kind.toLowerCase()}s?fieldValidation=Strict`,
+        `/${group}/${object.apiVersion}/namespaces/default/${object.kind.toLowerCase()}s?fieldValidation=Strict&dryRun=All`,
         object,
       )
     }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { EventEmitter, once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,9 +14,9 @@ import { until } from '../support/local-cluster.mjs'
 import { root } from '../../scripts/processes.mjs'
 import { codeOf } from './blocks.mjs'
 import { evaluate } from './evaluate.mjs'
-import { install, openTerminal } from './terminal.mjs'
+import { install } from './terminal.mjs'
 
-const FRAMEWORKS = ['express@5.3.0', '@nestjs/common@12.6.3', '@nestjs/core@12.6.3', 'tsx@4.23.16']
+const FRAMEWORKS = ['express@5.3.0', '@nestjs/common@12.6.3', '@nestjs/core@12.6.3']
 const project = mkdtempSync(join(tmpdir(), 'balsa-recipes-'))
 const load = createRequire(join(project, 'app.js'))
 before(async () => {
@@ -130,16 +130,4 @@ db = sqlite3.connect(':memory:')
 db.execute('CREATE TABLE mailer AS SELECT 0 AS token')
 print([db.execute(sys.argv[1], {'1': token}).rowcount for token in (5, 5, 4, 6)])`
   assert.equal(await succeed(['python3', '-c', program, codeOf('docs/recipes/leader.md', 'sql')]), '[1, 1, 0, 1]\n')
-})
-
-test('runs the commands in the README of the Fastify example', async (t) => {
-  const { cwd, write, run, shows } = await openTerminal(t, project)
-  mkdirSync(join(cwd, 'examples/fastify'), { recursive: true })
-  write('package.json', '{"type":"module"}')
-  for (const file of ['examples/fastify/app.ts', 'examples/fastify/server.ts']) write(file, readFileSync(join(root, file), 'utf8'))
-  await run(codeOf('examples/fastify/README.md', 'sh', 0).replaceAll('\n', ' &\n'))
-  await shows(/(Server listening.*){3}/s)
-  await shows(/periodStartMs/)
-  await run(`{ ${codeOf('examples/fastify/README.md', 'sh', 1)} } >responses`)
-  assert.match(readFileSync(join(cwd, 'responses'), 'utf8'), /\{"message":"Hello, ann","number":1\}\{"error".*"instance":"[abc]"/)
 })

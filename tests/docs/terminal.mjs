@@ -11,7 +11,7 @@ import { until } from '../support/local-cluster.mjs'
 import { pickPort } from '../support/ports.mjs'
 import { root, signalGroup } from '../../scripts/processes.mjs'
 
-const OTHER_PORTS = [2479, 2579, 3001, 3002, 3003, 7001, 7002, 7003, 7101, 7102, 7103]
+const OTHER_PORTS = [2479, 2579, 3001, 3002, 3003, 3004, 3005, 3006, 7001, 7002, 7003, 7101, 7102, 7103]
 
 /** Returns a function that replaces the hosts and ports in an example. */
 export async function localAddresses() {
@@ -24,7 +24,7 @@ export async function localAddresses() {
     code
       .replace(/\b10\.0\.(?=\d+\.\d+:)/g, '127.10.')
       .replace(/\bhost(?=\d:)/g, '127.0.0.')
-      .replace(/(?<=[\w}]:|PORT=)\d{4}\b/g, (port) => ports.get(Number(port)) ?? assert.fail(`add ${port} to OTHER_PORTS`))
+      .replace(/(?<=[\w}]:|PORT=|ready )\d{4}\b/g, (port) => ports.get(Number(port)) ?? assert.fail(`add ${port} to OTHER_PORTS`))
 }
 
 /** @param {string} project an empty directory @param {string[]} packages */
@@ -42,13 +42,13 @@ function userEnvironment() {
 }
 
 /**
- * One bash session in an empty directory that has the project's packages. The session and its jobs end with the test.
- * @param {import('node:test').TestContext} t @param {string} project
+ * One bash session in an empty directory that has the project's packages, if any. The session and its jobs end with the test.
+ * @param {import('node:test').TestContext} t @param {string} [project]
  */
 export async function openTerminal(t, project) {
   const local = await localAddresses()
   const cwd = mkdtempSync(join(tmpdir(), 'balsa-manual-'))
-  symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'))
+  if (project !== undefined) symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'))
   const bash = spawn('bash', ['-e'], { cwd, env: { ...userEnvironment(), BALSA_ENDPOINTS: local('127.0.0.1:2379') }, detached: true })
   const closed = once(bash, 'close')
   t.after(async () => {

@@ -63,7 +63,10 @@ async function hostOf(holder, ip) {
  */
 export async function privateNetwork(directory, names) {
   const file = join(directory, 'hosts')
-  writeFileSync(file, `127.0.0.1 localhost\n${names.map((name, at) => `192.0.2.${at + 1} ${name}\n`).join('')}`)
+  /** Replaces the names of all hosts. @param {readonly string[]} current */
+  const setNames = (current) =>
+    writeFileSync(file, `127.0.0.1 localhost\n${current.map((name, at) => `192.0.2.${at + 1} ${name}\n`).join('')}`)
+  setNames(names)
   const hub = await hostOf(new Running('unshare', ['--map-root-user', ...HOLDER]), '192.0.2.254')
   const configure = 'ip link set lo up; ip address add "$1/24" dev eth0; ip link set eth0 up'
   await hub.shell(`mount --bind "$2" /etc/hosts; ip link add eth0 address 02:00:00:00:00:01 type bridge; ${configure}`, hub.ip, file)
@@ -74,5 +77,5 @@ export async function privateNetwork(directory, names) {
     await host.shell(configure, host.ip)
     hosts.push(host)
   }
-  return { hub, hosts }
+  return { hub, hosts, setNames }
 }

@@ -14,6 +14,7 @@ const NOT_RUN: readonly (readonly [place: string, language: string, reason: stri
   ['docs/lab.md', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md#mutants', 'sh', SUITE_COMMANDS],
   ['docs/simulation.md', 'sh', SUITE_COMMANDS],
+  ['docs/tutorial.md#a-deploy', 'sh', 'needs Docker or Kubernetes'],
   ['docs/kubernetes.md', 'sh', 'needs Kubernetes and etcd'],
   ['docs/deployment.md#systemd', 'sh', 'needs systemd'],
   ['docs/deployment.md#docker-compose', 'sh', 'needs Docker'],

@@ -1,0 +1,11 @@
+# Build in the tutorial's directory, which has Balsa's tarball and a package-lock.json.
+FROM node:22-bookworm-slim
+WORKDIR /app
+COPY package.json package-lock.json balsa-*.tgz ./
+RUN npm ci --omit=dev && install -d -o 1000 data
+COPY *.mjs ./
+USER 1000
+ENV HTTP_HOST=0.0.0.0
+ENV PEER_LISTEN=0.0.0.0:7000
+EXPOSE 3000 7000
+CMD ["node", "server.mjs"]

@@ -1,0 +1,39 @@
+import { once } from 'node:events'
+import { hostname } from 'node:os'
+import { openStore } from 'balsa'
+import Fastify from 'fastify'
+import { addRoutes } from './routes.mjs'
+import { sendMails } from './shop.mjs'
+
+const { env } = process
+const id = env.ID ?? hostname()
+const app = Fastify({ logger: true })
+
+const stop = new AbortController()
+const { signal } = stop
+const stopRequested = once(signal, 'abort')
+for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort())
+
+const cluster = env.MEMBERS && {
+  id,
+  members: JSON.parse(env.MEMBERS),
+  listen: env.PEER_LISTEN,
+  secret: env.BALSA_SECRET,
+  previousSecret: env.BALSA_PREVIOUS_SECRET || undefined,
+  join: env.JOIN === 'true',
+  clientIfUnlisted: true,
+  replaceLostDisk: true,
+  openTimeoutMs: Infinity,
+}
+const store = await openStore({ dataDir: `./data/${id}`, logger: app.log, signal, ...cluster })
+
+// A real shop would call its mail service here.
+const worker = sendMails(store, (mail) => app.log.info({ mail }, 'mail sent'))
+await addRoutes(app, store)
+await app.listen({ host: env.HTTP_HOST ?? '127.0.0.1', port: Number(env.PORT ?? 3000) })
+
+// After a fatal error of the store, exit and leave the restart to the supervisor.
+await Promise.race([stopRequested, store.stopped])
+await Promise.all([app.close(), worker.close()])
+await store.close()
+process.exitCode = (await store.stopped) === null ? 0 : 1

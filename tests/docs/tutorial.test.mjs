@@ -1,0 +1,33 @@
+// @ts-check
+/** Follows the tutorial from an empty directory with the tarball. Only ports are replaced. Needs the npm registry. */
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { root } from '../../scripts/processes.mjs'
+import { packTarball } from '../support/tarball.mjs'
+import { codeOf } from './blocks.mjs'
+import { openTerminal } from './terminal.mjs'
+
+test('the tutorial quotes the files that it runs', () => {
+  for (const [file, code] of [
+    ['shop.mjs', codeOf('docs/tutorial.md#a-single-node', 'js')],
+    ['shop.mjs', codeOf('docs/tutorial.md#a-queue', 'js')],
+    ['shop.test.mjs', codeOf('docs/tutorial.md#a-test', 'js')],
+    ['server.mjs', codeOf('docs/tutorial.md#three-instances', 'js')],
+  ])
+    assert.ok(readFileSync(join(root, `examples/fastify/${file}`), 'utf8').includes(String(code)), `${file} lacks:\n${code}`)
+})
+
+test('the tutorial goes from one instance to six', async (t) => {
+  const { cwd, run } = await openTerminal(t)
+  await packTarball(cwd)
+  await run('export npm_config_offline=false npm_config_prefer_offline=true npm_config_audit=false')
+  await run(codeOf('docs/tutorial.md', 'sh', 0))
+  await run(codeOf('docs/tutorial.md#a-single-node', 'sh'))
+  assert.match(await run(codeOf('docs/tutorial.md#a-test', 'sh')), /pass 1\n/)
+  await run(codeOf('docs/tutorial.md#three-instances', 'sh'))
+  await run(codeOf('docs/tutorial.md#six-instances', 'sh'))
+  assert.deepEqual(new Set(readFileSync(join(cwd, 'shop.log'), 'utf8').match(/Order \d/g)), new Set(['Order 1', 'Order 2']))
+  assert.deepEqual(readdirSync(join(cwd, 'data')), ['a', 'b', 'c'])
+})
