@@ -1,9 +1,10 @@
 // @ts-check
-/** `npm run check:package` checks the tarball's size and install scripts, and runs publint and arethetypeswrong. Needs a build. */
+/** `npm run check:package` checks the tarball's size, links and install scripts, and runs publint and arethetypeswrong. Needs a build. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { gunzipSync } from 'node:zlib'
+import { linkedPaths } from './links.mjs'
 import { root, run, tool } from './processes.mjs'
 import { packTarball } from '../tests/support/tarball.mjs'
 
@@ -14,16 +15,28 @@ const MAX_UNPACKED_BYTES = 15_000_000
 /** Install scripts are forbidden, because npm would ask users to approve them. Checkouts and git installs build in `postprepare`. */
 const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 
-/** Adds up the sizes in the tar headers, as `npm pack` does. @param {string} tarball */
-function unpackedBytes(tarball) {
+/** The contents of the tarball's files, by their paths in the package. @param {string} tarball */
+function unpack(tarball) {
   const tar = gunzipSync(readFileSync(tarball))
-  let total = 0
+  /** @type {Map<string, Buffer>} */
+  const files = new Map()
+  const field = (/** @type {number} */ at, /** @type {number} */ length) => tar.toString('utf8', at, at + length).replaceAll('\0', '')
   for (let at = 0; tar[at]; ) {
-    const size = Number.parseInt(tar.toString('latin1', at + 124, at + 136), 8)
-    total += size
+    const size = Number.parseInt(field(at + 124, 12), 8)
+    const path = posix.join(field(at + 345, 130), field(at, 100))
+    files.set(path.replace('package/', ''), tar.subarray(at + 512, at + 512 + size))
     at += 512 + Math.ceil(size / 512) * 512
   }
-  return total
+  return files
+}
+
+/** @param {Map<string, Buffer>} files */
+function checkLinks(files) {
+  const paths = [...files.keys()]
+  for (const page of paths.filter((path) => path.endsWith('.md')))
+    for (const target of linkedPaths(page, String(files.get(page))))
+      if (!paths.some((path) => `${path}/`.startsWith(`${target}/`)))
+        fail(`${page} links to ${target}, which the package omits: run \`npm run fix\``)
 }
 
 /** @param {string} problem */
@@ -35,7 +48,9 @@ function fail(problem) {
 const directory = mkdtempSync(join(tmpdir(), 'balsa-package-'))
 try {
   const tarball = await packTarball(directory)
-  const bytes = unpackedBytes(tarball)
+  const files = unpack(tarball)
+  checkLinks(files)
+  const bytes = [...files.values()].reduce((total, { length }) => total + length, 0)
   if (bytes > MAX_UNPACKED_BYTES) fail(`the package unpacks to ${bytes} bytes, and the limit is ${MAX_UNPACKED_BYTES}`)
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   for (const name of INSTALL_SCRIPTS) if (name in scripts) fail(`the manifest has a ${name} script`)

@@ -47,7 +47,7 @@ try {
     entryPoints,
     tsconfig,
     readme,
-    groupOrder: ['Functions', 'Classes', '*'],
+    groupOrder: ['Functions', 'Classes', 'Constructors', 'Properties', '*'],
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,

@@ -1,5 +1,6 @@
 /** Text rules: markers of unfinished work, machine-specific paths, and links in documents. */
 import { posix } from 'node:path'
+import { relativeLinks } from '../../scripts/links.mjs'
 import type { Finding, Source } from './source.js'
 import { hasTests } from './source.js'
 
@@ -45,21 +46,13 @@ export const sharedHooks = (source: Source): Finding[] =>
     ? []
     : matchingLines(source, HOOK_OF_MODULE, () => 'a hook in a shared module applies to one test file only: use onTestFinished')
 
-const LINK = /(?<!`)!?\[(?:[^\]\\]|\\.)*\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\s{0,3}\[[^\]]+\]:\s*<?([^\s>]+)>?/g
-
 /** Reports relative links in Markdown files whose target file or heading does not exist. */
 export function brokenLinks(source: Source, exists: (path: string) => boolean, read: (path: string) => string): Finding[] {
   if (!source.path.endsWith('.md')) return []
-  const findings: Finding[] = []
-  for (const [index, line] of withoutCode(source.text).split('\n').entries()) {
-    for (const match of line.matchAll(LINK)) {
-      const link = match[1] ?? match[2] ?? ''
-      if (/^[a-z][a-z+.-]*:/i.test(link)) continue
-      const fault = linkFault(source, decodeURI(link), exists, read)
-      if (fault !== undefined) findings.push({ path: source.path, line: index + 1, message: fault })
-    }
-  }
-  return findings
+  return relativeLinks(source.text).flatMap(({ link, line }) => {
+    const message = linkFault(source, link, exists, read)
+    return message === undefined ? [] : [{ path: source.path, line, message }]
+  })
 }
 
 function linkFault(source: Source, link: string, exists: (path: string) => boolean, read: (path: string) => string): string | undefined {
@@ -71,12 +64,6 @@ function linkFault(source: Source, link: string, exists: (path: string) => boole
   const text = file === '' ? source.text : read(target)
   return headingAnchors(text).has(anchor) ? undefined : `link ${link}: ${target} has no such heading`
 }
-
-/** Replaces code blocks and spans with spaces, which preserves line numbers. */
-const withoutCode = (text: string): string =>
-  text
-    .replace(/^(\s*)(```|~~~)[^\n]*\n[\s\S]*?^\s*\2[^\n]*$/gm, (block) => block.replace(/[^\n]/g, ' '))
-    .replace(/`[^`\n]*`/g, (span) => ' '.repeat(span.length))
 
 /** Derives anchors as GitHub does: lower case, spaces to hyphens, punctuation dropped, repeats numbered. */
 function headingAnchors(text: string): ReadonlySet<string> {
