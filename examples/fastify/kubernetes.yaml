@@ -46,7 +46,7 @@ metadata:
 spec:
   serviceName: shop-members
   replicas: 3
-  # The first member is not ready until a second one runs.
+  # At the first start, no member is ready until all three run.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: shop, role: member }
