@@ -171,6 +171,11 @@ const STORES = {
   testStore: () => testStore(),
   'a single node': ({ directory }) => openStore({ dataDir: join(directory, 'a') }),
   'a member': ({ directory, members }) => openStore({ dataDir: join(directory, 'a'), id: 'a', members: { a: members.a } }),
+  async 'an unlisted instance'({ directory, members, keep }) {
+    const cluster = { members: { a: members.a }, secret: 's'.repeat(32), clientIfUnlisted: true }
+    keep(await openStore({ ...cluster, dataDir: join(directory, 'a'), id: 'a' }))
+    return openStore(cluster)
+  },
   connect: clientOf('balsa'),
   'connect to etcd': clientOf('etcd'),
 }

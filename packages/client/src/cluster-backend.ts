@@ -1,4 +1,4 @@
-import { type BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random, type Timer } from '@balsa/raft'
+import { type BalsaError, type Clock, type Crc32, type Dialer, type ErrorCode, formatId, type Random } from '@balsa/raft'
 import { hasRule } from '@balsa/raft/internal'
 import type {
   Attempt,
@@ -25,6 +25,7 @@ import { SeenHistory } from './history/seen-history.js'
 import { LeaderFinder } from './leader-finder.js'
 import type { LoginMemory } from './login.js'
 import { MIN_BYTES_PER_MS, MemberPinger } from './member-pinger.js'
+import { StatusPoller } from './status-poller.js'
 
 export interface ClusterBackendOptions {
   readonly endpoints: readonly string[]
@@ -73,8 +74,6 @@ const LOST_AFTER_TIMEOUTS = 12
 const MIN_WRITE_WAIT_MS = 6000
 /** How often an active client refreshes its member list. */
 const REFRESH_MEMBERS_MS = 30_000
-/** How often a client at peer ports does so, even when idle: a deploy may move every member of an embedded store within seconds. */
-const POLL_MEMBERS_MS = 1000
 
 interface GuardedConnection extends PooledConnection {
   readonly connection: ServerConnection
@@ -98,7 +97,7 @@ export class ClusterBackend implements StoreBackend {
   #clusterVersion: number | undefined
   /** When the member list was last requested or received. */
   #learnedMs: number
-  #poller: Timer | undefined
+  readonly #poller: StatusPoller | undefined
 
   constructor(options: ClusterBackendOptions) {
     this.#options = options
@@ -115,7 +114,8 @@ export class ClusterBackend implements StoreBackend {
         void this.close()
       },
     })
-    if (options.atPeerPorts === true) this.#pollAfter(null)
+    if (options.atPeerPorts === true)
+      this.#poller = new StatusPoller(this, options.clock, () => this.#finder.failed(this.endpoint, undefined, options.clock.now()))
   }
 
   listen(listener: BackendListener): void {
@@ -208,23 +208,6 @@ export class ClusterBackend implements StoreBackend {
     connection.request({ type: 'status' }, { onAnswer: (answer) => this.#learn(answer), onError: () => undefined })
   }
 
-  /** Requests a status at intervals, which refreshes the member list. Leaves a member that is silent or has no leader. */
-  #pollAfter(previous: { unanswered: Attempt | null } | null): void {
-    const { clock } = this.#options
-    this.#poller = clock.setTimer(POLL_MEMBERS_MS, () => {
-      if (previous?.unanswered?.silent() === null) return this.#pollAfter(previous)
-      previous?.unanswered?.cancel()
-      const { target } = this.#finder
-      const poll: { unanswered: Attempt | null } = { unanswered: null }
-      const onAnswer = (answer: StoreAnswer): void => {
-        poll.unanswered = null
-        if (answer.type === 'status' && answer.status.leaderId === null) this.#finder.failed(target, undefined, clock.now())
-      }
-      poll.unanswered = this.attempt({ type: 'status', endpoint: null }, { onAnswer, onError: () => (poll.unanswered = null) })
-      this.#pollAfter(poll)
-    })
-  }
-
   watch(request: WatchRequest, credit: number, handlers: WatchHandlers): WatchAttempt {
     const endpoint = this.#finder.target
     const member = this.#connections.to(endpoint)
@@ -251,7 +234,7 @@ export class ClusterBackend implements StoreBackend {
 
   async close(): Promise<void> {
     this.#closed = true
-    this.#poller?.cancel()
+    this.#poller?.close()
     this.#detector.close()
     this.#connections.close('the client was closed')
   }
