@@ -54,7 +54,7 @@ function reasonOf(error: NodeJS.ErrnoException, tls: DialOptions | null): Error 
       if (tls?.connect !== undefined)
         return new Error('connection closed: the member is starting or stopping, or has no secret', { cause: error })
       return new Error(
-        `connection closed: this is not a Balsa client port, or ${tls !== null ? 'it rejected the certificate' : 'it needs https://'}`,
+        `connection closed: this is not a Balsa client port, or ${tls !== null ? 'it rejected the certificate' : 'it needs https:// or peer://'}`,
         { cause: error },
       )
     default:

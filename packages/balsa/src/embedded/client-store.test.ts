@@ -183,6 +183,9 @@ describe('clients at the peer port', { timeout: 60_000 }, () => {
     for (const line of ['put k v', 'member list', 'endpoint health', 'endpoint defrag', `snapshot save ${join(root, 'backup')}`])
       expect(await ctl(line), line).toMatchObject({ code: 0 })
     expect(await ctl('status')).toMatchObject({ code: 0, out: expect.stringContaining(members['c'] ?? '?') })
+    members = { ...members, d: await address() }
+    expect((await ctl(`member add d ${members['d']} --no-wait`)).out).toMatch(/^openStore.*id: "d"/)
+    expect((await (await open('d', { join: true })).members()).map(({ clientAddress }) => clientAddress)).toEqual(['', '', '', ''])
     const file = join(root, 'secret')
     await writeFile(file, `${secret}\n`)
     expect((await run(['get', 'k', '--endpoints', members['b'] ?? '', '--secret-file', file])).out).toContain('v')

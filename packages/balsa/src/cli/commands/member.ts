@@ -212,7 +212,7 @@ export const add = (name: string, peer: string, flags: AddFlags, io: Io): Promis
     const { view } = change
     const waiting = view.members.find((other) => other.name === name && sameAddress(other.address, address) && wasAdded(other, flags))
     const others = view.members.filter((other) => other !== waiting)
-    const clientAddress = flags.client === undefined ? usualClientAddress(address, others) : readPeerAddress(flags.client, '--client')
+    const clientAddress = flags.client === undefined ? defaultClient(change, address, others) : readPeerAddress(flags.client, '--client')
     const member: Member = { id: asMemberId(0), name, address, clientAddress }
     const { id, index } = waiting === undefined ? await beginAdding(change, member, flags) : resumeAdding(change, waiting)
     const command = joinCommand(change, member, view)
@@ -267,7 +267,7 @@ export const replace = (which: string, flags: ReplaceFlags, io: Io): Promise<Exi
     const name = flags.name ?? pending?.name ?? old.name
     checkName(name)
     const address = flags.peer === undefined ? (pending?.address ?? old.address) : readPeerAddress(flags.peer, '--peer')
-    const clientAddress = clientFor(flags, address, pending ?? old, view)
+    const clientAddress = clientFor(flags, address, pending ?? old, change)
     const member: Member = { id: asMemberId(0), name, address, clientAddress }
     const others = { ...view, members: view.members.filter(({ id }) => id !== old.id && id !== pending?.id) }
     const { id, index } =
@@ -420,9 +420,18 @@ function learnerProgress(view: MembersView, id: number): string | null {
   return progressOf(view, id) ?? 'no longer a learner'
 }
 
-function clientFor(flags: ReplaceFlags, address: string, old: MemberDetail, { members }: MembersView): string {
+/** Whether no member has a client port. Every `balsad` has one, so the members then run inside an application. */
+const isEmbedded = ({ options, view }: Change): boolean =>
+  options.secret !== undefined && view.members.every(({ clientAddress }) => clientAddress === '')
+
+const defaultClient = (change: Change, address: string, others: readonly MemberDetail[]): string =>
+  isEmbedded(change) ? '' : usualClientAddress(address, others)
+
+function clientFor(flags: ReplaceFlags, address: string, old: MemberDetail, change: Change): string {
   if (flags.client !== undefined) return readPeerAddress(flags.client, '--client')
-  return sameAddress(address, old.address) && old.clientAddress !== '' ? old.clientAddress : usualClientAddress(address, members)
+  return sameAddress(address, old.address) && old.clientAddress !== ''
+    ? old.clientAddress
+    : defaultClient(change, address, change.view.members)
 }
 
 function checkName(name: string): void {
@@ -430,9 +439,13 @@ function checkName(name: string): void {
   if (fault !== null) throw new UsageError(`the name must be ${fault}`)
 }
 
-/** Returns the `balsad` command that starts `member` and makes it join the cluster of `others`. */
-const joinCommand = ({ options }: Change, member: Member, others: MembersView): string =>
-  startCommand(member, { secure: options.secure, others: joinFlag(others, options.endpoints, member.address) })
+/** Returns the `balsad` command or the `openStore` call that starts `member` and makes it join the cluster of `others`. */
+function joinCommand(change: Change, member: Member, others: MembersView): string {
+  const { secure, endpoints } = change.options
+  if (!isEmbedded(change)) return startCommand(member, { secure, others: joinFlag(others, endpoints, member.address) })
+  const members = Object.fromEntries([...others.members, member].map(({ name, address }) => [name, address]))
+  return `openStore({ dataDir, secret, join: true, id: ${JSON.stringify(member.name)}, members: ${JSON.stringify(members)} })`
+}
 
 /** Prints only the start command to standard output, so that a script can capture it. The explanations go to standard error. */
 async function printCommand(change: Change, command: string, introduction: string): Promise<void> {
