@@ -1,8 +1,10 @@
 /** No start order results in two clusters that serve one member list. The simulator's `growth` profile randomizes the timing. */
 import { Socket } from 'node:net'
 import { PeerPort } from '@balsa/host'
+import { Replica } from 'balsa'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { run } from '../../packages/balsa/src/cli/cli.test-support.js'
+import { DurableWordList } from '../../packages/raft/src/replica/durable-list.test-support.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 
 const LONG_TIMEOUT = { timeout: 60_000 }
@@ -175,4 +177,28 @@ describe.each(['replicate', 'Replica'] as const)('%s: members that are opened in
     expect(await (await site.start('m2', { openTimeoutMs: 3000 })).add()).toBe(1)
     expect(site.log()).toContain('without having heard from m3')
   })
+})
+
+it.each([false, true])('durable state machines open in turn, and each is created once (m1 has data: %s)', async (hasData) => {
+  const site = await nodeSite('Replica')
+  const lines: string[] = []
+  const record = (_: object, message: string) => void lines.push(message)
+  const logger = { debug: record, info: record, warn: record, error: record }
+  const stateMachine = vi.fn(() => new DurableWordList({ index: 0, words: [] }))
+  const open = (id: string, members: Record<string, string> = site.members) =>
+    Replica.open({ id, members, dataDir: site.path(id), logger, stateMachine, core: { electionTimeoutMs: 1000 } })
+  if (hasData) {
+    await using alone = await open('m1', { m1: site.members.m1 })
+    await alone.waitFor('caught-up')
+    await alone.propose(Buffer.from('word'))
+    stateMachine.mockClear()
+  }
+  await using m2 = await open('m2')
+  await using m3 = await open('m3')
+  await using m1 = await open('m1')
+  // m2 started alone and waits for nobody, so it stops when m1 invites it.
+  for (const member of hasData ? [m1, m3] : [m1, m2, m3])
+    await expect.poll(() => member.query('length'), LONG_TIMEOUT).toBe(Number(hasData))
+  expect(stateMachine).toHaveBeenCalledTimes(3)
+  expect(lines.filter((line) => line.includes('without having heard from m1') && !line.includes('m3'))).toEqual([])
 })

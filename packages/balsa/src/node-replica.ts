@@ -83,6 +83,8 @@ export const Replica = {
     requireGiven(first)
     checkOperatingOptions(call, options)
     const unused = [first]
+    // A state machine with files of its own is never created twice. Its member reopens only to join, before it has applied anything.
+    const keepsFiles = (first.durable ?? null) !== null
     const { openNodeMember } = await import('./replica/node-member.js')
     const bound = { ...options, ...boundLogger(options) }
     const { replica } = await outsideContext(() =>
@@ -92,11 +94,10 @@ export const Replica = {
         cluster,
         kind: isStoreMachine(first) ? 'store' : 'replica',
         // Allow repairs only if the state machine keeps no files of its own. A repair would have to discard them, but cannot know them.
-        reopens: typeof stateMachine === 'function' && (first.durable ?? null) === null,
-        keepsFiles: (first.durable ?? null) !== null,
+        reopens: typeof stateMachine === 'function' && !keepsFiles,
         deadlineMs: MEMBERSHIP_DEADLINE_MS,
         settings: () => ({
-          stateMachine: unused.pop() ?? create(),
+          stateMachine: keepsFiles ? first : (unused.pop() ?? create()),
           exactlyOnce: exactlyOnce === true ? valueCodec() : exactlyOnce,
           ...(forwarding === undefined ? {} : { forwarding }),
           ...(options.maxClusterVersion === undefined ? {} : { maxClusterVersion: options.maxClusterVersion }),

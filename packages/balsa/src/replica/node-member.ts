@@ -28,8 +28,6 @@ export interface NodeMemberOptions<Result, Query, Answer> extends OperatingOptio
   readonly cluster: Cluster | null
   /** Whether the member can be reopened for a repair, which requires that `settings` returns a new state machine each time. */
   readonly reopens: boolean
-  /** Whether the state machine has files of its own, so that it cannot be opened twice even while it is empty. */
-  readonly keepsFiles?: boolean
   /** The default time limit of membership calls. */
   readonly deadlineMs: number
   settings(): ReplicaSettings<Result, Query, Answer>
@@ -57,7 +55,7 @@ async function placeOf(options: AnyOptions, ports: NodePorts, warn: (text: strin
   const opening = new Opening(call, { signal, logger, warn }, options.openTimeoutMs ?? DEFAULT_OPEN_TIMEOUT_MS)
   // Warn only through a logger: the first member of every new cluster bootstraps alone, which is not worth a process warning.
   const search = { kind, opening, logger, warn: logger && warn, aloneAfterMs: join ? Infinity : ALONE_AFTER_MS }
-  const reopening = { mayRejoin: options.reopens, mayDeferWait: options.keepsFiles !== true }
+  const reopening = { mayRejoin: options.reopens, mayDeferWait: true }
   const place = await findPlace(ports, cluster && { ...cluster, joins: cluster.joins || join }, { ...search, ...reopening })
   // After `balsactl recover`, do not add the missing `members` automatically: they are the lost ones, which the application replaces.
   const stored = await findIdentity(ports.fileSystem, ports.directory, crc32)
