@@ -31,7 +31,7 @@ export {
   type WaitCondition,
 } from './replica/replica.js'
 export type { SlownessPolicy } from './replica/slowness.js'
-export type { SnapshotPolicy } from './replica/snapshot-taking.js'
+export type { SnapshotPolicy } from './replica/snapshot-policy.js'
 export type { ResultCodec } from './replica/sessions/session-table.js'
 export {
   asIndex,

@@ -46,20 +46,22 @@ type Pause = (ms: number) => Promise<void>
 
 /** @throws LOCKED, DATA_DIRECTORY or DISK_FULL. */
 export async function lockDirectory(directory: string, pause: Pause): Promise<DirectoryLock> {
-  const forkPauses = [...FORK_PAUSES_MS]
   for (let attempt = 1; ; attempt++) {
     const releases: Release[] = []
     let released: Promise<void> | undefined
     // Release only once, because a closed descriptor's number may already belong to another file.
     const close = () => (released ??= releases.reduceRight((done, release) => done.then(release, release), Promise.resolve()))
     try {
-      return { close, ...(await (process.platform === 'win32' ? tryOnWindows : tryOnUnix)(directory, releases, pause, forkPauses)) }
+      return { close, ...(await (process.platform === 'win32' ? tryOnWindows : tryOnUnix)(directory, releases, pause)) }
     } catch (error) {
       await close()
       if (!(error instanceof BalsaError)) throw lockFailure(directory, error)
-      if (error.code !== 'LOCKED' || attempt === ATTEMPTS) throw error
+      if (error.code !== 'LOCKED') throw error
+      // Wait longer if no lock file exists. The lock's owner may have released it while a forked child still has the descriptor.
+      const forkMs = process.platform !== 'win32' && listClaims(directory).length === 0 ? FORK_PAUSES_MS[attempt - 1] : undefined
+      if (forkMs === undefined && attempt >= ATTEMPTS) throw error
+      await pause((forkMs ?? 0) + Math.random() * LONGEST_PAUSE_MS)
     }
-    await pause(Math.random() * LONGEST_PAUSE_MS)
   }
 }
 
@@ -73,17 +75,12 @@ async function tryOnWindows(directory: string, releases: Release[]): Promise<Wat
   return { verify: () => undefined, lost: new Promise(() => undefined) }
 }
 
-/** Makes one attempt to take both locks. It waits for a forked child by consuming `forkPauses`, a list of delays shared by all attempts. */
-async function tryOnUnix(directory: string, releases: Release[], pause: Pause, forkPauses: number[]): Promise<Watch> {
+/** Makes one attempt to take both locks. */
+async function tryOnUnix(directory: string, releases: Release[], pause: Pause): Promise<Watch> {
   const claims = new Claims(directory, await shortAlias(directory, releases))
   // Look for a live owner first, so that a waiting process does not start flock(1) at every attempt.
   for (const other of listClaims(directory)) if (await claims.accepts(other)) throw await locked(directory, other)
-  let lock = await trySystemLock(directory)
-  // Retry if the lock is busy but no lock file exists. Its owner may have released it while a forked child still has the descriptor.
-  while (lock.state === 'busy' && forkPauses.length > 0 && listClaims(directory).length === 0) {
-    await pause(forkPauses.shift() ?? 0)
-    lock = await trySystemLock(directory)
-  }
+  const lock = await trySystemLock(directory)
   if (lock.state === 'busy') throw await locked(directory, listClaims(directory)[0])
   releases.push(lock.release)
   const own = `${await ownPrefix()}${randomBytes(5).toString('hex')}.sock`

@@ -13,7 +13,7 @@ import {
   ZERO_INDEX,
   ZERO_TERM,
 } from '../base/types.js'
-import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
+import { LOG_SPACE, type SpaceKeeper } from '../space/space-keeper.js'
 import { homeOf, IDENTITY_NAME, readIdentity, writeIdentity } from './identity-file.js'
 import { readEntriesFromDisk } from './log-reader.js'
 import { LogState } from './log-state.js'
@@ -54,7 +54,7 @@ export interface DurableStorageOptions {
   /** The bytes of recent entries that recovery keeps for `takeTail`. Default 8 MiB. Afterwards only unsynced entries are cached. */
   readonly cacheBytes?: number
   /** How the log adapts to a disk that is short of space. Default: it does not. */
-  readonly [LOG_SPACE]?: LogSpace | undefined
+  readonly [LOG_SPACE]?: SpaceKeeper | undefined
 }
 
 export const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024

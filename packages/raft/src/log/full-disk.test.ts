@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { ManualClock } from '../testing/memory/manual-clock.js'
 import { MemoryFileSystem } from '../testing/memory/memory-file-system.js'
 import { SeededRandom } from '../testing/memory/seeded-random.js'
-import { LOG_SPACE } from '../space/log-space.js'
+import { LOG_SPACE } from '../space/space-keeper.js'
 import { logSpaceOf } from '../space/space.test-support.js'
 import { waitingFileSystem } from '../space/waiting-file-system.js'
 import { asIndex } from '../base/types.js'
@@ -29,9 +29,8 @@ async function filled() {
   const ballast = await disk.open(BALLAST, 'create')
   ballast.write(0, new Uint8Array(SEGMENT_BYTES))
   await ballast.close()
-  const logSpace = logSpaceOf(() => disk.freeBytes, clock, disk)
-  const space = logSpace.keeper
-  const storage = await openStorage(waitingFileSystem(disk, space), { [LOG_SPACE]: logSpace })
+  const space = logSpaceOf(() => disk.freeBytes, clock, disk)
+  const storage = await openStorage(waitingFileSystem(disk, space), { [LOG_SPACE]: space })
   await storage.persist(effectOf({ hardState: hardStateOf(1), entries: ENTRIES.slice(0, 6) }))
   return { disk, clock, space, storage }
 }
@@ -69,8 +68,11 @@ it('a write that waits for a new segment triggers compaction early, and survives
 it.each([true, false])('opens after a power loss although no whole segment fits (state in memory: %s)', async (givesWay) => {
   const segmentBytes = 1024 * 1024
   const disk = new MemoryFileSystem({ capacityBytes: 1.25 * segmentBytes })
-  const space = { ...logSpaceOf(() => null, new ManualClock(), disk), givesWay }
-  const open = () => openStorage(waitingFileSystem(disk, space.keeper), { segmentBytes, [LOG_SPACE]: space })
+  const space = Object.assign(
+    logSpaceOf(() => null, new ManualClock(), disk),
+    { givesWay },
+  )
+  const open = () => openStorage(waitingFileSystem(disk, space), { segmentBytes, [LOG_SPACE]: space })
   for (const entries of [ENTRIES.slice(0, 4), ENTRIES.slice(4)]) {
     await (await open()).persist(effectOf({ hardState: hardStateOf(1), entries }))
     disk.crash('lost')

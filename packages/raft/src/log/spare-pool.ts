@@ -5,7 +5,7 @@
 import { BalsaError, messageOf } from '../base/errors.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
 import { isDiskFull } from '../space/disk-space.js'
-import type { LogSpace } from '../space/log-space.js'
+import type { SpaceKeeper } from '../space/space-keeper.js'
 import { isSpareName, spareName } from './segment.js'
 
 /**
@@ -33,7 +33,7 @@ export class SparePool {
   /** Frees disk space. `take` calls it before each retry on a full disk. */
   reclaim: (() => Promise<void>) | null = null
   readonly #fileSystem: FileSystem
-  readonly #space: LogSpace | undefined
+  readonly #space: SpaceKeeper | undefined
   readonly #directory: string
   readonly #segmentBytes: number
   #ready: string[] = []
@@ -41,7 +41,7 @@ export class SparePool {
   /** After a failure, probably on a full disk, it stays set until `take`. Each further try would briefly take the free space. */
   #preparing: Promise<void> | null = null
 
-  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, space?: LogSpace) {
+  constructor(fileSystem: FileSystem, directory: string, segmentBytes: number, space?: SpaceKeeper) {
     this.#space = space
     this.#fileSystem = fileSystem
     this.#directory = directory
@@ -50,7 +50,7 @@ export class SparePool {
 
   /** How many more files the pool would keep. Unless space is ample it keeps one, so that other files get the rest. */
   get freeSlots(): number {
-    return Math.max(0, ((this.#space?.keeper.logLevel ?? 'ample') === 'ample' ? MAX_SPARES : 1) - this.#ready.length)
+    return Math.max(0, ((this.#space?.logLevel ?? 'ample') === 'ample' ? MAX_SPARES : 1) - this.#ready.length)
   }
 
   #newPath(): string {
@@ -104,7 +104,7 @@ export class SparePool {
   take(bytes: number): Promise<Spare> {
     if (this.#space === undefined) return this.#take(bytes)
     let attempts = 0
-    return this.#space.keeper.retry(async () => {
+    return this.#space.retry(async () => {
       if (attempts++ > 0) await this.reclaim?.()
       return this.#take(bytes)
     })
@@ -127,7 +127,7 @@ export class SparePool {
     return { handle: await this.#fileSystem.open(path, 'readwrite'), path, capacity: this.#segmentBytes }
   }
 
-  async #create(bytes: number, fileSystem = this.#space?.givesWay === true ? this.#space.nonWaiting : this.#fileSystem): Promise<Spare> {
+  async #create(bytes: number, fileSystem = (this.#space?.givesWay && this.#space.nonWaiting) || this.#fileSystem): Promise<Spare> {
     const path = this.#newPath()
     const handle = await fileSystem.open(path, 'create')
     try {

@@ -11,8 +11,7 @@ import { isDamage } from '../repair/files.js'
 import type { SelfRepair } from '../repair/self-repair.js'
 import { waitingFileSystem } from '../space/waiting-file-system.js'
 import { FAIL } from '../replica/fail.js'
-import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
-import type { SpaceKeeper } from '../space/space-keeper.js'
+import { LOG_SPACE, type SpaceKeeper } from '../space/space-keeper.js'
 import { APPLIED_RECORD, RECOVERY } from '../replica/recovery.js'
 import { type CloseOptions, Replica } from '../replica/replica.js'
 import { formatId, foundingConfiguration } from '../base/types.js'
@@ -145,7 +144,9 @@ export class Run implements RunContext {
   readonly startReplica: RunContext['startReplica'] = async (options, meters = {}) => {
     const { identity, clock, random, network, logger, minGuardedVersion, freeBytes, discovery } = this.#ports
     const metered = meters.fileSystem?.(this.#ports.fileSystem) ?? this.#ports.fileSystem
-    const logSpace = freeBytes && { keeper: this.space, nonWaiting: metered, givesWay: (options.stateMachine.durable ?? null) === null }
+    const logSpace = freeBytes && this.space
+    this.space.nonWaiting = metered
+    this.space.givesWay = (options.stateMachine.durable ?? null) === null
     const { storage, peers } = await this.#openLog(metered, logSpace)
     const transport =
       network?.createTransport({
@@ -228,7 +229,7 @@ export class Run implements RunContext {
     if (verdict?.type === 'rival') throw this.#errorFor(verdict)
   }
 
-  async #openLog(metered: FileSystem, logSpace: LogSpace | undefined): Promise<Pick<Consensus, 'storage' | 'peers'>> {
+  async #openLog(metered: FileSystem, logSpace: SpaceKeeper | undefined): Promise<Pick<Consensus, 'storage' | 'peers'>> {
     const ports = this.#ports
     const { directory, crc32, identity } = ports
     const files = { directory, crc32, fileSystem: waitingFileSystem(metered, this.space) }

@@ -19,7 +19,7 @@ import { EventHub } from './events.js'
 import { ForwardReceiver } from './forward-receiver.js'
 import { ForwardSender } from './forward-sender.js'
 import { GroupCommit } from './group-commit.js'
-import type { LogSpace } from '../space/log-space.js'
+import type { SpaceKeeper } from '../space/space-keeper.js'
 import type { ResolvedReplicaOptions } from './options.js'
 import { PeerCalls } from './peer-calls.js'
 import { PeerList } from './peer-list.js'
@@ -57,7 +57,7 @@ interface DriverPorts<Result> {
   readonly machine: StateMachine<Result>
   /** The last entry that the state machine has already applied. */
   readonly start: LogPosition
-  readonly space?: LogSpace | undefined
+  readonly space?: SpaceKeeper | undefined
 }
 
 /**

@@ -12,12 +12,12 @@ import { PEER_PROTOCOL } from '../wire/handshake.js'
 import type { AppliedRecordOptions } from './applied-record.js'
 import type { ApplyLimits } from './apply-loop.js'
 import type { CoreFactory } from './consensus-core.js'
-import type { LOG_SPACE, LogSpace } from '../space/log-space.js'
+import type { LOG_SPACE, SpaceKeeper } from '../space/space-keeper.js'
 import { versionTooHigh } from './peer-versions.js'
 import type { ProposalLimits } from './proposals.js'
 import type { APPLIED_RECORD } from './recovery.js'
 import { DEFAULT_SLOWNESS, type SlownessPolicy } from './slowness.js'
-import type { SnapshotPolicy } from './snapshot-taking.js'
+import type { SnapshotPolicy } from './snapshot-policy.js'
 
 /** Limits on a replica's commands, reads and snapshot transfers. */
 export interface ReplicaLimits extends ProposalLimits, ApplyLimits {
@@ -84,7 +84,7 @@ export interface ReplicaOptions<Result, Query, Answer> {
   /** Replaces `RaftCore`, for tests of the replica and for injected bugs. */
   readonly createCore?: CoreFactory
   readonly [APPLIED_RECORD]?: AppliedRecordOptions
-  readonly [LOG_SPACE]?: LogSpace | undefined
+  readonly [LOG_SPACE]?: SpaceKeeper | undefined
 }
 
 export interface ResolvedReplicaOptions {

@@ -27,7 +27,7 @@ import type { PeerCallHandler } from './peer-calls.js'
 import { INTRODUCE } from './peer-list.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
-import { LOG_SPACE, type LogSpace } from '../space/log-space.js'
+import { LOG_SPACE, type SpaceKeeper } from '../space/space-keeper.js'
 import { APPLIED_RECORD, DURING_RECOVERY, notRecovered, planRecovery, RECOVERY, Recovery, type RecoveryPlan } from './recovery.js'
 import { explainNoLeader, type ReplicaStatus } from './status.js'
 import { SessionProposer } from './session-proposer.js'
@@ -65,7 +65,7 @@ interface Ports<Query, Answer> {
   readonly storage: Storage
   readonly transport: Transport
   readonly machine: StateMachine<unknown, Query, Answer>
-  readonly space: LogSpace | undefined
+  readonly space: SpaceKeeper | undefined
 }
 
 /**

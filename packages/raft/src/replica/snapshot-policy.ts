@@ -14,6 +14,7 @@ export interface SnapshotPolicy {
 /** The sizes that the policy goes by. `SnapshotTaker` keeps one such record up to date. */
 export interface LogFacts {
   logBytes: number
+  entries(): number
   /** How much log the disk has room for. */
   roomBytes: number
   /** The estimated bytes applied since the newest snapshot. */
@@ -41,14 +42,9 @@ export function isSnapshotDue({ maxLogBytes }: SnapshotPolicy, log: LogFacts): b
 }
 
 /** How many entries to keep below a snapshot, estimated from their average size. A disk with only `leastBytes` of room keeps none. */
-export function entriesToKeep(
-  { maxLogBytes, trailingEntries }: SnapshotPolicy,
-  log: LogFacts,
-  entries: number,
-  leastBytes: number,
-): number {
+export function entriesToKeep({ maxLogBytes, trailingEntries }: SnapshotPolicy, log: LogFacts, leastBytes: number): number {
   if (maxLogBytes < 0) return trailingEntries
-  const fitting = Math.floor(Math.min(maxLogBytes, log.roomBytes) / 2 / Math.max(1, log.logBytes / Math.max(1, entries)))
+  const fitting = Math.floor(Math.min(maxLogBytes, log.roomBytes) / 2 / Math.max(1, log.logBytes / Math.max(1, log.entries())))
   if (log.roomBytes >= maxLogBytes) return Math.min(trailingEntries, Math.max(MIN_TRAILING_ENTRIES, fitting))
   // Keep some entries if possible. A lagging follower's disk is probably short of space too, and a snapshot would need more.
   return log.roomBytes <= leastBytes ? 0 : Math.min(trailingEntries, fitting)

@@ -6,7 +6,7 @@ import type { SnapshotMeta } from '../base/types.js'
 import { asIndex, asMemberId } from '../base/types.js'
 import { ApplyLoop, START } from './apply-loop.js'
 import { CallGuards } from './calls.js'
-import type { LogSpace } from '../space/log-space.js'
+import type { SpaceKeeper } from '../space/space-keeper.js'
 import { logSpaceOf } from '../space/space.test-support.js'
 import { ProposalTable } from './proposals.js'
 import { SnapshotTaker } from './snapshot-taking.js'
@@ -24,7 +24,7 @@ let storage: TestStorage
 let machine: WordList
 let loop: ApplyLoop<number>
 let taker: SnapshotTaker<number>
-let space: LogSpace | undefined
+let space: SpaceKeeper | undefined
 let inputs: Taken[]
 let failures: unknown[]
 
@@ -97,7 +97,7 @@ describe('snapshots on a disk that is short of space', () => {
     taker.applied(20 * MIB)
     await settle()
     expect(inputs).toEqual([])
-    space?.keeper.declare(new BalsaError('DISK_FULL', 'full'))
+    space?.declare(new BalsaError('DISK_FULL', 'full'))
     await settle()
     expect(inputs.map(({ firstIndexToKeep }) => firstIndexToKeep)).toEqual([21])
   })
@@ -109,9 +109,9 @@ describe('snapshots on a disk that is short of space', () => {
     taker.applied(20 * MIB)
     await settle()
     write('more')
-    expect([space?.keeper.isFull, failures]).toEqual([true, []])
+    expect([space?.isFull, failures]).toEqual([true, []])
     await clock.advanceAsync(1000)
-    expect([space?.keeper.isFull, inputs.map(({ meta }) => meta.index)]).toEqual([false, [21]])
+    expect([space?.isFull, inputs.map(({ meta }) => meta.index)]).toEqual([false, [21]])
   })
 
   it('does not take another snapshot just because free space was low while the first was written', async () => {

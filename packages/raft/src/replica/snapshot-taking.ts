@@ -9,11 +9,9 @@ import type { ApplyLoop, SnapshotPoint } from './apply-loop.js'
 import { machineFailure } from './apply-loop.js'
 import { isBytes, stopped } from './calls.js'
 import type { ConsensusCore } from './consensus-core.js'
-import type { LogSpace } from '../space/log-space.js'
+import type { SpaceKeeper } from '../space/space-keeper.js'
 import { entriesToKeep, isLogCostly, isSnapshotDue, type LogFacts, type SnapshotPolicy } from './snapshot-policy.js'
 import type { TransferHooks } from './snapshot-transfer.js'
-
-export type { SnapshotPolicy }
 
 interface TakingHooks extends TransferHooks {
   taken(meta: SnapshotMeta): void
@@ -60,9 +58,7 @@ export class SnapshotTaker<Result> {
   readonly #applyLoop: ApplyLoop<Result>
   readonly #policy: SnapshotPolicy
   readonly #hooks: TakingHooks
-  readonly #space: LogSpace | undefined
-  /** Set if a snapshot that does not fit is given up. */
-  readonly #keeper: LogSpace['keeper'] | undefined
+  readonly #space: SpaceKeeper | undefined
   #waiters: Waiter[] = []
   #phase = IDLE
   /** Index of the newest snapshot, taken or installed. */
@@ -72,6 +68,7 @@ export class SnapshotTaker<Result> {
     roomBytes: Infinity,
     appliedBytes: 0,
     copiedBytes: () => (this.#durable?.needsWholeSnapshots === true ? (this.#storage.snapshots.latest?.sizeBytes ?? 0) : 0),
+    entries: () => this.#core.lastIndex + 1 - this.#core.firstIndex,
     isSending: () => this.#core.peers().some((peer) => peer.state === 'snapshot'),
   }
   /** The checksums, by index, of the snapshots that are known to contain the whole state rather than a reference. */
@@ -84,7 +81,7 @@ export class SnapshotTaker<Result> {
     readonly applyLoop: ApplyLoop<Result>
     readonly policy: SnapshotPolicy
     readonly hooks: TakingHooks
-    readonly space?: LogSpace | undefined
+    readonly space?: SpaceKeeper | undefined
   }) {
     this.#core = options.core
     this.#storage = options.storage
@@ -93,10 +90,9 @@ export class SnapshotTaker<Result> {
     this.#policy = options.policy
     this.#hooks = options.hooks
     this.#space = options.space
-    this.#keeper = options.space?.givesWay === true ? options.space.keeper : undefined
     this.#snapshotIndex = options.storage.snapshots.latest?.index ?? ZERO_INDEX
     this.#log.appliedBytes = this.#bytesAppliedBeforeStart()
-    if (options.space !== undefined) options.space.keeper.replica = { machine: options.machine, onFull: () => this.applied(0) }
+    if (options.space !== undefined) options.space.replica = { machine: options.machine, onFull: () => this.applied(0) }
   }
 
   /** Called after each batch. Starts a snapshot if one is due. */
@@ -173,7 +169,7 @@ export class SnapshotTaker<Result> {
   stop(cause?: unknown): void {
     if (this.#phase.type === 'pausing') this.#phase.timer.cancel()
     this.#phase = { type: 'stopped' }
-    this.#keeper?.setShortage(null)
+    this.#space?.setShortage('snapshot', null)
     for (const waiter of this.#waiters) waiter.reject(stopped(cause))
     this.#waiters = []
   }
@@ -189,7 +185,7 @@ export class SnapshotTaker<Result> {
 
   #measure(appliedBytes: number): LogFacts {
     this.#log.logBytes = this.#storage.logBytes
-    this.#log.roomBytes = this.#space?.keeper.logLimit(this.#storage.snapshots.latest?.sizeBytes ?? 0, appliedBytes) ?? Infinity
+    this.#log.roomBytes = this.#space?.logLimit(this.#storage.snapshots.latest?.sizeBytes ?? 0, appliedBytes) ?? Infinity
     return this.#log
   }
 
@@ -225,8 +221,8 @@ export class SnapshotTaker<Result> {
   #write({ index, term, timeMs }: SnapshotPoint): void {
     // A caller that still waits cannot use the snapshot at this index: it is lost, or only a reference. A later index may never commit.
     const replace = this.#waiters.length > 0 && index === this.#snapshotIndex
-    if (index <= this.#snapshotIndex && !replace) return this.#keeper?.setShortage(null)
-    this.#phase = { type: 'writing', sinceMs: this.#keeper?.clock.now() ?? 0 }
+    if (index <= this.#snapshotIndex && !replace) return this.#space?.setShortage('snapshot', null)
+    this.#phase = { type: 'writing', sinceMs: this.#space?.clock.now() ?? 0 }
     this.#log.appliedBytes = 0
     const configuration = this.#core.configurationAt(index)
     const write = (chunks: AsyncIterable<Uint8Array> | null) =>
@@ -247,9 +243,9 @@ export class SnapshotTaker<Result> {
   readonly #failed = (error: unknown): void => {
     const phase = this.#phase
     if (this.#stopped) return
-    const keeper = this.#keeper
-    if (keeper === undefined || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
-    keeper.setShortage(error)
+    const keeper = this.#space
+    if (keeper?.givesWay !== true || phase.type !== 'writing' || !isDiskFull(error)) return this.#hooks.failed(error)
+    keeper.setShortage('snapshot', error)
     const timer = keeper.clock.setTimer(Math.max(MIN_RETRY_MS, RETRY_FACTOR * (keeper.clock.now() - phase.sinceMs)), () => {
       this.#phase = IDLE
       this.#request('whole')
@@ -287,8 +283,8 @@ export class SnapshotTaker<Result> {
     this.#phase = IDLE
     this.#covered(meta, kind)
     // Sample again, because the snapshot's partial file lowered earlier results.
-    const [policy, log, entries] = [this.#policy, this.#measure(Infinity), this.#core.lastIndex + 1 - this.#core.firstIndex]
-    const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - entriesToKeep(policy, log, entries, this.#space?.keeper.leastBytes ?? 0)))
+    const [policy, log] = [this.#policy, this.#measure(Infinity)]
+    const firstIndexToKeep = asIndex(Math.max(1, meta.index + 1 - entriesToKeep(policy, log, this.#space?.leastBytes ?? 0)))
     const stateBytes = this.#durable?.sizeBytes ?? meta.sizeBytes
     this.#hooks.input({ type: 'snapshotTaken', meta, firstIndexToKeep, isLogCostly: isLogCostly(policy, log, stateBytes) })
     this.#hooks.taken(meta)
@@ -296,7 +292,7 @@ export class SnapshotTaker<Result> {
   }
 
   #covered(meta: SnapshotMeta, kind: Kind): void {
-    this.#keeper?.setShortage(null)
+    this.#space?.setShortage('snapshot', null)
     if (meta.index > this.#snapshotIndex) this.#snapshotIndex = meta.index
     if (kind === 'reference') return
     this.#whole.set(meta.index, meta.checksum)

@@ -6,9 +6,8 @@ import type { Random } from '../ports/clock.js'
 import type { FileSystem } from '../ports/file-system.js'
 
 const NAME = 'spare-0.tmp'
-const CHUNK_BYTES = 256 * 1024
 /** The reserve file is synced after this many bytes, because many dirty pages would delay the log's next fsync. */
-const SYNCED_BYTES = 4 * CHUNK_BYTES
+const CHUNK_BYTES = 1024 * 1024
 
 export interface ReservePorts {
   /** Must fail on a full disk, not wait. */
@@ -27,7 +26,7 @@ export async function resizeReserve(
   const exists = await fileSystem.exists(path)
   if (bytes === 0) return exists ? fileSystem.remove(path) : undefined
   // Write random data, because a compressing file system would allocate nothing for zeros.
-  const noise = new Uint32Array(CHUNK_BYTES / 4)
+  const noise = new Uint32Array(Math.ceil(Math.min(CHUNK_BYTES, bytes) / 4))
   let word = Math.floor(random.next() * 2 ** 32)
   for (let at = 0; at < noise.length; at++) noise[at] = word = Math.imul(word, 1_664_525) + 1_013_904_223
   const handle = await fileSystem.open(path, exists ? 'readwrite' : 'create')
@@ -35,10 +34,9 @@ export async function resizeReserve(
   try {
     size = await handle.size()
     if (size > bytes) await handle.truncate(bytes)
-    for (let position = size; position < bytes && !isCancelled(); ) {
+    for (let position = size; position < bytes && !isCancelled(); position += CHUNK_BYTES) {
       handle.write(position, new Uint8Array(noise.buffer, 0, Math.min(CHUNK_BYTES, bytes - position)))
-      position += CHUNK_BYTES
-      if (position % SYNCED_BYTES < CHUNK_BYTES || position >= bytes) await handle.datasync()
+      await handle.datasync()
     }
   } catch (error) {
     if (size !== undefined) await handle.truncate(size)

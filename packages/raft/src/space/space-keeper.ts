@@ -15,6 +15,9 @@ import type { StateMachine } from '../ports/state-machine.js'
 import { type ReservePorts, resizeReserve } from './disk-reserve.js'
 import { DiskSpace, isDiskFull } from './disk-space.js'
 
+/** The option that gives a log and a replica their keeper. It is a symbol so that it stays out of the public API. */
+export const LOG_SPACE: unique symbol = Symbol('log space')
+
 /** The thresholds, in MiB. */
 const MIB = {
   /** A disk is low with less than this free, plus a sixteenth of the store's size. */
@@ -63,6 +66,10 @@ export interface SpaceNeed {
 
 export class SpaceKeeper extends DiskSpace {
   readonly clock: Clock
+  /** Whether a snapshot or spare segment that does not fit is deleted. A state in memory has no reserve, and needs that space to shrink. */
+  givesWay = true
+  /** The log's file system, but failing on a full disk. */
+  nonWaiting: SpacePorts['fileSystem'] | undefined
   /** Set by the running replica. */
   replica: { readonly machine: Pick<StateMachine, 'freesSpace'>; onFull(): void } | null = null
   #ports: SpacePorts | null = null
@@ -79,7 +86,7 @@ export class SpaceKeeper extends DiskSpace {
   /** `isSpent`: writes have needed it. `releasedAtMs`: when it last gave space back, which it also does if it fails to grow. */
   readonly #reserve = { bytes: 0, isSpent: false, releasedAtMs: -Infinity }
   #reserving: Promise<unknown> | null = null
-  #endShortage: (() => void) | undefined
+  readonly #endShortage: Record<string, (() => void) | undefined> = {}
 
   constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
     super(clock, (error) => {
@@ -93,9 +100,9 @@ export class SpaceKeeper extends DiskSpace {
   }
 
   /** Counts the disk as full because the reserve or a snapshot does not fit, until it is called with null. */
-  setShortage(error: BalsaError | null): void {
-    if (error === null) this.#endShortage?.()
-    this.#endShortage = error === null ? undefined : (this.#endShortage ?? this.declare(error))
+  setShortage(cause: 'reserve' | 'snapshot', error: BalsaError | null): void {
+    if (error === null) this.#endShortage[cause]?.()
+    this.#endShortage[cause] = error === null ? undefined : (this.#endShortage[cause] ?? this.declare(error))
   }
 
   override admits = (command: Uint8Array): boolean => {
@@ -217,14 +224,14 @@ export class SpaceKeeper extends DiskSpace {
   async #resize(bytes: number, isSpent = false): Promise<void> {
     const reserve = this.#reserve
     try {
-      if (isSpent && bytes === 0) this.setShortage(reserveMissing())
+      if (isSpent && bytes === 0) this.setShortage('reserve', reserveMissing())
       await (this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null))
       Object.assign(reserve, { bytes, isSpent }, isSpent && { releasedAtMs: this.clock.now() })
     } catch (error) {
       reserve.isSpent = isSpent || (isDiskFull(error) && (reserve.isSpent || reserve.bytes === 0))
       reserve.releasedAtMs = this.clock.now()
     }
-    this.setShortage(reserve.isSpent && reserve.bytes === 0 ? reserveMissing() : null)
+    this.setShortage('reserve', reserve.isSpent && reserve.bytes === 0 ? reserveMissing() : null)
     this.#reserving = null
   }
 }
