@@ -81,6 +81,7 @@ describe('a read round', () => {
     term,
     round,
     stamp: 0,
+    health: 'healthy',
   })
   const read = (node: IsolatedCore, alive: readonly number[]) => exchange(node, ask(node, 2), alive)
   const asked = (messages: readonly Message[]) => messages.filter(({ type }) => type === 'heartbeat').map(({ to }) => to)
