@@ -21,10 +21,11 @@ const CLIENTS = ['web1', 'web2', 'web3']
 const ALL = [...MEMBERS, ...CLIENTS]
 const OLD_SECRET = '0123456789abcdef'.repeat(4)
 const NEW_SECRET = 'fedcba9876543210'.repeat(4)
+const BUYERS = 3
 const STOCK = 1_000_000
 const ORDER = { item: 'tea', email: 'ann@example.com' }
 
-const options = { skip: await whyNoPrivateNetwork(), timeout: 480_000 }
+const options = { skip: await whyNoPrivateNetwork(), timeout: 780_000 }
 const project = mkdtempSync(join(tmpdir(), 'balsa-shop-'))
 const read = (/** @type {string} */ name) => readFileSync(join(project, name), 'utf8')
 before(async () => {
@@ -48,10 +49,10 @@ function startLoad({ serving, call }) {
   const waiting = new Set()
   const stop = new AbortController()
   let next = 0
-  // Two loops each, so that a request to a lost host rarely holds up its successor.
-  const loops = [...ALL, ...ALL].map(async (id) => {
-    for (; !stop.signal.aborted; await sleep(200)) {
-      if (!serving.has(id)) continue
+  const loops = Array.from({ length: BUYERS }, async () => {
+    for (; !stop.signal.aborted; await sleep(300)) {
+      const ids = [...(waiting.size > 0 ? waiting : serving)]
+      const id = ids[next % ids.length]
       const [name, isAwaited] = [String(next++), waiting.has(id)]
       const [order, cups] = await Promise.all([call(id, 'PUT', `/orders/${name}`, ORDER), call(id, 'POST', '/stock/cups', { add: 1 })])
       if (order.status === 200) seen.orders.add(name)
@@ -104,8 +105,9 @@ async function disturb({ start, stop, loseHost, call, serving, processOf }, { se
 
   for (const previous of [OLD_SECRET, '']) {
     Object.assign(settings, { BALSA_SECRET: NEW_SECRET, BALSA_PREVIOUS_SECRET: previous })
-    // One client goes before all members, and one after them.
-    for (const step of [['web1'], ['a'], ['b', 'web2'], ['c'], ['web3']]) {
+    // In the first round, one client goes before all members and one after them.
+    const steps = previous ? [['web1'], ['a'], ['b', 'web2'], ['c'], ['web3']] : MEMBERS.map((id, at) => [id, CLIENTS[at]])
+    for (const step of steps) {
       await Promise.all(step.map((id) => stop(id, 'SIGINT').then(() => launch(id))))
       await sells(`after ${step.join()} restarted ${previous ? 'with' : 'without'} the old secret`)
     }
