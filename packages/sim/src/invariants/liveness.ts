@@ -122,6 +122,12 @@ class Drill {
     await this.#require('minority-is-harmless', `member ${follower.member.id} to rejoin in term ${term}`, isolationMs, hasRejoined)
   }
 
+  /** Isolates members, and waits for the messages that they have sent. */
+  async silence(members: readonly Running[]): Promise<void> {
+    for (const member of members) this.#isolate(member, 'both')
+    await this.#world.run(Math.max(this.#world.nowMs, this.#world.network.latestArrivalMs))
+  }
+
   /** Checks that a leadership transfer to a reachable voter succeeds, and that writes resume after a transfer to an unreachable voter. */
   async transfer(target: Running, isReachable: boolean): Promise<void> {
     const boundMs = STEP_DOWN_TIMEOUTS * this.#timeoutMs
@@ -162,6 +168,9 @@ export async function checkLiveness(world: World, plan: Plan, members: KvMembers
   if (expendable.length === 0 || !survival.mayLose(leader.member)) return
   // The seed alone chooses the drill, so that a recorded seed keeps its drill when other code changes.
   const kind = plan.seed % 5
+  // Without pre-vote, a removed member keeps raising its term, and can disrupt the election of a transfer (thesis, section 4.2.3).
+  const removed = running.filter((each) => each !== leader && !followers.includes(each))
+  if (kind === 4 && plan.core.preVote === false && removed.length > 0) await drill.silence(removed)
   if (kind === 1) await slowness(world, plan, members, leader, random.pick(expendable))
   else if (kind === 2 && plan.core.preVote !== false) await drill.rejoin(random.pick(expendable))
   else if (kind >= 3) await drill.transfer(random.pick(expendable), kind === 4)
