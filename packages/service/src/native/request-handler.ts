@@ -171,7 +171,7 @@ export class MemberRequests implements RequestHandler {
   async #query(request: MemberRequest & { readonly type: 'query' }, caller: QueryCaller | undefined): Promise<MemberAnswer> {
     const refusal = queryRefusal(request.query, this.#options.requestLimits)
     if (refusal !== null) throw refusal
-    const query = { ...withinFrame(request.query), caller }
+    const query = { caller, ...withinFrame(request.query) }
     const { answer, ageMs } = await this.#store.readWithAge(query, this.#readOptions(request))
     return { type: 'answer', id: request.id, ageMs, answer: sendable(await clientAnswer(answer)) }
   }
