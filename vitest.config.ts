@@ -7,6 +7,7 @@ export default defineConfig({
   resolve: {
     alias: [
       { find: 'test-ports', replacement: source('../tests/support/ports.mjs') },
+      { find: 'member-cluster', replacement: source('server/src/member/member-cluster.test-support.ts') },
       { find: 'virtual-cluster', replacement: source('../tests/virtual-cluster.ts') },
       { find: '@balsa/proto/grpc-code', replacement: source('proto/src/grpc-code.ts') },
       { find: '@balsa/raft/conformance', replacement: source('raft/src/testing/conformance/index.ts') },

@@ -1,11 +1,11 @@
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
-import { LocalCluster } from './local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from './local-cluster.test-support.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 beforeAll(async () => {
-  cluster = await LocalCluster.start(3)
+  cluster = await readyCluster(3)
 })
 afterAll(() => cluster.close())
 

@@ -3,12 +3,12 @@ import type { Store } from '@balsa/kv'
 import { dailyCallConformance } from '@balsa/kv/conformance'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
-import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
+import { readyCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
 import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
 const deadlineMs = 60_000
-const cluster = await LocalCluster.start(1)
+const cluster = await readyCluster(1)
 const dataDir = await temporaryDirectory()
 const relay = await relayWithoutLeases(cluster.endpoints[0] ?? '')
 afterAll(() => Promise.all([cluster.close(), rm(dataDir, { recursive: true })]))

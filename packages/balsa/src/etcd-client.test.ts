@@ -5,12 +5,12 @@ import { BalsaError } from '@balsa/raft'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { NodeHttp2Dialer } from './http2-dialer.js'
-import { LocalCluster } from './local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from './local-cluster.test-support.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start(1)
+  cluster = await readyCluster(1)
 })
 
 afterAll(() => cluster.close())

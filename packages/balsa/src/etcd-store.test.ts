@@ -5,7 +5,7 @@ import { BalsaError } from '@balsa/raft'
 import { Member } from '@balsa/server'
 import { describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
-import { LocalCluster } from './local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from './local-cluster.test-support.js'
 import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
 const WRITES = 60
@@ -16,8 +16,8 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof BalsaError ? error.code : String(error)),
   )
 
-async function withCluster(size: number, run: (cluster: LocalCluster) => Promise<void>): Promise<void> {
-  const cluster = await LocalCluster.start(size)
+async function withCluster(size: number, run: (cluster: MemberCluster) => Promise<void>): Promise<void> {
+  const cluster = await readyCluster(size)
   try {
     await run(cluster)
   } finally {

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from './connect.js'
-import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
+import { readyCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
 
 const deadlineMs = 60_000
@@ -26,7 +26,7 @@ it('a key expires while its store is closed', async () => {
 })
 
 it('locks exclude each other across the native protocol and the etcd API', async () => {
-  const cluster = await LocalCluster.start(1)
+  const cluster = await readyCluster(1)
   const { endpoints } = cluster
   const [native, etcd] = [await connect({ endpoints, deadlineMs }), await connect({ endpoints, deadlineMs, protocol: 'etcd' })]
   onTestFinished(() => Promise.all([native.close(), etcd.close()]).then(() => cluster.close()))

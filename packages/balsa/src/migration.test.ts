@@ -10,7 +10,7 @@ import { connect } from './connect.js'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { run } from './cli/cli.test-support.js'
 import { NodeHttp2Dialer } from './http2-dialer.js'
-import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
+import { type MemberCluster, readyCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { StoreService } from '@balsa/proto/balsa-v1'
 import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
@@ -18,13 +18,13 @@ type Store = Awaited<ReturnType<typeof storeOf>>
 
 const clock = new NodeClock()
 const open: { close(): Promise<void> }[] = []
-let clusters: LocalCluster[]
+let clusters: MemberCluster[]
 /** Migrations reach both clusters through these, as if they were etcd 3.7. */
 let relays: Awaited<ReturnType<typeof relayWithoutLeases>>[]
 let source: Store
 let target: Store
 
-const storeOf = (cluster: LocalCluster) => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs: 20_000 })
+const storeOf = (cluster: MemberCluster) => connect({ endpoints: cluster.endpoints, protocol: 'etcd', deadlineMs: 20_000 })
 const clientOf = (at: 0 | 1, more: { readonly maxMessageBytes?: number } = {}): EtcdClient => {
   const endpoints = relays[at]?.endpoints ?? []
   const client = EtcdClient.open({ endpoints, clock, random: new NodeRandom(), dialer: new NodeHttp2Dialer(), deadlineMs: 20_000, ...more })
@@ -33,7 +33,7 @@ const clientOf = (at: 0 | 1, more: { readonly maxMessageBytes?: number } = {}): 
 }
 
 beforeAll(async () => {
-  clusters = [await LocalCluster.start(1), await LocalCluster.start(1)]
+  clusters = [await readyCluster(1), await readyCluster(1)]
   relays = await Promise.all(clusters.map(({ endpoints: [endpoint = ''] }) => relayWithoutLeases(endpoint)))
   ;[source, target] = (await Promise.all(clusters.map(storeOf))) as [Store, Store]
 })

@@ -4,12 +4,12 @@ import type { Store } from '@balsa/kv'
 import { pickPort } from 'test-ports'
 import { afterAll, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
-import { LocalCluster, temporaryDirectory } from './local-cluster.test-support.js'
+import { readyCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
 import { testStore } from './test-store/test-store.js'
 
 const deadlineMs = 60_000
-const cluster = await LocalCluster.start(1)
+const cluster = await readyCluster(1)
 const directory = await temporaryDirectory()
 afterAll(() => Promise.all([cluster.close(), rm(directory, { recursive: true })]))
 

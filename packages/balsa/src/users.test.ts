@@ -4,10 +4,10 @@ import type { BalsaError, ErrorCode } from '@balsa/raft'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { run } from './cli/cli.test-support.js'
 import { connect } from './connect.js'
-import { LocalCluster } from './local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from './local-cluster.test-support.js'
 import { pem, pemFile } from './tls.test-support.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 const ROOT: Login = { user: 'root', password: 'r00t' }
 const ANN: Login = { user: 'ann', password: 'ännä' }
 
@@ -22,7 +22,7 @@ const done = async (line: string, input = '', login: Login | null = ROOT) => {
 }
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start(3)
+  cluster = await readyCluster(3)
   await done('put secret 1', '', null)
   await done('user add root', `${ROOT.password}\n`, null)
   await done('user add ann', `${ANN.password}\n`, null)
@@ -176,7 +176,7 @@ it('members run their own maintenance commands without a user login', async () =
 })
 
 it("authenticates a client by its certificate's common name, without a password", async () => {
-  const secure = await LocalCluster.start(1, true)
+  const secure = await readyCluster(1, true)
   try {
     const certificate = (name: string) => ({ ca: pem('ca.pem'), cert: pem(`${name}.pem`), key: pem(`${name}.key`) })
     const open = (protocol: 'balsa' | 'etcd', name: string) => {

@@ -6,10 +6,10 @@ import { MAX_REQUEST_BYTES } from '@balsa/kv'
 import { isKeyLease } from '@balsa/kv/internal'
 import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { connect } from '../connect.js'
-import { LocalCluster, temporaryDirectory } from '../local-cluster.test-support.js'
+import { readyCluster, temporaryDirectory } from '../local-cluster.test-support.js'
 import { run, type RunOptions } from './cli.test-support.js'
 
-const cluster = await LocalCluster.start(1)
+const cluster = await readyCluster(1)
 const directory = await temporaryDirectory()
 const store = await connect({ endpoints: cluster.endpoints })
 afterAll(async () => {

@@ -6,17 +6,17 @@ import { BalsaError } from '@balsa/raft'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../connect.js'
-import { LocalCluster } from '../local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from '../local-cluster.test-support.js'
 import { run } from './cli.test-support.js'
 import { VERSION } from './version.js'
 
 const NO_CERTIFICATE = fileURLToPath(new URL('../../package.json', import.meta.url))
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 let endpoints: string
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start(3)
+  cluster = await readyCluster(3)
   endpoints = cluster.endpoints.join(',')
 })
 
@@ -381,7 +381,7 @@ describe('usage', () => {
 
 describe('members down', () => {
   it('status lists a stopped member as unreachable, and exits with 4', async () => {
-    const own = await LocalCluster.start(3)
+    const own = await readyCluster(3)
     try {
       const [first] = own.members
       await first?.close()

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../connect.js'
-import { LocalCluster } from '../local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from '../local-cluster.test-support.js'
 import { pem, pemFile } from '../tls.test-support.js'
 import { run } from './cli.test-support.js'
 import type { TlsFlags } from './options.js'
@@ -37,12 +37,12 @@ describe('readTls', () => {
 })
 
 describe('a cluster that requires TLS client certificates', () => {
-  let secure: LocalCluster
-  let plain: LocalCluster
+  let secure: MemberCluster
+  let plain: MemberCluster
   const certificates = ['--cacert', CA, '--cert', CERT, '--key', KEY]
 
   beforeAll(async () => {
-    ;[secure, plain] = await Promise.all([LocalCluster.start(3, true), LocalCluster.start(1)])
+    ;[secure, plain] = await Promise.all([readyCluster(3, true), readyCluster(1)])
   })
 
   afterAll(() => Promise.all([secure.close(), plain.close()]))

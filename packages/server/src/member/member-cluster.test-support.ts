@@ -1,8 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { NodeClock } from '@balsa/host'
 import { freePorts } from 'test-ports'
-import { parseConfig } from '../config/config.js'
+import { type MemberTls, openMemberTls, parseConfig, type ServerConfig, SILENT_LOGGER } from '../index.js'
 import { Member } from './member.js'
 import type { MemberOptions } from './member-options.js'
 
@@ -10,28 +11,41 @@ import type { MemberOptions } from './member-options.js'
 export class MemberCluster {
   readonly members: Member[] = []
   readonly options: MemberOptions[] = []
+  readonly configs: ServerConfig[] = []
   readonly directory: string
+  readonly #certificates: MemberTls[] = []
 
   private constructor(directory: string) {
     this.directory = directory
   }
 
+  /** `moreFlags` are given to every member. With `--cert-file` among them, both ports use TLS. */
   static async start(
     size: number,
     overrides: Partial<MemberOptions> | ((at: number) => Partial<MemberOptions>) = {},
+    moreFlags: readonly string[] = [],
   ): Promise<MemberCluster> {
     const cluster = new MemberCluster(await mkdtemp(join(tmpdir(), 'balsa-member-')))
     const ports = await freePorts(2 * size)
     const names = Array.from({ length: size }, (_, at) => `n${at + 1}`)
     const initial = names.map((name, at) => `${name}=127.0.0.1:${ports[at]}`).join(',')
-    names.forEach((name, at) => {
+    const host = `${moreFlags.some((flag) => flag.startsWith('--cert-file')) ? 'https://' : ''}127.0.0.1`
+    for (const [at, name] of names.entries()) {
       const flags = [`--name=${name}`, `--data-dir=${join(cluster.directory, name)}`, `--initial-cluster=${initial}`]
-      const listen = [`--listen-peer-urls=127.0.0.1:${ports[at]}`, `--listen-client-urls=127.0.0.1:${ports[size + at]}`]
+      const listen = [`--listen-peer-urls=${host}:${ports[at]}`, `--listen-client-urls=${host}:${ports[size + at]}`]
       const own = typeof overrides === 'function' ? overrides(at) : overrides
-      cluster.options.push({ ...parseConfig([...flags, ...listen], {}), ...own })
-    })
+      const config = parseConfig([...flags, ...listen, ...moreFlags], {})
+      const certificates = await openMemberTls(config, { clock: new NodeClock(), logger: SILENT_LOGGER })
+      cluster.configs.push(config)
+      cluster.#certificates.push(certificates)
+      cluster.options.push({ ...config, ...certificates, ...own })
+    }
     for (const options of cluster.options) cluster.members.push(await Member.start(options))
     return cluster
+  }
+
+  get endpoints(): readonly string[] {
+    return this.configs.map(({ advertiseClient, clientTlsSetting }) => (clientTlsSetting === null ? '' : 'https://') + advertiseClient)
   }
 
   async ready(): Promise<void> {
@@ -51,6 +65,7 @@ export class MemberCluster {
   }
 
   async close(): Promise<void> {
+    for (const certificates of this.#certificates) certificates.close()
     await Promise.all(this.members.map((member) => member.close()))
     await rm(this.directory, { recursive: true, force: true })
   }

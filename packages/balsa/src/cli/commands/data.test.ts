@@ -2,15 +2,15 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { LocalCluster } from '../../local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from '../../local-cluster.test-support.js'
 import { run, type RunOptions } from '../cli.test-support.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 let endpoints: string
 let directory: string
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start(1)
+  cluster = await readyCluster(1)
   endpoints = cluster.endpoints.join(',')
   directory = await mkdtemp(join(tmpdir(), 'balsactl-'))
 })

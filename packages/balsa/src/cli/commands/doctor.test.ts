@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, write
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { LocalCluster } from '../../local-cluster.test-support.js'
+import { readyCluster } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
 
 const VALUE = 'balance: 100'
@@ -17,7 +17,7 @@ function damage(directory: string, ending: string): void {
 }
 
 async function started(size: number) {
-  const cluster = await LocalCluster.start(size)
+  const cluster = await readyCluster(size)
   const balsactl = (...args: string[]) => run(['--endpoints', cluster.endpoints.join(','), '--timeout', '30s', ...args])
   for (const value of [VALUE, 'later']) expect((await balsactl('put', `key${value.length}`, value)).code).toBe(0)
   return { cluster, balsactl, dataDir: cluster.configs[0]?.dataDir ?? '' }

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { LocalCluster } from '../../local-cluster.test-support.js'
+import { type MemberCluster, readyCluster } from '../../local-cluster.test-support.js'
 import { run, type RunOptions } from '../cli.test-support.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start(1)
+  cluster = await readyCluster(1)
 })
 
 afterAll(() => cluster.close())

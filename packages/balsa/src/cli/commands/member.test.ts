@@ -6,17 +6,17 @@ import { Member, parseConfig } from '@balsa/server'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { startingPoint } from '../../daemon/starting-point.js'
-import { LocalCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
+import { type MemberCluster, readyCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
 import { joinFlag, quorumText, usualClientAddress } from '../membership.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 let directory: string
 let endpoints: string
 const extra: Member[] = []
 
 beforeAll(async () => {
-  cluster = await LocalCluster.start(3)
+  cluster = await readyCluster(3)
   endpoints = cluster.endpoints.join(',')
   directory = await temporaryDirectory()
 })
@@ -199,7 +199,7 @@ describe('member commands', () => {
     const reason = expect.stringMatching(/is a witness and cannot become a learner: remove it instead/)
     expect(await balsactl('member', 'demote', 'w')).toMatchObject({ code: 1, err: reason })
     expect(await balsactl('member', 'remove', 'w')).toMatchObject({ code: 0 })
-    const alone = await LocalCluster.start(1)
+    const alone = await readyCluster(1)
     for (const command of ['demote', 'remove'])
       expect(await run(['--endpoints', alone.endpoints.join(), 'member', command, 'n1'])).toMatchObject(
         refusal(command, 'the cluster would have no voters left'),

@@ -4,17 +4,17 @@ import { formatId, Member, parseConfig } from '@balsa/server'
 import { freePorts } from 'test-ports'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { startingPoint } from '../../daemon/starting-point.js'
-import { LocalCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
+import { type MemberCluster, readyCluster, temporaryDirectory } from '../../local-cluster.test-support.js'
 import { run } from '../cli.test-support.js'
 
-let cluster: LocalCluster
+let cluster: MemberCluster
 let directory: string
 let clusterText: string
 const opened: Member[] = []
 
 /** Creates a three-member cluster and stops it. The tests work on copies of its data directories. */
 beforeAll(async () => {
-  cluster = await LocalCluster.start(3)
+  cluster = await readyCluster(3)
   directory = await temporaryDirectory()
   clusterText = formatId(cluster.configs[0]?.clusterId ?? 0)
   expect(await run(['put', 'kept', 'yes', '--endpoints', cluster.endpoints.join(',')])).toMatchObject({ code: 0 })
