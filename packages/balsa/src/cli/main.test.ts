@@ -200,7 +200,7 @@ describe('status', () => {
         .split('\n')
         .map((line) => line.split('\t')[0])
         .sort(),
-    ).toEqual([...cluster.endpoints].sort())
+    ).toEqual(Array.from<string>(cluster.endpoints).sort())
   })
 })
 

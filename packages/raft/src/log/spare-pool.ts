@@ -50,7 +50,7 @@ export class SparePool {
 
   /** How many more files the pool would keep. Unless space is ample it keeps one, so that other files get the rest. */
   get freeSlots(): number {
-    return Math.max(0, ((this.#space?.logLevel ?? 'ample') === 'ample' ? MAX_SPARES : 1) - this.#ready.length)
+    return Math.max(0, ((this.#space?.isLogAmple ?? true) ? MAX_SPARES : 1) - this.#ready.length)
   }
 
   #newPath(): string {

@@ -234,7 +234,7 @@ export class Run implements RunContext {
     const { directory, crc32, identity } = ports
     const files = { directory, crc32, fileSystem: waitingFileSystem(metered, this.space) }
     // Shrink segments only for a durable state. With an in-memory state, a segment's unused part is the only room for freeing space.
-    const isSmall = logSpace?.givesWay === false && this.space.logLevel !== 'ample'
+    const isSmall = logSpace?.givesWay === false && !this.space.isLogAmple
     const fitting = { [LOG_SPACE]: logSpace, ...(isSmall && { segmentBytes: this.space.leastBytes }) }
     const peers = await IncarnationTable.open({ ...files, clusterId: identity.clusterId })
     const initial = { incarnation: drawIncarnation(ports.random), initialConfiguration: foundingConfiguration(ports.members) }

@@ -274,7 +274,8 @@ export class SnapshotTaker<Result> {
       }
     }
     // Release the capture here, because the storage may end without having read from it.
-    return write(chunks()).finally(() => isExhausted || Promise.allSettled([iterator.return?.()]))
+    const release = (): unknown => isExhausted || Promise.allSettled([iterator.return?.()])
+    return write(chunks()).finally(release)
   }
 
   #written(meta: SnapshotMeta, kind: Kind): void {

@@ -134,10 +134,9 @@ export class SpaceKeeper extends DiskSpace {
     return this.isBlocked && bytes === 0 && this.#reserving === null && this.clock.now() - releasedAtMs >= RELEASE_MS
   }
 
-  /** The level of the log's volume. */
-  get logLevel(): 'ample' | 'low' | 'full' {
-    if (this.isFull) return 'full'
-    return this.#isAmple(this.#sample(this.#ports?.storage?.walDirectory)) ? 'ample' : 'low'
+  /** Whether the log's volume is neither low nor full. */
+  get isLogAmple(): boolean {
+    return !this.isFull && this.#isAmple(this.#sample(this.#ports?.storage?.walDirectory))
   }
 
   readonly #isAmple = (figure: number | null): boolean => (figure ?? 0) >= MIB.ample * this.mibBytes + this.#storeBytes / 16
