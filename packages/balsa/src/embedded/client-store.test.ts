@@ -120,11 +120,13 @@ describe('clientIfUnlisted', { timeout: 60_000 }, () => {
 
 describe('clients at the peer port', { timeout: 60_000 }, () => {
   it('need the secret', async () => {
-    const a = await open('a')
+    const reasons: unknown[] = []
+    const a = await open('a', { logger: { ...logger, warn: (fields) => void reasons.push(Reflect.get(fields, 'reason')) } })
     const withOneDown = { ...members, b: await address() }
     await expect(connect({ members: withOneDown, secret: other, ...QUICKLY })).rejects.toThrow(/a \(.*did not accept the secret/)
     await expect(connect({ endpoints: Object.values(members), ...QUICKLY })).rejects.toMatchObject({ code: 'DEADLINE' })
     expect(await a.metrics()).toContain('balsa_client_connections_accepted_total 0')
+    expect(reasons).toContain('TLS: the other side offered another secret, or none')
   })
 
   it('are refused by replicate, and by a store without a secret', async () => {
@@ -176,6 +178,17 @@ describe('clients at the peer port', { timeout: 60_000 }, () => {
     const anonymous = await kept(connect({ endpoints: [clientAddress] }))
     await expect(anonymous.get('k')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
     expect((await run(['user', 'list', '--endpoints', clientAddress], { environment: { BALSA_SECRET: secret } })).code).not.toBe(0)
+  })
+
+  it('of a copy are not told the addresses of the original', async () => {
+    for (const store of await three()) await store.close()
+    const original = Object.values(members)
+    members = { a: await address(), b: await address(), c: await address() }
+    await Promise.all([open('a'), open('b')])
+    const client = await kept(connect({ members, secret }))
+    expect((await client.admin.members()).members.map((member) => member.address)).toContain(original[2])
+    await client.status()
+    expect([...client.endpoints].sort()).toEqual(Object.values(members).sort())
   })
 
   it('include balsactl', async () => {

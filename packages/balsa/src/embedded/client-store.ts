@@ -144,10 +144,12 @@ export class ClientStore extends ManagedStore {
 const isDeadline = (error: unknown): boolean => error instanceof BalsaError && error.code === 'DEADLINE'
 
 /** Returns a warning if the instance may have been meant as a member. A misspelt name cannot be told from a client's, so it still runs. */
-function doubtAboutName({ id }: Options, { members }: MembersView): string | null {
+function doubtAboutName({ id, dataDir }: Options, { members }: MembersView): string | null {
   if (members.some(({ name }) => name === id)) return 'The cluster has a member of that name: if this is it, add it to members.'
   const absent = members.filter(({ healthy }) => !healthy).map(({ name }) => name)
-  return absent.length === 0 ? null : `The cluster is missing ${absent.join(', ')}: if this instance should be a member, correct its id.`
+  return absent.length === 0 || !dataDir
+    ? null
+    : `The cluster is missing ${absent.join(', ')}: if this instance should be a member, correct its id.`
 }
 
 /** Returns a warning if the directory is a removed member's. Otherwise throws CONFIG, rather than abandon a voter or its data. */

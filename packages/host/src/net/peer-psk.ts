@@ -94,10 +94,11 @@ export function pskClientConnect(secret: string | Uint8Array, previous: string |
   }
 }
 
-/** Rewords a failed handshake. The socket's later error listeners get the same object. */
+/** Rewords a handshake that failed at either end. Later error listeners get the same object. */
 function explainHandshake(error: NodeJS.ErrnoException): void {
   const reword = (reason: string): unknown => Object.assign(error, { message: reason, reason })
   if (error.message.includes('alert handshake failure')) reword('the member did not accept the secret')
+  else if (error.message.includes('no suitable signature algorithm')) reword('the other side offered another secret, or none')
   else if (error.code === 'ECONNRESET') reword('closed during the handshake: the member has no secret, or is busy or stopping')
 }
 
@@ -122,7 +123,7 @@ export function pskPeerSockets(secret: string | Uint8Array, previous: string | U
           else if (socket.alpnProtocol === CLIENT_ALPN) onClient?.(socket)
           else onConnection(socket)
         },
-      ),
+      ).on('tlsClientError', explainHandshake),
     isFor: () => true,
   }
 }
