@@ -5,6 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from './connect.js'
 import { readyCluster, temporaryDirectory } from './local-cluster.test-support.js'
 import { openStore } from './open-store.js'
+import { testStore } from './index.js'
 import { relayWithoutLeases } from './etcd-relay.test-support.js'
 
 const deadlineMs = 60_000
@@ -98,4 +99,16 @@ describe.each([
     await expect(store.update('k', hang, { deadlineMs: 50 })).rejects.toMatchObject({ code: 'DEADLINE' })
     await expect(store.update('k', hang, { signal: AbortSignal.timeout(50) })).rejects.toMatchObject({ code: 'ABORTED' })
   })
+})
+
+it('an update that runs out of time after conflicts reports its whole deadline and its retries', async () => {
+  const store = await testStore()
+  let attempts = 0
+  const losing = async (): Promise<string[]> => {
+    await store.increment('k')
+    if (++attempts === 4) await store.advance(deadlineMs + 1)
+    return ['0']
+  }
+  await expect(store.updateMany(['k'], losing, { deadlineMs })).rejects.toThrow('updateMany did not finish within 60000 ms (2 retries)')
+  await store.close()
 })

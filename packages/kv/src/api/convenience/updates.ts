@@ -90,10 +90,17 @@ export class Updates {
   }
 
   async #retry<Result>(budget: Budget, attempt: Attempt<Result>): Promise<Result> {
-    for (;;) {
-      const outcome = await attempt()
-      if (outcome !== CONFLICT) return outcome
-      await budget.backOff()
+    let outcome = await attempt()
+    try {
+      while (outcome === CONFLICT) {
+        await budget.backOff()
+        outcome = await attempt()
+      }
+      return outcome
+    } catch (error) {
+      // The last step knows only its own few milliseconds. A spent budget throws an error that names the conflicts.
+      if (hasCode(error, 'DEADLINE')) budget.remaining()
+      throw error
     }
   }
 
