@@ -6,7 +6,6 @@ import { mkdirSync, readFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { parseEnv } from 'node:util'
 import { until } from '../support/local-cluster.mjs'
 import { privateNetwork } from '../support/private-network.mjs'
 
@@ -29,7 +28,7 @@ export async function platform(directory, project, ids, domain = '') {
   hub.start([process.execPath, '-e', RELAY, directory, ...hosts.map(({ ip }) => ip)])
   const dockerfile = readFileSync(join(project, 'Dockerfile'), 'utf8')
   const command = JSON.parse(/^CMD (.*)/m.exec(dockerfile)?.[1] ?? '')
-  const image = parseEnv(dockerfile.match(/(?<=^ENV ).*/gm)?.join('\n') ?? '')
+  const image = Object.fromEntries([...dockerfile.matchAll(/^ENV (\w+)=(.*)/gm)].map((match) => match.slice(1)))
   /** @type {Map<string, import('../compat/checks.mjs').Running>} */
   const running = new Map()
   /** The instances that a load balancer would use. @type {Set<string>} */
@@ -61,7 +60,7 @@ export async function platform(directory, project, ids, domain = '') {
   /** Resolves when the instance is ready. An instance that exits is not restarted. @param {string} id @param {object} env */
   async function start(id, env) {
     mkdirSync(volumeOf(id), { recursive: true })
-    running.set(id, hostOf(id).start([...CONTAINER, id, project, volumeOf(id), ...command], Object.assign({}, image, env)))
+    running.set(id, hostOf(id).start([...CONTAINER, id, project, volumeOf(id), ...command], { ...image, ...env }))
     await processOf(id).until('Server listening', 90_000)
     await eventually(`${id} to be ready`, async () => (await call(id, 'GET', '/ready')).status === 200)
     serving.add(id)

@@ -36,7 +36,7 @@ before(async () => {
 })
 after(() => rmSync(project, { recursive: true, force: true }))
 
-/** The service of compose.yaml that runs an instance, with its variables filled in. @param {string} id @param {Record<string, string>} env */
+/** An instance's service in compose.yaml, with its variables filled in. @param {string} id @param {Record<string, string>} env */
 function service(id, env) {
   const text = read('compose.yaml').replace(/\$\{(\w+):[-?](.*?)\}/g, (_, name, fallback) => JSON.stringify(env[name] ?? fallback))
   const { services } = parse(text, { merge: true })
@@ -106,7 +106,7 @@ async function disturb({ start, stop, loseHost, call, serving, processOf }, { se
   for (const previous of [OLD_SECRET, '']) {
     Object.assign(settings, { BALSA_SECRET: NEW_SECRET, BALSA_PREVIOUS_SECRET: previous })
     // In the first round, one client goes before all members and one after them.
-    const steps = previous ? [['web1'], ['a'], ['b', 'web2'], ['c'], ['web3']] : MEMBERS.map((id, at) => [id, CLIENTS[at]])
+    const steps = previous ? [['web1'], ['a'], ['b', 'web2'], ['c'], ['web3']] : MEMBERS.map((id, at) => [id, `web${at + 1}`])
     for (const step of steps) {
       await Promise.all(step.map((id) => stop(id, 'SIGINT').then(() => launch(id))))
       await sells(`after ${step.join()} restarted ${previous ? 'with' : 'without'} the old secret`)
@@ -158,12 +158,13 @@ test('six instances of compose.yaml lose no order through scaling, lost hosts, a
   assert.equal((await shop.call('web1', 'POST', '/stock/tea', { add: STOCK })).body, STOCK)
   const load = startLoad(shop)
   try {
-    await disturb(shop, load).finally(load.end)
+    await disturb(shop, load)
     const seen = await load.end()
     await audit(shop, seen)
     t.diagnostic(`${seen.sent} orders: ${seen.orders.size} acknowledged, ${seen.unknownOrders.size} of unknown outcome`)
   } catch (error) {
     console.error(shop.logs())
+    await load.end()
     throw error
   }
   await shop.hostOf('web1').run(service('web1', {}).healthcheck.test.slice(1))
