@@ -27,7 +27,7 @@ export class ReplacementRequest {
   /** The end of the log when it first gave this member its place. */
   #placedIndex = Infinity
   /** Why the last request failed, or null if the leader has admitted this member. */
-  #obstacle: string | null = NO_LEADER
+  #obstacle: string | null = 'no response yet'
 
   constructor(ports: Ports, replica: Replica, electionTimeoutMs: number) {
     this.#ports = ports
@@ -117,6 +117,7 @@ export class ReplacementRequest {
   /** Describes a member's refusal. Empty if it tells nothing, and null if this member was added by other means. */
   #explain(member: Member, error: unknown): string | null {
     if (!(error instanceof BalsaError)) return messageOf(error)
+    if (this.#replica.peerVersion(member.id) === null) return `no connection to ${describePeer(member)}`
     if (error.code === 'NOT_LEADER' || error.code === 'UNAVAILABLE') return ''
     if (error.family === 'unknown')
       return `${describePeer(member)} did not respond; it must reach this member at ${this.#ports.discovery.addresses[0]}`

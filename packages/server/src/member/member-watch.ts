@@ -32,12 +32,14 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
     const state = `${role} ${term} ${leaderId} ${reason}`
     if (state === lastLogged) return
     lastLogged = state
+    // The core writes decimal ids. Format them, because a member that joins has no configuration in which to look them up.
+    const formatted = reason.replace(/\d{10,}/g, (id) => formatId(Number(id)))
     logger.info(
       {
         role,
         term,
         leader: leaderId === null ? '' : formatId(leaderId),
-        reason: withNames(replica.status().configuration, reason),
+        reason: withNames(replica.status().configuration, formatted),
       },
       'role',
     )
