@@ -239,9 +239,16 @@ const BY_REMAINDER: Readonly<Record<number, Profile>> = {
 }
 
 export function drawPlan(seed: number, wanted: Profile): Plan {
+  const reserved = BY_REMAINDER[seed % 20]
+  // These two profiles take no seed that enables authentication, or too few of those would remain.
+  const unreserved = reserved === 'replacement' || reserved === 'cache' ? drawWith(seed, wanted, undefined) : null
+  return unreserved?.service?.access === true ? unreserved : drawWith(seed, wanted, reserved)
+}
+
+function drawWith(seed: number, wanted: Profile, reserved: Profile | undefined): Plan {
   const random = new SeededRandom(seed)
   const drawn = wanted === 'swarm' ? random.pick(SWARM) : wanted
-  const profile = (wanted === 'swarm' && drawn !== 'recreated' ? BY_REMAINDER[seed % 20] : undefined) ?? drawn
+  const profile = (wanted === 'swarm' && drawn !== 'recreated' ? reserved : undefined) ?? drawn
   return withFocus(withServiceLoad(drawProfile(random, seed, profile), random), NO_FAULTS)
 }
 
