@@ -275,6 +275,7 @@ export class ClusterBackend implements StoreBackend {
       // A member without a leader may have been removed, and its list may be outdated.
       if (guard.isVerified && status.leaderId !== null) this.#learn({ type: 'status', status })
     })
+    if (this.#options.atPeerPorts === true) pinger.awaitHandshake()
     return {
       connection,
       guard,
@@ -328,7 +329,7 @@ export class ClusterBackend implements StoreBackend {
   ): number | null {
     const { clock, attemptTimeoutMs } = this.#options
     const nowMs = clock.now()
-    if (connection.isPasswordChecked) return null
+    if (connection.isPasswordChecked || pinger.isHandshakeYoung) return null
     // Keep waiting for a write while the member responds to pings: the connection is open, so the member has the write.
     if (leaving.own > 0 && pinger.isWorking && nowMs - beganMs < Math.max(MIN_WRITE_WAIT_MS, LOST_AFTER_TIMEOUTS * attemptTimeoutMs))
       return null
@@ -341,7 +342,9 @@ export class ClusterBackend implements StoreBackend {
     if (isAnswering && connection.lastProgressMs > beganMs && !connection.closed)
       return connection.endpoint === this.#finder.target && nowMs - beganMs < LOST_AFTER_TIMEOUTS * attemptTimeoutMs ? null : 0
     const deadAfterMs = DEAD_AFTER_TIMEOUTS * attemptTimeoutMs + connection.commandBytes / MIN_BYTES_PER_MS
-    if (silentMs >= deadAfterMs && !pinger.isWorking) connection.close('requests on this connection timed out')
+    // Leave a handshake to its own time limit, because a new one would start again at the end of the member's queue.
+    const isConnecting = this.#options.atPeerPorts === true && connection.lastHeardMs === -Infinity
+    if (silentMs >= deadAfterMs && !pinger.isWorking && !isConnecting) connection.close('requests on this connection timed out')
     return this.#finder.failed(connection.endpoint, undefined, nowMs)
   }
 }

@@ -13,6 +13,8 @@ const PINGS_PER_TIMEOUT = 3
 const MIN_WATCH_CHECK_MS = 1000
 /** A connection with watches closes after this many checks without a ping reply. Unlike a time, a count tolerates a blocked event loop. */
 const MAX_UNANSWERED_CHECKS = 2
+/** A handshake takes several event-loop iterations. These checks take one each, and half an attempt timeout in all if the loop is free. */
+const HANDSHAKE_CHECKS = 10
 
 export class MemberPinger {
   readonly #connection: ServerConnection
@@ -21,6 +23,7 @@ export class MemberPinger {
   readonly #onStatus: (status: MemberStatus) => void
   #writeTimer: Timer | null = null
   #watchTimer: Timer | null = null
+  #handshakeTimer: Timer | null = null
   #respondedMs = -Infinity
   #status: MemberStatus | null = null
 
@@ -40,6 +43,16 @@ export class MemberPinger {
     return this.isWorking && this.#status?.role === 'leader'
   }
 
+  /** Whether this process may have been too busy to finish the handshake. Dialing another member would only make it busier. */
+  get isHandshakeYoung(): boolean {
+    return this.#handshakeTimer !== null && !this.#connection.closed
+  }
+
+  awaitHandshake(checks: number = HANDSHAKE_CHECKS): void {
+    const intervalMs = this.#attemptTimeoutMs / (2 * HANDSHAKE_CHECKS)
+    this.#handshakeTimer = checks === 0 ? null : this.#clock.setTimer(intervalMs, () => this.awaitHandshake(checks - 1))
+  }
+
   writeSent(): void {
     this.#writeTimer ??= this.#clock.setTimer(this.#attemptTimeoutMs / PINGS_PER_TIMEOUT, this.#checkWrites)
   }
@@ -49,6 +62,7 @@ export class MemberPinger {
   }
 
   close(): void {
+    this.#handshakeTimer?.cancel()
     this.#writeTimer?.cancel()
     this.#watchTimer?.cancel()
   }

@@ -1,0 +1,46 @@
+import type { Clock, Dialer } from '@balsa/raft'
+import { expect, it } from 'vitest'
+import { ScriptedCluster } from './scripted-cluster.test-support.js'
+
+/** A client of three members that each take `handshakeMs` to complete a TLS handshake. No timer is faster than `iterationMs`. */
+function withHandshakes(handshakeMs: (endpoint: string) => number, iterationMs = 0) {
+  const cluster = new ScriptedCluster(['a:1', 'b:1', 'c:1'])
+  for (const member of cluster.members.values()) member.leaderId = 1
+  const dials: string[] = []
+  const dialer: Dialer = {
+    dial(endpoint, handlers) {
+      dials.push(endpoint)
+      const onOpen = () => void cluster.clock.setTimer(handshakeMs(endpoint), () => handlers.onOpen())
+      return cluster.streams.dialer().dial(endpoint, { ...handlers, onOpen })
+    },
+  }
+  const clock: Clock = {
+    now: () => cluster.clock.now(),
+    defer: (task) => cluster.clock.defer(task),
+    setTimer: (ms, task) => cluster.clock.setTimer(Math.max(ms, iterationMs), task),
+  }
+  return { cluster, dials, client: cluster.client({ dialer, clock, atPeerPorts: true }) }
+}
+
+it('dials each busy member once, and waits for the handshakes', async () => {
+  const { cluster, dials, client } = withHandshakes(() => 3500)
+  await cluster.settle(client.status())
+  expect(dials).toEqual(['a:1', 'b:1', 'c:1'])
+})
+
+it('dials no other member because its own event loop is slow', async () => {
+  const { cluster, dials, client } = withHandshakes(() => 4 * 600, 600)
+  await cluster.settle(client.status())
+  expect(dials).toEqual(['a:1'])
+})
+
+it('passes a frozen member after one attempt', async () => {
+  const { cluster, client } = withHandshakes((endpoint) => (endpoint === 'a:1' ? 60_000 : 0))
+  expect((await cluster.settle(client.status({ deadlineMs: 700 }))).name).toBe('b:1')
+})
+
+it('polls an idle connection without dialing', async () => {
+  const { cluster, dials } = withHandshakes(() => 0)
+  await cluster.settle(new Promise<void>((resolve) => cluster.clock.setTimer(10_500, resolve)))
+  expect([dials, cluster.member('a:1').requests.length]).toEqual([['a:1'], 10])
+})
