@@ -71,6 +71,18 @@ it('lets a twin at another address wait until the member has gone', async () => 
   expect((await nodes[0].view()).addresses).toEqual([site.members.m1, site.members.m2, site.spare])
 })
 
+it('serves no client from its empty state while it waits for its place', async () => {
+  const { site, nodes } = await startAll('openStore')
+  const waiting = site.start('m3', { ...HEALS, twin: true, members: { m3: site.spare } })
+  await expect.poll(site.log, LONG_TIMEOUT).toContain('waiting to be admitted')
+  await expect.poll(async () => (await fetch(`http://${site.twinEndpoint}/livez`)).status, LONG_TIMEOUT).toBe(200)
+  const body = JSON.stringify({ key: btoa('n'), serializable: true })
+  const read = await fetch(`http://${site.twinEndpoint}/v3/kv/range`, { method: 'POST', body })
+  expect(read.status, await read.text()).toBe(503)
+  await nodes[2].close()
+  expect(await (await waiting).add()).toBe(4)
+})
+
 it('waits with an empty majority, says why, and writes nothing', async () => {
   const { site, nodes } = await startAll('replicate')
   await Promise.all(nodes.map((node) => node.close()))

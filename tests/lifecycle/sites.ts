@@ -263,6 +263,7 @@ export async function nodeSite(usual: EntryPoint) {
     spare,
     members: { m1, m2, m3 },
     firstEndpoint: clients[0] ?? '',
+    twinEndpoint: clients[3] ?? '',
     path,
     erase,
     async start(id: string, start: Start & { readonly alone?: boolean } = {}, entryPoint = usual) {

@@ -17,7 +17,9 @@ function replaceCall({ kind, name }: Subject): string {
 
 export function removed({ kind, name, id }: Subject, cause?: BalsaError): BalsaError {
   const add = kind === 'store' ? 'balsactl member add (with openStore: addMember)' : 'addMember on another instance'
-  const hint = `To use this machine again: ${add}, then start it on a new data directory.`
+  const hint =
+    `To use this machine again: ${add}, then start it on a new data directory. ` +
+    'If replaceLostDisk has replaced it, as after a start without its volume, a new data directory is enough.'
   return new BalsaError('REMOVED', `member ${name} (${formatId(id)}) was removed from the cluster`, { cause, hint })
 }
 

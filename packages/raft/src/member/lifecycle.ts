@@ -217,8 +217,11 @@ export class Lifecycle<Parts, Front extends MemberFront> {
   async #catchUp(run: Run): Promise<void> {
     const { replica, storage } = run.consensus
     this.health.isStatePartial ||= storage.recovered.voteFloor !== undefined
-    if (!this.health.isStatePartial) return
     try {
+      if (!this.health.isStatePartial) {
+        if (this.#serving === null && run.replacement !== null) await run.replacement.granted(this.#stop, 'appliedIndex')
+        return
+      }
       await replica.waitFor('caught-up', { signal: this.#stop })
     } catch (error) {
       throw replica.status().state === 'running' ? error : ((await run.ended()) ?? error)

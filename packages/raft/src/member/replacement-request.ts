@@ -11,6 +11,8 @@ import type { Discovery, MemberPorts } from './options.js'
 import { REPLACE, REPLACE_TIMEOUTS } from './replacement-grant.js'
 
 type Ports = Pick<MemberPorts, 'clock' | 'logger' | 'name' | 'identity'> & { readonly discovery: Discovery }
+/** How far the entry that gives this member its place must have got. */
+type Stage = 'commitIndex' | 'appliedIndex'
 
 const POLL_MS = 50
 const NO_LEADER = 'no leader responds: a majority must run with its data'
@@ -40,9 +42,9 @@ export class ReplacementRequest {
   }
 
   /** Resolves when this member has its place, or on `signal`. Throws STOPPED, or what `onWaiting` throws. */
-  async granted(signal: { readonly aborted: boolean }): Promise<void> {
+  async granted(signal: { readonly aborted: boolean }, stage?: Stage): Promise<void> {
     const { discovery, name } = this.#ports
-    while (!this.#hadPlace && !this.#isGranted() && !signal.aborted) {
+    while (!this.#hadPlace && !this.#isGranted(stage) && !signal.aborted) {
       if (!this.#isRunning) throw new BalsaError('STOPPED', 'the member stopped before it had its place')
       if (this.#obstacle === null) discovery.onProgress?.()
       else discovery.onWaiting?.(`${name} cannot take its place yet: ${this.#obstacle}`)
@@ -54,10 +56,10 @@ export class ReplacementRequest {
     return this.#replica.status().state === 'running'
   }
 
-  #isGranted(): boolean {
-    const { id, configuration, lastIndex, commitIndex } = this.#replica.status()
+  #isGranted(stage: Stage = 'commitIndex'): boolean {
+    const { id, configuration, lastIndex, [stage]: reachedIndex } = this.#replica.status()
     this.#placedIndex = hasPlace(configuration, id) ? Math.min(this.#placedIndex, lastIndex) : Infinity
-    return commitIndex >= this.#placedIndex
+    return reachedIndex >= this.#placedIndex
   }
 
   async #run(): Promise<void> {
@@ -74,6 +76,7 @@ export class ReplacementRequest {
         cancel = () => timer.cancel()
       })
     }
+    this.#obstacle = null
     if (this.#isRunning) this.#replica[INTRODUCE]([])
   }
 
