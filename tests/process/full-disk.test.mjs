@@ -257,6 +257,7 @@ test('compacts history early on a small disk, and allows deletes on a disk full 
   assert.equal((await store.get('same'))?.value.length, MIB)
 })
 
+// A figure that never changes cannot show who has filled the disk, so each case waits out one lasting shortage.
 for (const [figure, wrong] of Object.entries({ missing: { blocks: 0 }, zero: { bavail: 0 }, 'too high': { bavail: 2 ** 30 } })) {
   test(`overwrites more than the disk holds although the free space is reported as ${figure}`, { skip }, async (context) => {
     const dataDir = join(root, figure)
@@ -269,7 +270,8 @@ for (const [figure, wrong] of Object.entries({ missing: { blocks: 0 }, zero: { b
       syncBuiltinESMExports()
       return store.close()
     })
-    for (let at = 0; at < 600; at++) await until(() => store.put('same', valueOf(at)).catch(() => null), { what: `space for put ${at}` })
+    for (let at = 0; at < 600; at++)
+      await until(() => store.put('same', valueOf(at)).catch(() => null), { what: `space for put ${at}`, timeoutMs: 90_000 })
     assert.ok((await store.get('same'))?.text() === valueOf(599) && statfs.mock.callCount() > 0)
   })
 }

@@ -74,7 +74,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 69 * MIB])
   })
 
-  it('lacks room at once when its own growth fills the disk', async () => {
+  it('blames its own growth at once only if the figure fell with it', async () => {
     const { clock, sizes, keep, write, needs } = await member(100, figure)
     await keep()
     for (let step = 0; step < 9; step++) {
@@ -83,6 +83,8 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
       sizes.historyBytes += 10 * MIB
       await clock.advanceAsync(1000)
     }
+    expect(needs.at(-1)?.lacksRoom).toBe(figure(MIB) !== figure(0))
+    await clock.advanceAsync(LASTING_MS)
     expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps: true })
   })
 
