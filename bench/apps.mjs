@@ -12,7 +12,7 @@
  *                  its callers are per client, so compare put:1 with --clients 50 to put:17 without
  *   --beside DIR   add the openStore of another built checkout as a side
  *   --rounds N     measurements of 1.5 s for each workload and side (3)
- *   --warm-up N    seconds of warm-up for each workload and side (7)
+ *   --warm-up N    seconds of warm-up for each workload and side (10)
  */
 import { execFileSync, fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -42,7 +42,7 @@ const flags = readFlags(import.meta.url, {
   clients: { type: 'string' },
   beside: { type: 'string' },
   rounds: { type: 'string', default: '3' },
-  'warm-up': { type: 'string', default: '7' },
+  'warm-up': { type: 'string', default: '10' },
 })
 const [rounds, warmUpSeconds] = [wholeNumber('rounds', flags.rounds, 1), wholeNumber('warm-up', flags['warm-up'], 1)]
 const clientCount = flags.clients === undefined ? 0 : wholeNumber('clients', flags.clients, IDS.length)

@@ -5,7 +5,7 @@
  * and 500 schedules that are due at once.
  *
  *   --rounds N    measurements of each setup (default 3)
- *   --warm-up N   seconds of warm-up for each setup (default 4)
+ *   --warm-up N   seconds of warm-up for each load and setup (default 10)
  *   --beside DIR  compares with another built checkout of Balsa instead of BullMQ
  *   --only PART   rates, group or schedules
  */
@@ -39,7 +39,7 @@ const LOADS = [
 
 const flags = readFlags(import.meta.url, {
   rounds: { type: 'string', default: '3' },
-  'warm-up': { type: 'string', default: '4' },
+  'warm-up': { type: 'string', default: '10' },
   beside: { type: 'string' },
   only: { type: 'string' },
 })
@@ -84,8 +84,9 @@ async function measure(
 }
 
 async function rates() {
-  for (const apps of Object.values(sides)) for (const load of LOADS.slice(1)) await measure(apps, load, warmUpMs)
   for (const load of LOADS) {
+    for (const apps of Object.values(sides))
+      for (let round = 0, untilMs = performance.now() + warmUpMs; performance.now() < untilMs; ) await measure(apps, load, TURN_MS, round++)
     /** @type {number[][]} */
     const turns = []
     for (let round = 0; round < rounds; round++) {
