@@ -9,7 +9,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { startingPoint } from '../../packages/balsa/src/daemon/starting-point.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite, type Start } from './sites.js'
 
-it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s never dials the former addresses, even after a restart', async (entryPoint) => {
+it.each<[EntryPoint, string]>([
+  ...(Object.keys(ENTRY_POINTS) as EntryPoint[]).map((entryPoint): [EntryPoint, string] => [entryPoint, 'copied']),
+  ['openStore', 'empty'],
+])('%s never dials the former addresses, even after a restart, if its last member is %s', async (entryPoint, last) => {
   const site = await nodeSite(entryPoint)
   const startAll = (names: string[], start?: Start) => Promise.all(names.map((name) => site.start(name, start)))
   const original = await startAll(['m1', 'm2', 'm3'])
@@ -30,7 +33,8 @@ it.each(Object.keys(ENTRY_POINTS) as EntryPoint[])('%s never dials the former ad
     await expect.poll(async () => (await node.view()).addresses, { timeout: 60_000 }).toEqual([m1, m2, site.members.m3])
   await Promise.all(copies.map((node) => node.close()))
   expect(await (await startAll(['m1', 'm2'], { members }))[0]?.add()).toBe(4)
-  expect(await (await site.start('m3', { members })).add()).toBe(5)
+  if (last === 'empty') await site.erase('m3')
+  expect(await (await site.start('m3', { members, replaceLostDisk: last === 'empty' })).add()).toBe(5)
   expect(dialed).toEqual([])
   expect(site.log()).toContain('shares no address with the log')
 })

@@ -3,12 +3,13 @@
  *
  * If the configured member list shares no address with the log, either all members have moved or the directory is a copy. In both cases
  * the log's addresses must not be dialed. The members then update their entries one by one, so the log stops showing this before it is rid
- * of them. They are therefore recorded in the file `former-addresses`, one `<member id> <address>` per line.
+ * of them. They are therefore recorded in the file `former-addresses`, one `<member id> <address>` per line. An empty member, which is about
+ * to receive that log, takes them from its peers.
  *
  * Without a list, a directory at another address is a member that has moved, unless that member still responds at its logged address.
  */
 import { type Identity, type Member, messageOf } from '@balsa/raft'
-import { type MemberPorts, readFile, replaceFile } from '@balsa/raft/internal'
+import { entryOf, type MemberPorts, readFile, replaceFile } from '@balsa/raft/internal'
 import { sameAddress } from '../net/same-address.js'
 
 const NAME = 'former-addresses'
@@ -28,8 +29,6 @@ export interface FormerAddresses {
   readonly save: () => Promise<void>
 }
 
-export const entryOf = ({ id, address }: Pick<Member, 'id' | 'address'>): string => `${id} ${address}`
-
 type Ports = Pick<MemberPorts, 'directory' | 'fileSystem' | 'logger'> & {
   readonly place: Pick<MemberPorts, 'discovery'> & { readonly list?: MemberList | undefined }
 }
@@ -40,7 +39,7 @@ export async function formerAddresses(ports: Ports, identity: Identity, logged: 
   const { list } = ports.place
   const path = `${directory}/${NAME}`
   let saved = (await fileSystem.exists(path)) ? new TextDecoder().decode(await readFile(fileSystem, path)) : ''
-  const recorded = saved.split('\n').filter(Boolean)
+  const recorded = [...saved.split('\n').filter(Boolean), ...(logged.length === 0 ? await recordedByPeers(ports, identity) : [])]
   // The list that bootstrapped this cluster is at worst outdated.
   const fitsList = (entries: readonly string[]): boolean =>
     list?.clusterId === identity.clusterId ||
@@ -71,6 +70,11 @@ export async function formerAddresses(ports: Ports, identity: Identity, logged: 
   }
   let writing = Promise.resolve()
   return { entries, save: () => (writing = writing.then(write)) }
+}
+
+async function recordedByPeers({ place: { discovery } }: Ports, { clusterId }: Identity): Promise<string[]> {
+  const states = await Promise.all(discovery?.peers.map(({ address }) => discovery.probe(address)) ?? [])
+  return states.flatMap((state) => (state.type === 'running' && state.clusterId === clusterId ? (state.former ?? []) : []))
 }
 
 async function originalRuns({ place: { discovery } }: Ports, { clusterId }: Identity, { id, address }: Member): Promise<boolean> {

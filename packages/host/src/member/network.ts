@@ -1,8 +1,8 @@
 /** The peer network of a member on Node.js. */
 import type { BalsaError, Lane, Member, MemberId, TransportHandlers } from '@balsa/raft'
-import type { MemberNames, MemberNetwork, MemberPorts, TransportParts } from '@balsa/raft/internal'
+import { entryOf, type MemberNames, type MemberNetwork, type MemberPorts, type TransportParts } from '@balsa/raft/internal'
 import { TcpTransport, type TcpTransportOptions } from '../net/tcp-transport.js'
-import { entryOf, type FormerAddresses, formerAddresses } from './former-addresses.js'
+import { type FormerAddresses, formerAddresses } from './former-addresses.js'
 import { aloneAfterMs } from './own-directory.js'
 import { emptyJson, type PeerAccess, viewJson } from './peer-probes.js'
 import type { Place } from './place.js'
@@ -42,7 +42,9 @@ export class MemberTransport extends TcpTransport {
   constructor(plan: NetworkPlan, { peers, view, ...parts }: TransportParts) {
     const { access, place } = plan
     // A waiting member counts as undecided, or a node that brings data would take the waiting majority for a second cluster.
-    const port = access.port(() => (this.#state === 'waiting' ? emptyJson(place.clusterId, false) : viewJson(view())))
+    const port = access.port(() =>
+      this.#state === 'waiting' ? emptyJson(place.clusterId, false) : viewJson(view(), this.#former?.entries),
+    )
     const [listen, ...more] = access.listeners
     const settings = plan.settings()
     const addressHints = new Map(settings.addressHints)

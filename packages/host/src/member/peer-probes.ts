@@ -24,11 +24,12 @@ export const OPENING_JSON = { starting: true, hasData: true } as const
 export const emptyJson = (clusterId: number, joins: boolean): object =>
   joins ? { starting: true, hasData: false } : { clusterId: formatId(clusterId), members: [], undecided: true }
 
-export const viewJson = (view: ClusterView | null): object =>
+export const viewJson = (view: ClusterView | null, former?: ReadonlySet<string>): object =>
   view === null
     ? OPENING_JSON
     : {
         ...view,
+        former: former?.size ? [...former] : undefined,
         clusterId: formatId(view.clusterId),
         memberId: view.memberId && formatId(view.memberId),
         members: view.members.map((member) => ({ ...member, id: formatId(member.id) })),
@@ -58,11 +59,12 @@ function readStarting(body: string): PeerState {
 
 function readState(body: string): PeerState {
   try {
-    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, members } = JSON.parse(body) as Fields
+    const { clusterId: id, memberId, undecided, kind = 'store', established, yields, former, members } = JSON.parse(body) as Fields
     const clusterId = readId(id)
     if (undecided === true) return { type: 'undecided', clusterId }
     const listed = (members as readonly Fields[]).map(readMember)
     const view = { clusterId, kind: readString(kind), established: established !== false, members: listed }
+    if (Array.isArray(former)) Object.assign(view, { former: former.map(readString) })
     const responder = memberId === undefined ? {} : { memberId: asMemberId(readId(memberId)) }
     return { type: 'running', ...view, ...responder, ...(yields === true ? { yields } : {}) }
   } catch {

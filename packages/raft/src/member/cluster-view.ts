@@ -21,7 +21,11 @@ export interface ClusterView {
   readonly members: readonly ListedMember[]
   /** Whether the responder stops if it finds another cluster for its member list. Releases up to 0.3.0 do not. */
   readonly yields?: boolean
+  /** The entries (see `entryOf`) that the responder does not dial, because its cluster may be a copy. Omitted if there are none. */
+  readonly former?: readonly string[] | undefined
 }
+
+export const entryOf = ({ id, address }: Pick<Member, 'id' | 'address'>): string => `${id} ${address}`
 
 export type PeerState =
   | { readonly type: 'unreachable'; readonly reason: string }

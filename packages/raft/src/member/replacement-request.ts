@@ -6,7 +6,7 @@ import { BalsaError, messageOf } from '../base/errors.js'
 import type { Configuration, Member, MemberId } from '../base/types.js'
 import { INTRODUCE } from '../replica/peer-list.js'
 import type { Replica } from '../replica/replica.js'
-import { describePeer, type PeerState } from './cluster-view.js'
+import { describePeer, entryOf, type PeerState } from './cluster-view.js'
 import type { Discovery, MemberPorts } from './options.js'
 import { REPLACE, REPLACE_TIMEOUTS } from './replacement-grant.js'
 
@@ -103,7 +103,7 @@ export class ReplacementRequest {
     return results.includes(null) ? null : results.filter(Boolean).join('; ') || NO_LEADER
   }
 
-  /** Returns the members that the listed peers know, each at the address at which it responded, if it did. */
+  /** Returns the members that the listed peers know, each at the address at which it responded, if it did. Omits former addresses. */
   async #findMembers(): Promise<readonly Member[]> {
     const { discovery, identity } = this.#ports
     const probed = await Promise.all(discovery.peers.map(async (peer) => ({ ...peer, state: await discovery.probe(peer.address) })))
@@ -111,10 +111,9 @@ export class ReplacementRequest {
       state.type === 'running' && state.clusterId === identity.clusterId ? [{ ...state, address }] : [],
     )
     const members = new Map(views.flatMap((view) => view.members).map((member) => [member.id, member]))
-    return [...members.values()].map((member) => ({
-      ...member,
-      address: (views.find(({ memberId }) => memberId === member.id) ?? member).address,
-    }))
+    return [...members.values()]
+      .map((member) => ({ ...member, address: (views.find(({ memberId }) => memberId === member.id) ?? member).address }))
+      .filter((member) => !views.some(({ former }) => former?.includes(entryOf(member))))
   }
 
   /** Describes a member's refusal. Empty if it tells nothing, and null if this member was added by other means. */
