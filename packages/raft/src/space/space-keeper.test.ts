@@ -14,6 +14,7 @@ const FIGURES: [string, Figure][] = [
   ['missing', () => null],
   ['too high', () => 2 ** 40],
   ['zero', () => 0],
+  ['blind to a quota', (free) => 2 ** 40 + free],
 ]
 
 /** A store with 40 MiB of files, and so a reserve of 20 MiB, on a disk with `freeMib` left. */
@@ -74,7 +75,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 69 * MIB])
   })
 
-  it('blames its own growth at once only if the figure fell with it', async () => {
+  it('blames its own growth at once only if the figure fell low with it', async () => {
     const { clock, sizes, keep, write, needs } = await member(100, figure)
     await keep()
     for (let step = 0; step < 9; step++) {
@@ -83,7 +84,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
       sizes.historyBytes += 10 * MIB
       await clock.advanceAsync(1000)
     }
-    expect(needs.at(-1)?.lacksRoom).toBe(figure(MIB) !== figure(0))
+    expect(needs.at(-1)?.lacksRoom).toBe(figure(MIB) === MIB)
     await clock.advanceAsync(LASTING_MS)
     expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps: true })
   })
@@ -116,7 +117,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
   })
 })
 
-it.each(FIGURES.slice(1))('with a figure that is %s, spends half of the reserve on writes while it waits', async (_, figure) => {
+it.each(FIGURES.slice(1, 4))('with a figure that is %s, spends half of the reserve on writes while it waits', async (_, figure) => {
   const { clock, fileSystem, keeper, keep, fill, write, hasLackedRoom } = await member(100, figure)
   await keep()
   await clock.advanceAsync(LASTING_MS)

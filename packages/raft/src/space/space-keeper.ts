@@ -4,7 +4,7 @@
  *  - Only a failed write makes a disk `full`. The file system's figure may be wrong or missing, so it can only make a disk `low`.
  *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
  *    has it back, it stays full and accepts only commands that free space.
- *  - What cannot be undone needs a shortage that has lasted for LASTING_MS, or a figure that fell with the member's own growth. A
+ *  - What cannot be undone needs a shortage that has lasted for LASTING_MS, or a figure that fell low with the member's own growth. A
  *    shortage that returns within LASTING_MS has not ended.
  *  - If the figure does not explain a failed write, half of the reserve carries writes through that wait.
  */
@@ -200,7 +200,7 @@ export class SpaceKeeper extends DiskSpace {
     const haveOthersTaken = this.#samples.some((sample) => sample.figure - lowest > 2 * Math.max(grown, this.leastBytes))
     const hasTaken = this.#samples.some((sample) => sample.figure > lowest && ownBytes - sample.ownBytes > this.leastBytes)
     const isLasting = this.#samples.every((sample) => sample.isShort) || (hasRunOut && nowMs - this.#lackedAtMs < LASTING_MS)
-    const lacksRoom = isShort && (isLasting || (hasTaken && !haveOthersTaken))
+    const lacksRoom = isShort && (isLasting || (lowest < historyBytes && hasTaken && !haveOthersTaken))
     if (lacksRoom && hasRunOut) this.#lackedAtMs = nowMs
     // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
     const missing = hasRunOut && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
