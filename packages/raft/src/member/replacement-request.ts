@@ -41,10 +41,11 @@ export class ReplacementRequest {
     if (!votes) void this.#run()
   }
 
-  /** Resolves when this member has its place, or on `signal`. Throws STOPPED, or what `onWaiting` throws. */
+  /** Resolves when this member has its place. Throws ABORTED, STOPPED, or what `onWaiting` throws. */
   async granted(signal: { readonly aborted: boolean }, stage?: Stage): Promise<void> {
     const { discovery, name } = this.#ports
-    while (!this.#hadPlace && !this.#isGranted(stage) && !signal.aborted) {
+    while (!this.#hadPlace && !this.#isGranted(stage)) {
+      if (signal.aborted) throw new BalsaError('ABORTED', 'the start of the member was aborted before it had its place')
       if (!this.#isRunning) throw new BalsaError('STOPPED', 'the member stopped before it had its place')
       if (this.#obstacle === null) discovery.onProgress?.()
       else discovery.onWaiting?.(`${name} cannot take its place yet: ${this.#obstacle}`)
@@ -113,7 +114,9 @@ export class ReplacementRequest {
     const members = new Map(views.flatMap((view) => view.members).map((member) => [member.id, member]))
     return [...members.values()]
       .map((member) => ({ ...member, address: (views.find(({ memberId }) => memberId === member.id) ?? member).address }))
-      .filter((member) => !views.some(({ former }) => former?.includes(entryOf(member))))
+      .filter(
+        (member) => views.some(({ memberId }) => memberId === member.id) || !views.some(({ former }) => former?.includes(entryOf(member))),
+      )
   }
 
   /** Describes a member's refusal. Empty if it tells nothing, and null if this member was added by other means. */
