@@ -70,6 +70,11 @@ describe('a call whose executing member stops responding', () => {
   it('a call is not run a third time after two members died silently while running it', async () => {
     const { cluster, begin, processes, caller } = await clusterOf(5)
     const call = begin('bad', 'kill')
+    // Keep the caller out of the first election: as the next leader it would die itself, and report nothing.
+    await cluster.advance(100)
+    cluster.pause(caller)
+    await cluster.advance(3000)
+    cluster.resume(caller)
     await cluster.advance(21_000)
     expect(processes.frozen).toHaveLength(2)
     expect(processes.frozen).not.toContain(caller)
