@@ -3,8 +3,8 @@
  *
  * If the configured member list shares no address with the log, either all members have moved or the directory is a copy. In both cases
  * the log's addresses must not be dialed. The members then update their entries one by one, so the log stops showing this before it is rid
- * of them. They are therefore recorded in the file `former-addresses`, one `<member id> <address>` per line. An empty member, which is about
- * to receive that log, takes them from its peers.
+ * of them. They are therefore recorded in the file `former-addresses`, one `<member id> <address>` per line. An empty member, which is
+ * about to receive that log, takes them from its peers.
  *
  * Without a list, a directory at another address is a member that has moved, unless that member still responds at its logged address.
  */
