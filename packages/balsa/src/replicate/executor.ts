@@ -301,7 +301,8 @@ export class Executor {
       // A schema ends the batch, so that the position of each call's record stays that of its request.
       const schema = foreignFields?.schemaAfter(changes, state, draft)
       if (schema !== undefined) writeRecord(this.#writer, { schema, changes: NO_CHANGES })
-      if (schema !== undefined || 2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
+      // Time-limited commands would share one async context, so each runs alone.
+      if (isLimited || schema !== undefined || 2 * this.#writer.length >= partBytes || ports.clock.now() >= untilMs) break
     }
     return count
   }

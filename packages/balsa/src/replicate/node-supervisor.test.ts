@@ -1,3 +1,5 @@
+import { executionAsyncId } from 'node:async_hooks'
+import { outsideContext } from '@balsa/host/internal'
 import { SeededRandom } from '@balsa/raft'
 import { expect, it } from 'vitest'
 import { nodeSupervisor } from './node-supervisor.js'
@@ -10,6 +12,17 @@ import { encodeValue } from './values.js'
 it('runLimited returns true for code that finishes in time, and propagates its errors', () => {
   expect(nodeSupervisor.runLimited(() => undefined, 60_000)).toBe(true)
   expect(() => nodeSupervisor.runLimited(() => JSON.parse('!'), 60_000)).toThrow(SyntaxError)
+})
+
+it('an interruption leaves no async scope open, for which Node.js would abort the process', () => {
+  const before = executionAsyncId()
+  let hasStarted = false
+  const hang = () => {
+    for (;;) hasStarted = true
+  }
+  for (let limitMs = 20; !hasStarted; limitMs *= 2) nodeSupervisor.runLimited(() => outsideContext(hang), limitMs)
+  expect(executionAsyncId()).toBe(before)
+  expect(outsideContext(executionAsyncId)).not.toBe(before)
 })
 
 it('a rollback restores the state wherever runLimited interrupted the commands', () => {

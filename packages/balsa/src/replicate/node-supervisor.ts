@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Context, createContext, Script } from 'node:vm'
+import { inSingleContext } from '@balsa/host/internal'
 import { codeOf } from '@balsa/raft/internal'
 import type { Supervisor } from './member-context.js'
 
@@ -17,15 +18,16 @@ export const nodeSupervisor: Supervisor = {
     isDeepStrictEqual({}, {})
     // Call `run` from a vm script, because a script's timeout also interrupts the functions that it calls.
     sandbox ??= { script: new Script('run()'), context: createContext({}) }
-    sandbox.context['run'] = run
+    const { script, context } = sandbox
+    context['run'] = run
     try {
-      sandbox.script.runInContext(sandbox.context, { timeout: limitMs })
+      inSingleContext((): unknown => script.runInContext(context, { timeout: limitMs }))
       return true
     } catch (error) {
       if (codeOf(error) === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return false
       throw error
     } finally {
-      sandbox.context['run'] = undefined
+      context['run'] = undefined
     }
   },
   onExit(listener) {

@@ -14,12 +14,29 @@ for (const key of Object.getOwnPropertySymbols(EMPTY)) if (CONTEXT_KEYS.includes
 
 type Callable = (...args: never[]) => unknown
 
+let mayEnterScopes = true
+
 /** Each call gets a resource of its own, or its `enterWith` would change the context of later calls. */
 const runIn = <Value>(context: AsyncResource, run: () => Value): Value =>
-  context.runInAsyncScope(() => new AsyncResource(TYPE).runInAsyncScope(run))
+  mayEnterScopes ? context.runInAsyncScope(() => new AsyncResource(TYPE).runInAsyncScope(run)) : run()
 
 /** Calls `run` in an empty context, which the timers, sockets and promises that it creates inherit. */
 export const outsideContext = <Value>(run: () => Value): Value => runIn(EMPTY, run)
+
+/**
+ * Calls `run` in one empty context, and enters no other until it returns. This is for code that a vm timeout may interrupt: that skips the
+ * `finally` blocks which leave a scope, and Node.js aborts the process when it finds one open.
+ */
+export const inSingleContext = <Value>(run: () => Value): Value =>
+  outsideContext(() => {
+    const before = mayEnterScopes
+    mayEnterScopes = false
+    try {
+      return run()
+    } finally {
+      mayEnterScopes = before
+    }
+  })
 
 /** Binds a function to the current context. Returns any other value as it is, so that the usual validation sees it. */
 export function bindContext<Value>(value: Value): Value {
