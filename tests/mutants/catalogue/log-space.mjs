@@ -19,7 +19,7 @@ export const logSpace = [
   {
     key: 'LS3',
     title: 'one sample of a full disk compacts the history',
-    patches: [['raft/space/space-keeper', 'isShort && (isLasting ||', 'isShort && (true ||']],
+    patches: [['raft/space/space-keeper', 'historyBytes > Math.max(free, lasting)', 'historyBytes > free']],
     swarm: ['space'],
   },
   {

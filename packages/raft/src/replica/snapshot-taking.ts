@@ -98,9 +98,10 @@ export class SnapshotTaker<Result> {
   /** Called after each batch. Starts a snapshot if one is due. */
   applied(bytes: number): void {
     this.#log.appliedBytes += bytes
+    const log = this.#measure(bytes)
     const { appliedIndex } = this.#applyLoop
     if (this.#phase !== IDLE || appliedIndex <= this.#snapshotIndex || !this.#hasConfigurationAt(appliedIndex)) return
-    if (isSnapshotDue(this.#policy, this.#measure(bytes)) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
+    if (isSnapshotDue(this.#policy, log) || (!this.#core.isWitness && this.#machine.wantsSnapshot?.() === true)) {
       this.#request(!this.#core.isWitness && this.#durable?.needsWholeSnapshots !== true && this.#durable !== null ? 'reference' : 'whole')
     }
   }

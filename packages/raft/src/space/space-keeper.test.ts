@@ -62,7 +62,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
   it('releases the reserve for a blocked write, and admits only deletes until it is back, even after a restart', async () => {
     const { clock, fileSystem, keeper, keep, fill, admitted } = await member(100, figure)
     await keep()
-    await fill(11)
+    await fill()
     expect([keeper.isFull, keeper.isBlocked, admitted()]).toEqual([true, false, [DELETE]])
     expect([keeper.isLogAmple, keeper.logLimit(0)]).toEqual([false, 4 * MIB])
     expect(keeper.workingBytes('data')).toBeLessThanOrEqual(25 * MIB)
@@ -72,7 +72,7 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     expect([keeper.isFull, admitted()]).toEqual([true, [DELETE]])
     await fileSystem.remove('data/ballast')
     await clock.advanceAsync(3000)
-    expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 69 * MIB])
+    expect([keeper.isFull, fileSystem.freeBytes]).toEqual([false, 79 * MIB])
   })
 
   it('blames its own growth at once only if the figure fell low with it', async () => {
@@ -115,19 +115,6 @@ describe.each(FIGURES)('with a figure that is %s', (_, figure) => {
     await fill()
     expect(needs.at(-1)?.lacksRoom).toBe(expected)
   })
-})
-
-it.each(FIGURES.slice(1, 4))('with a figure that is %s, spends half of the reserve on writes while it waits', async (_, figure) => {
-  const { clock, fileSystem, keeper, keep, fill, write, hasLackedRoom } = await member(100, figure)
-  await keep()
-  await clock.advanceAsync(LASTING_MS)
-  await fill()
-  expect([keeper.isFull, hasLackedRoom(), fileSystem.freeBytes]).toEqual([false, false, 9 * MIB])
-  await clock.advanceAsync(LASTING_MS)
-  expect([keeper.isFull, hasLackedRoom()]).toEqual([false, true])
-  void write('more', 10 * MIB)
-  await clock.advanceAsync(3000)
-  expect([keeper.isFull, keeper.isBlocked]).toEqual([true, false])
 })
 
 it.each(['data', 'log', 'tables'])(
@@ -213,4 +200,14 @@ it('releases the reserve that a crash has left, and limits the log by its own vo
   await write('spare-0.tmp', MIB)
   await keeper.open({ ...ports, storage: { walDirectory: 'log' }, freeBytes: (directory) => (directory === 'log' ? 100 * MIB : 2 ** 40) })
   expect([await fileSystem.list('data'), keeper.isLogAmple, keeper.logLimit(20 * MIB)]).toEqual([[], false, 20 * MIB])
+})
+
+it('takes its reserve as the store grows, without waiting for the next poll', async () => {
+  const { clock, fileSystem, keeper, sizes, keep } = await member(100, () => 2 ** 40)
+  sizes.fileBytes = MIB
+  await keep()
+  sizes.fileBytes = 20 * MIB
+  keeper.logLimit(0, 19 * MIB)
+  await clock.advanceAsync(10)
+  expect(fileSystem.freeBytes).toBe(90 * MIB)
 })

@@ -4,9 +4,8 @@
  *  - Only a failed write makes a disk `full`. The file system's figure may be wrong or missing, so it can only make a disk `low`.
  *  - On a low disk the log shrinks, and a store holds a reserve file. A write that finds no space releases the reserve. Until the member
  *    has it back, it stays full and accepts only commands that free space.
- *  - What cannot be undone needs a shortage that has lasted for LASTING_MS, or a figure that fell low with the member's own growth. A
- *    shortage that returns within LASTING_MS has not ended.
- *  - If the figure does not explain a failed write, half of the reserve carries writes through that wait.
+ *  - What cannot be undone goes by the lasting free space. The member's own growth lowers that at once, and anything else after LASTING_MS.
+ *    A lasting shortage that returns within LASTING_MS has not ended.
  */
 import { BalsaError } from '../base/errors.js'
 import type { Clock, Timer } from '../ports/clock.js'
@@ -76,25 +75,21 @@ export class SpaceKeeper extends DiskSpace {
   #user: SpaceUser | null = null
   #timer: Timer | null = null
   #storeBytes = 0
+  #unpolledBytes = 0
   #log: { readonly figure: number | null; appliedBytes: number } = { figure: null, appliedBytes: 0 }
-  /** The samples of the last LASTING_MS. `isShort`: the history exceeded the free space. */
-  #samples: { readonly atMs: number; readonly figure: number; readonly ownBytes: number; readonly isShort: boolean }[] = []
-  /** The lowest figure of the member's volumes when a write last failed. A poll could miss a short fault. */
-  #failedFigure = 0
+  /** The free space plus the member's own bytes, at each recent sample. */
+  #rooms: { atMs: number; readonly bytes: number }[] = []
   /** When the member last ran out of space for a lasting cause. */
   #lackedAtMs = -Infinity
-  /** `isSpent`: writes have needed it. `releasedAtMs`: when it last gave space back, which it also does if it fails to grow. */
-  readonly #reserve = { bytes: 0, isSpent: false, releasedAtMs: -Infinity }
+  /** `releasedAtMs`: when it last gave space back, which it also does if it fails to grow. */
+  readonly #reserve = { bytes: 0, releasedAtMs: -Infinity }
   #reserving: Promise<unknown> | null = null
   readonly #endShortage: Record<string, (() => void) | undefined> = {}
 
   constructor(clock: Clock, onChange: (error: BalsaError | null) => void) {
     super(clock, (error) => {
       onChange(error)
-      if (error === null) return
-      const { directory, storage, repair } = this.#ports ?? {}
-      this.#failedFigure = Math.min(...[directory, storage?.walDirectory, repair?.stateDirectory].map((each) => this.#sample(each) ?? 0))
-      if (this.replica !== null) clock.defer(() => this.replica?.onFull())
+      if (error !== null && this.replica !== null) clock.defer(() => this.replica?.onFull())
     })
     this.clock = clock
   }
@@ -144,6 +139,9 @@ export class SpaceKeeper extends DiskSpace {
   /** How much log fits beside a second snapshot of `snapshotBytes`. It samples when the calls' `appliedBytes` add up to a MiB. */
   logLimit(snapshotBytes: number, appliedBytes = Infinity): number {
     this.#log.appliedBytes += appliedBytes
+    // Poll by bytes too. With too high a figure, the disk could fill before the next poll has taken a reserve.
+    if (this.#user !== null && this.#unpolledBytes < this.leastBytes && (this.#unpolledBytes += appliedBytes) >= this.leastBytes)
+      this.#pollIn(0, this.#user)
     if (this.#log.appliedBytes >= this.mibBytes) this.#log = { figure: this.#sample(this.#ports?.storage?.walDirectory), appliedBytes: 0 }
     const free = this.isFull ? 0 : (this.#log.figure ?? Infinity)
     return Math.max(this.leastBytes, LOG_SHARE * (free - snapshotBytes))
@@ -153,7 +151,7 @@ export class SpaceKeeper extends DiskSpace {
   workingBytes(directory: string): number | null {
     const figure = this.#sample(directory)
     // A figure of 0 says nothing: root can write beyond it.
-    return this.isFull || this.#reserve.isSpent ? Math.min(figure || Infinity, RESERVE_MARGIN * this.#reserveBytes) : figure || null
+    return this.isFull ? Math.min(figure || Infinity, RESERVE_MARGIN * this.#reserveBytes) : figure || null
   }
 
   #sample(directory = this.#ports?.directory ?? ''): number | null {
@@ -168,9 +166,11 @@ export class SpaceKeeper extends DiskSpace {
 
   /** Samples the disk and holds a reserve for a store, until `release`. */
   keep(user: SpaceUser): void {
+    const { fileBytes, logBytes, historyBytes } = user.sizes()
     this.#user = user
+    this.#storeBytes = fileBytes
     // Assume that there was room until now, because a member may start during a passing fault.
-    this.#samples = [{ atMs: this.clock.now(), figure: 2 * user.sizes().historyBytes, ownBytes: Infinity, isShort: false }]
+    this.#rooms = [{ atMs: this.clock.now(), bytes: fileBytes + logBytes + this.#reserveBytes + 2 * historyBytes }]
     this.#poll(user)
   }
 
@@ -182,56 +182,66 @@ export class SpaceKeeper extends DiskSpace {
     await this.#resize(0)
   }
 
-  #poll(user: SpaceUser): void {
-    const [figure, nowMs] = [this.#sample(), this.clock.now()]
-    const { fileBytes, logBytes, historyBytes } = user.sizes()
-    const hasRunOut = this.isFull || this.#reserve.isSpent
-    const delayMs = hasRunOut ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
-    this.#timer = this.clock.setTimer(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), () => this.#poll(user))
-    this.#storeBytes = fileBytes
-    const isAmple = !hasRunOut && this.#isAmple(figure)
-    const free = hasRunOut ? 0 : figure || Infinity
-    const [ownBytes, isShort] = [fileBytes + logBytes + this.#reserveBytes, !isAmple && historyBytes > free]
-    this.#samples.push({ atMs: nowMs, figure: figure ?? 0, ownBytes, isShort })
-    // A sample holds until the next one, or a suspended process would decide from a single sample.
-    while (nowMs - (this.#samples[1]?.atMs ?? nowMs) >= LASTING_MS) this.#samples.shift()
-    const grown = ownBytes - Math.min(...this.#samples.map((sample) => sample.ownBytes))
-    const lowest = hasRunOut ? this.#failedFigure : (figure ?? 0)
-    const haveOthersTaken = this.#samples.some((sample) => sample.figure - lowest > 2 * Math.max(grown, this.leastBytes))
-    const hasTaken = this.#samples.some((sample) => sample.figure > lowest && ownBytes - sample.ownBytes > this.leastBytes)
-    const isLasting = this.#samples.every((sample) => sample.isShort) || (hasRunOut && nowMs - this.#lackedAtMs < LASTING_MS)
-    const lacksRoom = isShort && (isLasting || (lowest < historyBytes && hasTaken && !haveOthersTaken))
-    if (lacksRoom && hasRunOut) this.#lackedAtMs = nowMs
-    // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
-    const missing = hasRunOut && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
-    const helps = !this.isStuck && historyBytes > Math.max(missing, this.leastBytes)
-    if (!isAmple || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(figure, helps && !lacksRoom && !haveOthersTaken)
-    user.onSample({ garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes), lacksRoom, helps })
+  #pollIn(delayMs: number, user: SpaceUser): void {
+    this.#timer?.cancel()
+    this.#timer = this.clock.setTimer(delayMs, () => this.#poll(user))
   }
 
-  #keepReserve(figure: number | null, carriesWrites: boolean): void {
-    const { bytes, isSpent, releasedAtMs } = this.#reserve
+  #poll(user: SpaceUser): void {
+    const figure = this.#sample()
+    const { fileBytes, logBytes, historyBytes } = user.sizes()
+    const delayMs = this.isFull ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
+    this.#pollIn(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), user)
+    this.#unpolledBytes = 0
+    this.#storeBytes = fileBytes
+    const isAmple = !this.isFull && this.#isAmple(figure)
+    if (!isAmple || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(figure)
+    const free = this.isFull ? 0 : figure || Infinity
+    // When the figure falls to 0, a write is about to fail. If none has after a while, the figure is wrong.
+    const isUndecided = figure === 0 && !this.isFull && this.clock.now() - (this.#rooms.at(-1)?.atMs ?? 0) < 2 * POLL_MS.max
+    const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
+    // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
+    const missing = this.isFull && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
+    const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
+    const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
+    if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
+    user.onSample({
+      garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
+      lacksRoom,
+      helps: !this.isStuck && historyBytes > Math.max(missing, this.leastBytes),
+    })
+  }
+
+  /** Records a sample, and returns the free space that the member would have with the most room of the last LASTING_MS. */
+  #lastingBytes(free: number, ownBytes: number): number {
+    const nowMs = this.clock.now()
+    const bytes = free + ownBytes + this.#reserve.bytes
+    // A sample holds until the next one, or a suspended process would decide from a single sample.
+    const previous = this.#rooms.at(-1)
+    if (previous !== undefined) previous.atMs = nowMs
+    this.#rooms = [...this.#rooms.filter((room) => room.bytes > bytes && nowMs - room.atMs < LASTING_MS), { atMs: nowMs, bytes }]
+    return (this.#rooms[0]?.bytes ?? bytes) - ownBytes - this.#reserveBytes
+  }
+
+  #keepReserve(figure: number | null): void {
+    const { bytes, releasedAtMs } = this.#reserve
     const [wanted, sinceMs] = [this.#reserveBytes, this.clock.now() - releasedAtMs]
-    if (this.#reserving !== null || (isSpent && sinceMs < RELEASE_MS)) return
+    if (this.#reserving !== null) return
     // Without any reserve, try now and then even against the figure, because only a write can tell.
     const mayFit = (figure || Infinity) >= RESERVE_MARGIN * wanted - bytes || (bytes === 0 && sinceMs >= LASTING_MS)
     if (this.isBlocked) {
-      if (bytes > 0) this.#reserving = this.#resize(carriesWrites && !isSpent ? Math.floor(bytes / 2) : 0, true)
-    } else if ((isSpent || bytes < 0.75 * wanted) && mayFit && sinceMs >= RELEASE_MS) this.#reserving = this.#resize(wanted)
+      if (bytes > 0) this.#reserving = this.#resize(0, true)
+    } else if (bytes < 0.75 * wanted && mayFit && sinceMs >= RELEASE_MS) this.#reserving = this.#resize(wanted)
   }
 
-  /** Never rejects, because a failure to write the reserve must not stop the member. */
+  /** `isSpent`: a blocked write needs the space. Never rejects, because a failure to write the reserve must not stop the member. */
   async #resize(bytes: number, isSpent = false): Promise<void> {
     const reserve = this.#reserve
-    try {
-      if (isSpent && bytes === 0) this.setShortage('reserve', reserveMissing())
-      await (this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null))
-      Object.assign(reserve, { bytes, isSpent }, isSpent && { releasedAtMs: this.clock.now() })
-    } catch (error) {
-      reserve.isSpent = isSpent || (isDiskFull(error) && (reserve.isSpent || reserve.bytes === 0))
-      reserve.releasedAtMs = this.clock.now()
-    }
-    this.setShortage('reserve', reserve.isSpent && reserve.bytes === 0 ? reserveMissing() : null)
+    if (isSpent) this.setShortage('reserve', reserveMissing())
+    const error = await (this.#ports && resizeReserve(this.#ports, bytes, () => this.#user === null).catch((cause: unknown) => cause))
+    if (!error || bytes === 0) reserve.bytes = bytes
+    if (error || isSpent) reserve.releasedAtMs = this.clock.now()
+    this.setShortage('reserve', reserve.bytes === 0 && (isSpent || isDiskFull(error)) ? reserveMissing() : null)
     this.#reserving = null
   }
 }
