@@ -47,12 +47,29 @@ describe('startingPoint', () => {
     expect(await begin(base, [])).toMatchObject({ clusterId: 11, memberId: 5, members: [] })
   })
 
-  it('joins through a peer whose name resolves only after 20 seconds', async () => {
+  function joinThrough(failureAt: (nowMs: number) => string | null) {
     const clock = fastClock()
     const body = JSON.stringify({ clusterId: 'b', members: [row('9', 'n2', 'b:2380', 'learner')] })
-    const get = async () => (clock.now() < 20_000 ? Promise.reject(new Error('getaddrinfo EAI_AGAIN a')) : { code: 200, body })
+    const get = async () => {
+      const code = failureAt(clock.now())
+      return code === null ? { code: 200, body } : Promise.reject(new Error('failed', { cause: { code } }))
+    }
     const options = { clock, get, fileSystem: new MemoryFileSystem(), logger: { info: () => undefined, warn: () => undefined } }
-    expect(await startingPoint({ ...base, state: 'existing', join: ['a:2379'] }, options)).toMatchObject({ memberId: 9 })
+    return { clock, start: startingPoint({ ...base, state: 'existing', join: ['a:2379'] }, options) }
+  }
+
+  it('joins through a peer whose name resolves only after 20 seconds, and which listens a moment later', async () => {
+    const { start } = joinThrough((nowMs) => (nowMs < 20_000 ? 'EAI_AGAIN' : nowMs < 22_000 ? 'ECONNREFUSED' : null))
+    expect(await start).toMatchObject({ memberId: 9 })
+  })
+
+  it.each([
+    ['ENOTFOUND', 30],
+    ['ECONNREFUSED', 6],
+  ])('gives up joining on %s after %d seconds', async (code, seconds) => {
+    const { clock, start } = joinThrough(() => code)
+    await expect(start).rejects.toMatchObject({ code: 'CONFIG' })
+    expect(clock.now() / 1000).toBeCloseTo(seconds, 0)
   })
 
   it.each([

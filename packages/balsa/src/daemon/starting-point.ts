@@ -32,10 +32,16 @@ const WAIT_LOG_MS = 5000
  * belongs to another cluster, or to a replaced member), CORRUPT or IO_ERROR.
  */
 export async function startingPoint(config: ServerConfig, options: StartingPointOptions): Promise<Place> {
-  const direct = planSearch(searchOf(config, options), options)
+  const responses = new Map<string, PeerState>()
+  const direct = planSearch(searchOf(config, options, responses), options)
   const atClientPort = (endpoint: string) => probeClientPort(endpoint, options)
   const atEitherPort = async (address: string) => retryAtClientPort(address, await direct.probe(address), atClientPort)
-  const plan = direct.joins ? { ...direct, probe: config.join.length > 0 ? atClientPort : atEitherPort } : direct
+  const probe = async (address: string): Promise<PeerState> => {
+    const state = await (config.join.length > 0 ? atClientPort : atEitherPort)(address)
+    responses.set(address, state)
+    return state
+  }
+  const plan = direct.joins ? { ...direct, probe } : direct
   // With --join, there are no peer ports at which to look for a second cluster.
   const discovery: Discovery = { ...direct, peers: config.join.length > 0 ? [] : direct.peers }
   const isEmpty = (await findIdentity(plan.fileSystem, config.dataDir, crc32)) === null
@@ -50,7 +56,12 @@ export async function startingPoint(config: ServerConfig, options: StartingPoint
   return start
 }
 
-function searchOf(config: ServerConfig, options: StartingPointOptions): Parameters<typeof planSearch>[0] {
+/** `responses` holds each peer's latest response to a member that joins. */
+function searchOf(
+  config: ServerConfig,
+  options: StartingPointOptions,
+  responses: ReadonlyMap<string, PeerState>,
+): Parameters<typeof planSearch>[0] {
   const { logger, clock = new NodeClock(), fileSystem = new NodeFileSystem() } = options
   const { name, dataDir, clusterId, memberId, members, join, peerAddresses, waitForAllMembersMs = 0 } = config
   const joins = config.state === 'existing'
@@ -62,7 +73,8 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
   const replaces = config.replaceLostDisk === true
   const givesUp = joins && !replaces
   const startMs = clock.now()
-  let loggedMs = clock.now()
+  let resolvedMs = startMs
+  let loggedMs = startMs
   return {
     kind: 'store',
     directory: dataDir,
@@ -84,8 +96,11 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
         throw new BalsaError('CONFIG', `cannot join a cluster: ${dataDir} is empty, and no other member is named`, {
           hint: 'Set --initial-cluster or --join. To bootstrap a cluster, set --initial-cluster-state new.',
         })
-      const limitMs = /ENOTFOUND|EAI_AGAIN|cannot be resolved/.test(reason) ? 1000 * DNS_ATTEMPTS : JOIN_TIMEOUT_MS
-      if (givesUp && clock.now() - startMs >= limitMs) throw cannotJoin(config, reason)
+      const states = [...responses.values()]
+      const hasCluster = states.some(({ type }) => type === 'running')
+      const awaitsName = !hasCluster && states.some((state) => state.type === 'unreachable' && state.isUnresolved)
+      if (awaitsName) resolvedMs = Math.min(clock.now(), startMs + 1000 * DNS_ATTEMPTS - JOIN_TIMEOUT_MS)
+      if (givesUp && clock.now() - resolvedMs >= JOIN_TIMEOUT_MS) throw cannotJoin(config, reason, hasCluster)
       if (givesUp || clock.now() - loggedMs < WAIT_LOG_MS) return
       loggedMs = clock.now()
       logger.warn({ reason }, 'waiting for the other members')
@@ -93,9 +108,9 @@ function searchOf(config: ServerConfig, options: StartingPointOptions): Paramete
   }
 }
 
-function cannotJoin({ join, name, advertisePeer }: ServerConfig, reason: string): BalsaError {
+function cannotJoin({ join, name, advertisePeer }: ServerConfig, reason: string, hasCluster: boolean): BalsaError {
   const endpoints = join.length === 0 ? '' : ` --endpoints ${join.join(',')}`
-  const hint = reason.includes('has no member')
+  const hint = hasCluster
     ? `First: balsactl${endpoints} member add ${name} ${advertisePeer}`
     : 'Check that the members are running. --initial-cluster takes their peer URLs, --join their client addresses.'
   return new BalsaError('CONFIG', `cannot join the cluster: ${reason}`, { hint })

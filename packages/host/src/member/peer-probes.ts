@@ -10,13 +10,14 @@
  */
 import type { Socket } from 'node:net'
 import { asMemberId, formatId, fromPublicId, messageOf } from '@balsa/raft'
-import type { ClusterView, ListedMember, PeerState } from '@balsa/raft/internal'
+import { type ClusterView, codeOf, type ListedMember, type PeerState } from '@balsa/raft/internal'
 import type { Listener } from '../net/address.js'
 import type { PeerPort } from '../net/peer-port.js'
 import { listenAt } from '../net/sockets.js'
 
 export const PROBE_TIMEOUT_MS = 2000
 const MAX_CONNECTIONS = 256
+const LOOKUP_ERRORS = new Set<unknown>(['ENOTFOUND', 'EAI_AGAIN'])
 
 export const OPENING_JSON = { starting: true, hasData: true } as const
 
@@ -42,7 +43,8 @@ export async function probePeer(response: Promise<{ readonly code: number; reado
     if (code === 503) return readStarting(body)
     return code === 200 ? readState(body) : { type: 'unreachable', reason: `HTTP status ${code}` }
   } catch (error) {
-    return { type: 'unreachable', reason: messageOf(error) }
+    const isUnresolved = error instanceof Error && LOOKUP_ERRORS.has(codeOf(error.cause))
+    return { type: 'unreachable', reason: messageOf(error), ...(isUnresolved && { isUnresolved }) }
   }
 }
 

@@ -28,7 +28,8 @@ export interface ClusterView {
 export const entryOf = ({ id, address }: Pick<Member, 'id' | 'address'>): string => `${id} ${address}`
 
 export type PeerState =
-  | { readonly type: 'unreachable'; readonly reason: string }
+  /** `isUnresolved`: the host name has no address, perhaps not yet. */
+  | { readonly type: 'unreachable'; readonly reason: string; readonly isUnresolved?: true }
   /**
    * The responder is opening a directory (`hasData` true), waiting to join (false) or being repaired. Releases up to 0.3.0 omit `hasData`.
    */
