@@ -257,6 +257,15 @@ test('compacts history early on a small disk, and allows deletes on a disk full 
   assert.equal((await store.get('same'))?.value.length, MIB)
 })
 
+test('compacts history early if the data files have a small volume of their own', { skip }, async (context) => {
+  const dataDir = join(root, 'own-volume')
+  mount(join(dataDir, 'tables'), 256)
+  const store = await openStore({ dataDir, deadlineMs: 60_000 })
+  context.after(() => store.close())
+  for (let at = 0; at < 1600; at++) await until(() => store.put('same', valueOf(at)).catch(() => null), { what: `space for put ${at}` })
+  assert.ok((await store.get('same'))?.text() === valueOf(1599))
+})
+
 // A figure that never changes cannot show who has filled the disk, so each case waits out one lasting shortage.
 for (const [figure, wrong] of Object.entries({ missing: { blocks: 0 }, zero: { bavail: 0 }, 'too high': { bavail: 2 ** 30 } })) {
   test(`overwrites more than the disk holds although the free space is reported as ${figure}`, { skip }, async (context) => {

@@ -134,6 +134,17 @@ it.each(['data', 'log', 'tables'])(
   },
 )
 
+it.each([
+  ['tables', true],
+  ['data', false],
+])('if only the volume of %s is small, gives up history: %s', async (small, expected) => {
+  const { clock, keeper, ports, keep, hasLackedRoom } = await member(100)
+  await keeper.open({ ...ports, repair: { stateDirectory: 'tables' }, freeBytes: (path) => (path === small ? 25 : 5000) * MIB })
+  await keep()
+  await clock.advanceAsync(LASTING_MS)
+  expect(hasLackedRoom()).toBe(expected)
+})
+
 it('holds its reserve, and is not full, although the figure says that the reserve does not fit', async () => {
   const { fileSystem, keeper, keep } = await member(100, () => MIB)
   await keep()

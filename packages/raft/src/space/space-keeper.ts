@@ -188,14 +188,16 @@ export class SpaceKeeper extends DiskSpace {
   }
 
   #poll(user: SpaceUser): void {
-    const figure = this.#sample()
+    // The reserve is in the data directory. The state, and so the history, may be on a volume of its own.
+    const reserveFigure = this.#sample()
+    const figure = this.#sample(this.#ports?.repair?.stateDirectory)
     const { fileBytes, logBytes, historyBytes } = user.sizes()
     const delayMs = this.isFull ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
     this.#pollIn(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), user)
     this.#unpolledBytes = 0
     this.#storeBytes = fileBytes
     const isAmple = !this.isFull && this.#isAmple(figure)
-    if (!isAmple || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(figure)
+    if (!isAmple || !this.#isAmple(reserveFigure) || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(reserveFigure)
     const free = this.isFull ? 0 : figure || Infinity
     // When the figure falls to 0, a write is about to fail. If none has after a while, the figure is wrong.
     const isUndecided = figure === 0 && !this.isFull && this.clock.now() - (this.#rooms.at(-1)?.atMs ?? 0) < 2 * POLL_MS.max
