@@ -1,10 +1,11 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { asMemberId } from '@balsa/raft'
+import { asMemberId, MemoryFileSystem } from '@balsa/raft'
 import { expect, it, onTestFinished } from 'vitest'
 import { NodeFileSystem } from '../fs/node-file-system.js'
 import { formerAddresses } from './former-addresses.js'
+import { planSearch } from './place.js'
 
 const LOGGED = ['a:1', 'b:1']
 const CLUSTER_ID = 7
@@ -53,4 +54,14 @@ it.each([false, true])('survives a failed write, and records them if it is asked
   })
   expect(await start(['x:1'])).toHaveLength(2)
   expect(await start(['x:1'], ['x:1', 'b:1'])).toHaveLength(retries ? 2 : 0)
+})
+
+it('gives an empty member those of the peer that it joined through, even if that no longer responds', async () => {
+  const bodies = [JSON.stringify({ clusterId: String(CLUSTER_ID), members: [], former: ['1 a:1'] })]
+  const getMembers = async () => ({ code: 200, body: bodies.pop() ?? (await Promise.reject(new Error('no response'))) })
+  const discovery = planSearch({ peers: [{ name: 'x', address: 'x:1' }] } as never, { getMembers })
+  await discovery.probe('x:1')
+  const ports = { directory: '/data', fileSystem: new MemoryFileSystem(), logger: console, place: { discovery } }
+  const { entries } = await formerAddresses(ports, { clusterId: CLUSTER_ID, memberId: asMemberId(3) }, [])
+  expect([...entries]).toEqual(['1 a:1'])
 })

@@ -73,8 +73,8 @@ export async function formerAddresses(ports: Ports, identity: Identity, logged: 
 }
 
 async function recordedByPeers({ place: { discovery } }: Ports, { clusterId }: Identity): Promise<string[]> {
-  const states = await Promise.all(discovery?.peers.map(({ address }) => discovery.probe(address)) ?? [])
-  return states.flatMap((state) => (state.type === 'running' && state.clusterId === clusterId ? (state.former ?? []) : []))
+  await Promise.all(discovery?.peers.map(({ address }) => discovery.probe(address)) ?? [])
+  return [...(discovery?.views?.values() ?? [])].flatMap((view) => (view.clusterId === clusterId ? (view.former ?? []) : []))
 }
 
 async function originalRuns({ place: { discovery } }: Ports, { clusterId }: Identity, { id, address }: Member): Promise<boolean> {

@@ -1,5 +1,5 @@
 /** Connects the decision whether a member bootstraps, joins or restarts (raft/member/bootstrap.ts) to the peer port. */
-import type { BootstrapOptions, Discovery, Growth, StartingPoint } from '@balsa/raft/internal'
+import type { BootstrapOptions, ClusterView, Discovery, Growth, StartingPoint } from '@balsa/raft/internal'
 import { sameAddress } from '../net/same-address.js'
 import type { MemberList } from './former-addresses.js'
 import { emptyJson, OPENING_JSON, PROBE_TIMEOUT_MS, probePeer, type Probes } from './peer-probes.js'
@@ -20,10 +20,16 @@ type Search = Omit<BootstrapOptions, 'probe' | 'sameAddress' | 'answerProbes' | 
 /** Completes an entry point's settings with the probes. A member without `probes` reaches no peer, and answers none. */
 export function planSearch(search: Search, { getMembers, answerProbes }: Partial<Probes>): BootstrapOptions & Discovery {
   const answer = async (body: object) => answerProbes?.(body) ?? (() => Promise.resolve())
+  const views = new Map<string, ClusterView>()
   return {
     ...search,
     sameAddress,
-    probe: (address) => probePeer(getMembers?.(address, PROBE_TIMEOUT_MS) ?? Promise.reject(new Error('socket hang up'))),
+    views,
+    probe: async (address) => {
+      const state = await probePeer(getMembers?.(address, PROBE_TIMEOUT_MS) ?? Promise.reject(new Error('socket hang up')))
+      if (state.type === 'running') views.set(address, state)
+      return state
+    },
     answerProbes: () => answer(emptyJson(search.initial.clusterId, search.joins)),
     announceData: () => answer(OPENING_JSON),
   }

@@ -63,6 +63,8 @@ export interface Discovery extends Pick<StartPlan, 'addresses' | 'sameAddress' |
   readonly peers: readonly ListedPeer[]
   /** Asks a peer for its state. Applies its own timeout, and never rejects. */
   probe(address: string): Promise<PeerState>
+  /** The last view that a probe of each address has returned, even if a later probe failed. */
+  readonly views?: ReadonlyMap<string, ClusterView>
   /** Tells peers that this member is opening a directory, until the returned function is called. Never rejects. */
   announceData(): Promise<() => Promise<void>>
   /** Called repeatedly while the start waits for other members. Throws to give up. */
