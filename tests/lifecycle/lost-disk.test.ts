@@ -2,6 +2,7 @@
 import dns from 'node:dns/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { ClientEndpoint } from '../../packages/server/src/member/client-endpoint.js'
 import { ENTRY_POINTS, type EntryPoint, nodeSite } from './sites.js'
 
 const HEALS = { replaceLostDisk: true }
@@ -46,8 +47,8 @@ it('waits for its own name to resolve, and names the listen option if it never d
   expect(site.log()).toContain('waiting for localhost to resolve')
 })
 
-it('replaces a learner by a learner, by itself or with replaceMember', async () => {
-  const { site, nodes } = await startAll('openStore')
+it.each(['openStore', 'replicate'] as const)('%s replaces a learner by a learner, by itself or with replaceMember', async (entryPoint) => {
+  const { site, nodes } = await startAll(entryPoint)
   const fourth = { members: { m4: site.spare }, join: true }
   await nodes[0].addLearner(site.spare)
   await (await site.start('m4', { ...fourth, ...HEALS })).close()
@@ -81,6 +82,22 @@ it('serves no client from its empty state while it waits for its place', async (
   expect(read.status, await read.text()).toBe(503)
   await nodes[2].close()
   expect(await (await waiting).add()).toBe(4)
+})
+
+it.each(['openStore', 'replicate', 'Replica'] as const)('%s serves nothing when a waiting twin is aborted', async (entryPoint) => {
+  const { site, nodes } = await startAll(entryPoint)
+  // A request would hit a store's briefly opened endpoint only by chance.
+  const listen = vi.spyOn(ClientEndpoint.prototype, 'listen')
+  onTestFinished(() => listen.mockRestore())
+  const stop = new AbortController()
+  const waiting = site.start('m3', { ...HEALS, twin: true, members: { m3: site.spare }, signal: stop.signal })
+  await expect.poll(site.log, LONG_TIMEOUT).toContain('waiting to be admitted')
+  stop.abort()
+  await expect(waiting).rejects.toMatchObject({ code: 'ABORTED' })
+  expect(listen).not.toHaveBeenCalled()
+  for (const address of [site.spare, site.twinEndpoint])
+    await expect(fetch(`http://${address}/livez`)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } })
+  expect(await nodes[2].add()).toBe(4)
 })
 
 it('waits with an empty majority, says why, and writes nothing', async () => {

@@ -39,6 +39,8 @@ export interface Start {
   readonly waitForAllMembersMs?: number
   readonly waitForDataDirMs?: number
   readonly openTimeoutMs?: number
+  /** Aborts the start. Not for balsad, which exits instead. */
+  readonly signal?: AbortSignal
 }
 
 export interface Site {
@@ -109,13 +111,14 @@ interface Options extends Start {
 const TIMEOUT_MS = 60_000
 const core = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 }
 const scrape = async (address: string) => (await fetch(`http://${address}/metrics`)).text()
-const clusterOf = ({ id, members, join = false, replaceLostDisk = false, waitForDataDirMs = 0, waitForAllMembersMs }: Options) => ({
+const clusterOf = ({ id, members, join = false, replaceLostDisk = false, waitForDataDirMs = 0, waitForAllMembersMs, signal }: Options) => ({
   id,
   members,
   join,
   replaceLostDisk,
   waitForDataDirMs,
   ...(waitForAllMembersMs === undefined ? {} : { waitForAllMembersMs }),
+  ...(signal === undefined ? {} : { signal }),
 })
 
 export const ENTRY_POINTS = {
