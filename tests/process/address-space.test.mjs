@@ -1,12 +1,16 @@
 // @ts-check
-/** Tests that file threads do not abort an application under `ulimit -v`. */
+/** Tests that file threads do not abort an application or balsad under `ulimit -v`. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
 import { test } from 'node:test'
+import { connect } from '../../packages/balsa/dist/index.js'
+import { root } from '../../scripts/processes.mjs'
 import { appDirectory } from './apps.mjs'
 import { PROGRAMS } from './entry-programs.mjs'
 
 const OPTIONS = { timeout: 120_000, skip: process.platform !== 'linux' && 'needs Linux' }
+const LIMITED_NODE = ['-c', 'ulimit -c 0; ulimit -v 2097152; exec "$0" "$@"', process.execPath]
 
 for (const [name, program] of Object.entries(PROGRAMS)) {
   test(`${name} writes under an address-space limit of 2 GiB`, OPTIONS, async (context) => {
@@ -19,8 +23,24 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
       for (let round = 0; round < 60; round++) await Promise.all(Array.from({ length: 50 }, (_, n) => write(String(n).padEnd(20_000))))
       await close()`,
     )
-    const script = ['-c', 'ulimit -c 0; ulimit -v 2097152; exec "$0" app.js', process.execPath]
-    const { status, stderr } = spawnSync('sh', script, { cwd: directory, encoding: 'utf8', timeout: OPTIONS.timeout })
+    const { status, stderr } = spawnSync('sh', [...LIMITED_NODE, 'app.js'], { cwd: directory, encoding: 'utf8', timeout: OPTIONS.timeout })
     assert.equal(status, 0, stderr)
   })
 }
+
+test('balsad writes under an address-space limit of 2 GiB', OPTIONS, async (context) => {
+  const { members, start } = await appDirectory(context)
+  const flags = ['--data-dir=data', `--listen-peer-urls=http://${members.a}`, `--listen-client-urls=http://${members.b}`]
+  const balsad = start([...LIMITED_NODE, join(root, 'packages/balsa/bin/balsad.js'), ...flags], {}, 'sh')
+  const load = async () => {
+    await balsad.prints(/ready to serve/)
+    const store = await connect({ endpoints: [members.b], deadlineMs: 60_000 })
+    context.after(() => store.close())
+    for (let round = 0; round < 60; round++)
+      await Promise.all(Array.from({ length: 50 }, (_, n) => store.put('key', `${n}`.padEnd(20_000))))
+    await store.close()
+  }
+  await Promise.race([load(), balsad.exited.then(() => assert.fail(balsad.output()))])
+  balsad.child.kill('SIGTERM')
+  assert.equal(await balsad.exited, 0, balsad.output())
+})

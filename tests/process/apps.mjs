@@ -28,17 +28,17 @@ export async function appDirectory(context) {
     sparePorts,
     members: { a: `127.0.0.1:${a}`, b: `127.0.0.1:${b}`, c: `127.0.0.1:${c}` },
     write: (/** @type {string} */ name, /** @type {string} */ text) => writeFileSync(join(directory, name), text),
-    start: (/** @type {string[]} */ args, env = {}) => {
-      const app = launch(directory, args, env)
+    start: (/** @type {string[]} */ args, env = {}, program = process.execPath) => {
+      const app = launch(directory, args, env, program)
       apps.push(app)
       return app
     },
   }
 }
 
-/** @param {string} cwd @param {string[]} args @param {Record<string, string>} env */
-function launch(cwd, args, env) {
-  const child = spawn(process.execPath, args, { cwd, env: { ...process.env, BALSA_SECRET: 's'.repeat(32), ...env } })
+/** @param {string} cwd @param {string[]} args @param {Record<string, string>} env @param {string} program */
+function launch(cwd, args, env, program) {
+  const child = spawn(program, args, { cwd, env: { ...process.env, BALSA_SECRET: 's'.repeat(32), ...env } })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data))
   return {
