@@ -100,6 +100,21 @@ describe.skipIf(process.platform === 'win32').each(Object.keys(ENTRY_POINTS) as 
     expect(site.log()).toContain('acknowledged writes are missing')
   })
 
+  it('stops, and writes nothing, when a copy replaces its directory', async () => {
+    const { site, node: first, start } = await startSingle(entryPoint)
+    await first.close()
+    await cp(site.path('m1'), site.path('copy'), { recursive: true })
+    const node = await start()
+    await node.add()
+    const before = await site.files('copy')
+    await rename(site.path('m1'), site.path('moved'))
+    await rename(site.path('copy'), site.path('m1'))
+    expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
+    await node.close()
+    const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
+    expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
+  })
+
   it('loses nothing when the logs of all members are removed', async () => {
     const site = await nodeSite(entryPoint)
     const startAll = () => Promise.all([site.start('m1'), site.start('m2'), site.start('m3')])
@@ -214,19 +229,4 @@ describe.skipIf(process.platform === 'win32')('a single node', () => {
       expect(site.log()).not.toContain('storage is corrupt')
     },
   )
-
-  it.each(['replicate', 'openStore'] as const)('%s stops, and writes nothing, when a copy replaces its directory', async (entryPoint) => {
-    const { site, node: first, start } = await startSingle(entryPoint)
-    await first.close()
-    await cp(site.path('m1'), site.path('copy'), { recursive: true })
-    const node = await start()
-    await node.add()
-    const before = await site.files('copy')
-    await rename(site.path('m1'), site.path('moved'))
-    await rename(site.path('copy'), site.path('m1'))
-    expect(await node.stopped).toMatchObject({ code: 'DATA_DIRECTORY' })
-    await node.close()
-    const isData = (line: string) => IN_USE.test(line.split(' ')[0] ?? '')
-    expect((await site.files('m1')).filter(isData)).toEqual(before.filter(isData))
-  })
 })
