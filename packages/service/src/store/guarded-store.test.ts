@@ -68,6 +68,20 @@ it("runs a member's command with the permissions of the user that it names, and 
   expect(await members.execute(put, call)).toMatchObject({ type: 'written' })
 })
 
+it.each(['secret', 'absent', 'k1'])('refuses a batched get of %s to all but root, since it reveals writes to other keys', async (key) => {
+  for (const each of ['secret', 'k1']) await store.execute({ type: 'put', stamp: null, key: Buffer.from(each), value: NONE, user: ROOT })
+  const gets = (principal: string | null, read: number) => {
+    const guarded = new GuardedStore({ store, guard: store.machine.guard, principal })
+    return guarded.readWithAge({ type: 'gets', gets: [{ key, read, liveUntilMs: Infinity }] }, { ...call, consistency: 'linearizable' })
+  }
+  const { answer } = await gets(ROOT, 0)
+  expect((await gets(ROOT, answer.read)).answer.outcomes).toEqual(['unchanged'])
+  for (const read of [0, answer.read]) {
+    await expect(gets('ann', read)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
+    await expect(gets(null, read)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
+  }
+})
+
 it("hides a refused watch's position, which would reveal when keys were written", async () => {
   const anonymous = new GuardedStore({ store, guard: store.machine.guard, principal: null })
   const [never, noLonger] = [watchOf(anonymous), watchOf(annsStore())]
