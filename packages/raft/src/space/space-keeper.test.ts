@@ -145,6 +145,16 @@ it.each([
   expect(hasLackedRoom()).toBe(expected)
 })
 
+it('keeps the history on an ample volume when the volume of the reserve is full', async () => {
+  const { clock, fileSystem, keeper, ports, needs, keep, fill } = await member(100)
+  const freeBytes = (path: string) => (path === 'tables' ? 5000 * MIB : fileSystem.freeBytes)
+  await keeper.open({ ...ports, repair: { stateDirectory: 'tables' }, freeBytes })
+  await keep()
+  await fill()
+  await clock.advanceAsync(2 * LASTING_MS)
+  expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps: false })
+})
+
 it('holds its reserve, and is not full, although the figure says that the reserve does not fit', async () => {
   const { fileSystem, keeper, keep } = await member(100, () => MIB)
   await keep()

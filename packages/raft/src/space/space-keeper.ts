@@ -192,25 +192,27 @@ export class SpaceKeeper extends DiskSpace {
     const reserveFigure = this.#sample()
     const figure = this.#sample(this.#ports?.repair?.stateDirectory)
     const { fileBytes, logBytes, historyBytes } = user.sizes()
-    const delayMs = this.isFull ? 0 : figure ? figure / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
+    const lower = Math.min(figure ?? 0, reserveFigure ?? 0)
+    const delayMs = this.isFull ? 0 : lower ? lower / (MIB.filledPerMs * this.mibBytes) : POLL_MS.unknown
     this.#pollIn(Math.max(POLL_MS.min, Math.min(POLL_MS.max, delayMs)), user)
     this.#unpolledBytes = 0
     this.#storeBytes = fileBytes
     const isAmple = !this.isFull && this.#isAmple(figure)
-    if (!isAmple || !this.#isAmple(reserveFigure) || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(reserveFigure)
+    if (this.isFull || !this.#isAmple(lower) || fileBytes >= MIB.largeStore * this.mibBytes) this.#keepReserve(reserveFigure)
     const free = this.isFull ? 0 : figure || Infinity
     // When the figure falls to 0, a write is about to fail. If none has after a while, the figure is wrong.
     const isUndecided = figure === 0 && !this.isFull && this.clock.now() - (this.#rooms.at(-1)?.atMs ?? 0) < 2 * POLL_MS.max
     const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
     // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
-    const missing = this.isFull && figure !== null ? Math.min(figure, RESERVE_MARGIN * this.#reserveBytes - figure) : 0
+    const missing = this.isFull ? Math.min(lower, RESERVE_MARGIN * this.#reserveBytes - lower) : 0
+    const isOtherVolume = this.#isAmple(figure) && !this.#isAmple(reserveFigure ?? Infinity)
     const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
     const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
     if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
     user.onSample({
       garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
       lacksRoom,
-      helps: !this.isStuck && historyBytes > Math.max(missing, this.leastBytes),
+      helps: !this.isStuck && !isOtherVolume && historyBytes > Math.max(missing, this.leastBytes),
     })
   }
 
