@@ -176,7 +176,7 @@ export class Driver<Result> {
     const sending = { ...hooks, wholeInsteadOf: (meta: SnapshotMeta): Promise<SnapshotMeta> | null => this.taker.wholeInsteadOf(meta) }
     this.#sender = new SnapshotSender(storage, clock, limits.snapshotBytesPerSecond, sending, sharing)
     this.#source = new StateSource(shared, this)
-    this.#receiver = new SnapshotReceiver(storage, hooks, state)
+    this.#receiver = new SnapshotReceiver(storage, hooks, state, options.core.snapshotWindowBytes)
     const request = (ref: number, target: MemberId): void => this.request({ type: 'transfer', ref, target })
     const parts = { core, clock, events: this.events, transfers: this.transfers, request, reach: new Reach(core, this.calls, options.core) }
     this.#automatic = slowness === null ? null : new AutomaticTransfer(parts, slowness)
@@ -286,8 +286,9 @@ export class Driver<Result> {
       if (isReplicaMessage(bytes) && this.#options.versions.max >= REPLICA_MESSAGE_VERSION)
         return routeReplicaMessage(this, from, decodeReplicaMessage(bytes))
       const message = decodeMessage(bytes)
-      if (message.from === from && message.to === this.core.id) this.input({ type: 'message', message })
-      else this.droppedMessages++
+      if (message.from !== from || message.to !== this.core.id) return void this.droppedMessages++
+      if (message.type === 'heartbeat' && message.term < this.core.term) this.stalls.heardEarlierLeader(from)
+      this.input({ type: 'message', message })
     } catch (error) {
       // Count and drop a malformed message. Raft tolerates message loss.
       if (error instanceof BalsaError && error.family === 'refused') this.droppedMessages++

@@ -181,6 +181,16 @@ describe('receiver', () => {
     expect(stored).toBe(before + 1)
   })
 
+  it('the receiver keeps a whole window of small chunks, and no more', async () => {
+    let stored = 0
+    storage.receive = async () => ++stored
+    const receiver = new SnapshotReceiver(storage, hooks, null, 128)
+    for (let i = 0; i < 100; i++) receiver.store(chunk(2 * i, 'xy'))
+    await clock.advanceAsync(0)
+    // The first chunk does not wait.
+    expect(stored).toBe(1 + 64)
+  })
+
   it('the receiver fails on a disk error, and reports nothing after it stops', async () => {
     storage.receive = () => Promise.reject(new BalsaError('DISK_FULL', 'no space'))
     new SnapshotReceiver(storage, hooks).store(chunk(0, 'x'))

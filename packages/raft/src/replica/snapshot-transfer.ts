@@ -172,27 +172,30 @@ export class SnapshotSender {
   }
 }
 
-/** The most chunks that may wait for the disk. Further chunks are dropped, and the leader retransmits them. */
-const MAX_WAITING_CHUNKS = 16
+/** This many chunks may wait for the disk, or a whole window if that is more. The leader retransmits those that are dropped. */
+const WAITING_CHUNKS = 16
 
 /** Stores received chunks one at a time, in order. */
 export class SnapshotReceiver {
   readonly #storage: Storage
   readonly #hooks: TransferHooks
   readonly #states: StateReceiving
+  readonly #windowBytes: number
   #waiting: SnapshotChunk[] = []
   #busy = false
   #abortPending = false
   #stopped = false
 
-  constructor(storage: Storage, hooks: TransferHooks, durable: DurableState | null = null) {
+  constructor(storage: Storage, hooks: TransferHooks, durable: DurableState | null = null, windowBytes = 0) {
     this.#storage = storage
     this.#hooks = hooks
     this.#states = new StateReceiving(durable, storage.snapshots)
+    this.#windowBytes = windowBytes
   }
 
   store(chunk: SnapshotChunk): void {
-    if (this.#stopped || this.#waiting.length >= MAX_WAITING_CHUNKS) return
+    const chunksInWindow = this.#windowBytes / (chunk.data.length || Infinity)
+    if (this.#stopped || this.#waiting.length >= Math.max(WAITING_CHUNKS, chunksInWindow)) return
     this.#waiting.push(chunk)
     if (this.#busy) return
     this.#busy = true

@@ -54,6 +54,20 @@ it('moves leadership away from a stalled member, and the new leader reports it a
   expect(await outcomeOf(leader.replica.read('length'))).toBe('UNAVAILABLE')
 })
 
+it('a stalled member that cannot persist a higher term releases its clients, and notifies the leader', async () => {
+  const { cluster, leader, follower, writeFor } = await start(3, { core: { preVote: false } })
+  holdSyncs(follower)
+  cluster.network.isolate(follower.id)
+  await writeFor(4000)
+  expect(follower.replica.term).toBeGreaterThan(leader.replica.term)
+  expect(follower.replica.stall?.refusal).toBeNull()
+  cluster.network.heal()
+  await writeFor(2000)
+  expect([follower.replica.leaderId, follower.replica.stall?.refusal?.code]).toEqual([null, 'UNAVAILABLE'])
+  const peers = cluster.members.flatMap(({ replica }) => replica.status().peers)
+  expect(peers.filter(({ stalled }) => stalled)).toMatchObject([{ id: follower.id }])
+})
+
 it('a stalled follower queues only a few responses, however long the stall lasts', async () => {
   const { cluster, follower, writeFor } = await start()
   const recover = holdSyncs(follower)

@@ -66,6 +66,7 @@ export class StallMonitor {
   #writesBegun = 0
   #writesEnded = 0
   #current: Stall | null = null
+  #earlierLeader: { readonly id: MemberId; readonly untilMs: number } | null = null
   /** The timer for the next check. It runs only while something is waiting for the disk. */
   #timer: Timer | null = null
   #stopped = false
@@ -94,6 +95,11 @@ export class StallMonitor {
     return this.#clock.now() - (this.#reportedAtMs.get(id) ?? -Infinity) < REPORT_VALID_MS
   }
 
+  /** A member that cannot persist a higher term can neither follow the leader nor depose it, so the cluster advances without it. */
+  heardEarlierLeader(id: MemberId): void {
+    this.#earlierLeader = { id, untilMs: this.#clock.now() + this.#options.core.electionTimeoutMs }
+  }
+
   writeBegan(): void {
     this.#writesBegun++
   }
@@ -112,6 +118,11 @@ export class StallMonitor {
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
+  }
+
+  get #leaderId(): MemberId | null {
+    const earlier = this.#earlierLeader
+    return this.#member.core.leaderId ?? (earlier !== null && this.#clock.now() < earlier.untilMs ? earlier.id : null)
   }
 
   get #logPosition(): number | null {
@@ -143,17 +154,18 @@ export class StallMonitor {
 
   #isBehind(): boolean {
     const { core, applyLoop } = this.#member
-    if (core.leaderId === null || core.leaderId === core.id) return false
+    if (this.#leaderId === null || core.leaderId === core.id) return false
     const nowMs = this.#clock.now()
     return nowMs - core.freshAsOfMs(applyLoop.appliedIndex, nowMs) > MAX_LAG_MS + 3 * this.#options.core.heartbeatIntervalMs
   }
 
   #stalled(reason: string): void {
-    const { core, calls, reads, forwardSender } = this.#member
+    const { calls, reads, forwardSender } = this.#member
+    const leaderId = this.#leaderId
     const refusal = this.#isBehind() ? stalledError(reason) : null
     this.#change({ reason, refusal })
     // A lost report is repeated by the next check.
-    if (core.leaderId !== null) calls.call(core.leaderId, REPORT_METHOD, EMPTY, { timeoutMs: CHECK_MS }).catch(() => undefined)
+    if (leaderId !== null) calls.call(leaderId, REPORT_METHOD, EMPTY, { timeoutMs: CHECK_MS }).catch(() => undefined)
     if (refusal === null) return
     reads.refuseLinearizable(refusal)
     // Keep `exactlyOnce` commands pending: their session lives in this process, so they cannot be retried safely on another member.
