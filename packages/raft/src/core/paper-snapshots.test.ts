@@ -330,6 +330,16 @@ describe('7 the leader', () => {
     expect(node.snapshotReads).toMatchObject([{ meta: { index: 6 } }])
   })
 
+  it('a former leader ignores a failed snapshot read, even if it has a newer snapshot', () => {
+    const node = compactedLeader()
+    node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
+    node.step({ type: 'snapshotTaken', meta: snapshotOf(6, 2), firstIndexToKeep: asIndex(7) })
+    node.receive(heartbeatFrom(3, 3))
+    node.snapshotReads = []
+    node.step({ type: 'snapshotReadFailed', peer: asMemberId(2) })
+    expect([node.core.role, node.snapshotReads]).toEqual(['follower', []])
+  })
+
   it('a leader keeps the entries after a snapshot that a live peer is receiving', () => {
     const node = compactedLeader()
     node.receive(refusalFrom(2, 2, 5, { from: 3, last: 2 }))
