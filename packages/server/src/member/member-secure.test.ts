@@ -15,7 +15,7 @@ const logged: object[] = []
 let cluster: MemberCluster
 
 beforeAll(async () => {
-  const limits = { clientLimits: { handshakeTimeoutMs: 300, maxConnectionsPerAddress: 100 } }
+  const limits = { clientLimits: { maxConnectionsPerAddress: 100 } }
   const logger = { ...SILENT_LOGGER, warn: (fields: object, message: string) => void logged.push({ ...fields, message }) }
   cluster = await MemberCluster.start(3, { clientTls: { source, demandCertificate: true }, peerTls: source, logger, ...limits })
   await cluster.ready()
@@ -104,8 +104,14 @@ describe('an unauthenticated client', () => {
     expect(reported.length).toBeLessThanOrEqual(cluster.members.length)
   })
 
-  it('refuses and counts a client that sends plain text or nothing', async () => {
-    const member = cluster.leader()
+  it('refuses and counts a client that sends plain text or nothing', async ({ onTestFinished }) => {
+    const impatient = await MemberCluster.start(1, {
+      clientTls: { source, demandCertificate: true },
+      clientLimits: { handshakeTimeoutMs: 300 },
+    })
+    onTestFinished(() => impatient.close())
+    await impatient.ready()
+    const member = impatient.leader()
     const [host = '', port = ''] = member.clientAddress.split(':')
     for (const words of ['GET /health HTTP/1.1\r\n\r\n', '']) {
       const before = cuts(member)
