@@ -139,12 +139,12 @@ async function turn({ apps }, load) {
 async function measure(sides, workload) {
   const [work = '', callers] = workload.split(':')
   // etcd and Valkey have no equivalent of Balsa's in-process mirror, so they run their fastest alternative: concurrent gets.
-  const loadOf = (/** @type {Side} */ { isBalsa }, /** @type {number} */ seconds) =>
+  const loadOf = (/** @type {Side} */ { isBalsa }, seconds = TURN_SECONDS) =>
     work === 'mirror' && !isBalsa ? { work: 'get', callers: 32, seconds } : { work, callers: Number(callers), seconds }
-  for (const side of sides) await turn(side, loadOf(side, warmUpSeconds))
+  // Warm up in rotation too. Otherwise the first side idles, and gives back its memory, while all others warm up.
+  for (let seconds = 0; seconds < warmUpSeconds; seconds += TURN_SECONDS) for (const side of sides) await turn(side, loadOf(side))
   const turns = sides.map(() => /** @type {Awaited<ReturnType<typeof turn>>[]} */ ([]))
-  for (let round = 0; round < rounds; round++)
-    for (const [at, side] of sides.entries()) turns[at]?.push(await turn(side, loadOf(side, TURN_SECONDS)))
+  for (let round = 0; round < rounds; round++) for (const [at, side] of sides.entries()) turns[at]?.push(await turn(side, loadOf(side)))
   const [first = [], ...others] = turns
   const ratios = others.map((other) => other.map(({ rate }, round) => (first[round]?.rate ?? 0) / rate))
   const rates = turns.map((each) => median(each.map(({ rate }) => rate)).toFixed(0))

@@ -5,7 +5,7 @@
  * and 500 schedules that are due at once.
  *
  *   --rounds N    measurements of each setup (default 3)
- *   --warm-up N   seconds of warm-up for each load and setup (default 10)
+ *   --warm-up N   seconds of warm-up for each load and setup, in turns; a backlog counts as one turn (default 10)
  *   --beside DIR  compares with another built checkout of Balsa instead of BullMQ
  *   --only PART   rates, group or schedules
  */
@@ -85,8 +85,8 @@ async function measure(
 
 async function rates() {
   for (const load of LOADS) {
-    for (const apps of Object.values(sides))
-      for (let round = 0, untilMs = performance.now() + warmUpMs; performance.now() < untilMs; ) await measure(apps, load, TURN_MS, round++)
+    for (let round = 0; round * TURN_MS < warmUpMs; round++)
+      for (const apps of Object.values(sides)) await measure(apps, load, TURN_MS, round)
     /** @type {number[][]} */
     const turns = []
     for (let round = 0; round < rounds; round++) {
