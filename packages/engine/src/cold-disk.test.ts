@@ -118,13 +118,26 @@ describe('disk reads with a cold cache', () => {
     expect(setup.disk.maxReads).toBeLessThanOrEqual(FEW_READS)
   })
 
+  it('reads no old value for a transaction of plain puts, and slices it if a watcher needs them', async () => {
+    const { machine, write, reset, disk } = await onColdDisk()
+    const puts = (first: number) => Array.from({ length: 100 }, (_, at) => ({ ...PUT, key: keyOf(3 * at + first) }))
+    // The first transaction loads the leaves.
+    await write(puts(0))
+    reset()
+    expect(write(puts(1))).toMatchObject([{ type: 'txn' }])
+    expect(disk.total).toBe(0)
+    machine.watches.open({ ...ALL, startRevision: 0, previous: false, noPut: false, noDelete: false }, () => undefined)
+    await write(puts(2))
+    expect(disk.maxReads).toBeLessThanOrEqual(FEW_READS)
+  })
+
   // A sliced command freezes the tables, so all later writes copy their leaves: twice the CPU time, and 64 MiB more memory.
   it('does not slice transactions on a fast disk because of one pause in each', async () => {
     const { write, reset, disk } = await onColdDisk((nth) => (nth === 3 ? 50 : 0))
     const pauses = []
     for (let first = 0; first < KEYS; first += 100) {
       reset()
-      const results = write(Array.from({ length: 100 }, (_, at) => ({ ...PUT, key: keyOf(first + at) })))
+      const results = write(Array.from({ length: 100 }, (_, at) => ({ ...PUT, key: keyOf(first + at), previous: true })))
       expect(results).toMatchObject([{ type: 'txn' }])
       pauses.push(disk.nowMs / 50)
     }

@@ -292,7 +292,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
   }
 
   #isLongTxn(command: Command | null): boolean {
-    return command?.type === 'txn' && isHeavy(this.#backend, command.txn, this.#maxKeys, this.clusterVersion, this.#pacing.stepTimer())
+    if (command?.type !== 'txn') return false
+    return isHeavy(this.#backend, command.txn, this.#maxKeys, this.clusterVersion, this.#pacing.stepTimer(), this.#journal.isOpen)
   }
 
   /** Estimates how many keys the command would read or write now. Counting stops soon after `maxKeys`. */

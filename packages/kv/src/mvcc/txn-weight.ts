@@ -27,18 +27,32 @@ export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(t
 
 /**
  * Whether the transaction should run in time slices: its ranges have more than `maxKeys` keys, its values cost as much as that, or reading
- * a sample of them is repeatedly slow. False if the transaction will be refused.
+ * a sample of them is repeatedly slow. False if the transaction will be refused. If `isWatched`, every write reads the old value.
  */
-export function isHeavy(tables: TableReader, txn: Txn, maxKeys: number, clusterVersion = 1, timer: StepTimer = UNTIMED): boolean {
+export function isHeavy(
+  tables: TableReader,
+  txn: Txn,
+  maxKeys: number,
+  clusterVersion = 1,
+  timer: StepTimer = UNTIMED,
+  isWatched = false,
+): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
   // Validation is slow (it looks for duplicate keys), so do it last if there are no ranges. With ranges, it must come before any read.
-  if (!isRanged(txn)) return readsMore(tables, txn, maxKeys, timer) && txnRefusal(txn, clusterVersion) === null
+  if (!isRanged(txn)) {
+    const readsValues = isWatched || operationsIn(txn) - blindPutsIn(txn) >= KEYS_PER_SAMPLE
+    return readsMore(tables, txn, maxKeys, timer, readsValues) && txnRefusal(txn, clusterVersion) === null
+  }
   if (txnRefusal(txn, clusterVersion) !== null) return false
   const keys = keysInRanges(tables, txn, maxKeys)
-  return keys > maxKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, maxKeys, timer))
+  return keys > maxKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, maxKeys, timer, true))
 }
 
-function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTimer): boolean {
+/** Counts the puts that move the old value to the history without reading it. */
+const blindPutsIn = ({ success, failure }: Txn): number =>
+  [...success, ...failure].filter((each) => each.type === 'put' && !each.previous && each.value !== null && each.lease !== null).length
+
+function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTimer, readsValues: boolean): boolean {
   let [seen, bytes, steps] = [0, 0, 0]
   timer.start()
   for (const key of keysRead(tables, txn, maxKeys + 1)) {
@@ -47,7 +61,7 @@ function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTi
     bytes += KEYS_PER_SAMPLE * valueLengthIn(tables, 'current', nameOf(key))
     if (bytes > maxKeys * VALUE_BYTES_PER_UNIT) return true
     // Read the value to measure whether the disk is slow, which its length does not show.
-    if (timer !== UNTIMED) tables.get('current', nameOf(key))
+    if (readsValues && timer !== UNTIMED) tables.get('current', nameOf(key))
     if (!timer.isUp()) continue
     if (++steps === SLOW_STEPS) return true
     timer.start()
