@@ -86,7 +86,11 @@ export async function run({ cluster, checks, directory }) {
     const own = ['--cert', cert, '--key', key]
     includes((await curl([...own, `https://${endpoint}/health`])).out, '"true"')
     includes((await curl([...own, '-d', '{"key":"YQ=="}', `https://${endpoint}/v3/kv/range`])).out, '"value":"Yg=="')
-    includes((await curl([`https://${endpoint}/health`])).err, /certificate required/)
+    includes((await curl(['--tls-max', '1.2', `https://${endpoint}/health`])).err, /alert handshake failure/)
+    // In TLS 1.3 the client's handshake ends first, so curl may fail to send (code 55) before it reads the alert.
+    const refused = await curl([`https://${endpoint}/health`])
+    includes(refused.err, /certificate required|^curl: \(55\)/)
+    equal(refused.out, '')
     const { members } = JSON.parse((await curl([...own, `https://${endpoint}/console/cluster`])).out)
     equal(
       members.map((/** @type {{ error: string | null }} */ member) => member.error),
