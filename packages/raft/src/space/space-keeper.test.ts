@@ -145,14 +145,19 @@ it.each([
   expect(hasLackedRoom()).toBe(expected)
 })
 
-it('keeps the history on an ample volume when the volume of the reserve is full', async () => {
+it.each([
+  ['data', false],
+  ['log', false],
+  ['tables', true],
+  ['a quota', true],
+])('with three volumes, of which %s is full, giving up history helps: %s', async (full, helps) => {
   const { clock, fileSystem, keeper, ports, needs, keep, fill } = await member(100)
-  const freeBytes = (path: string) => (path === 'tables' ? 5000 * MIB : fileSystem.freeBytes)
-  await keeper.open({ ...ports, repair: { stateDirectory: 'tables' }, freeBytes })
+  const freeBytes = (path: string) => (path === full ? fileSystem.freeBytes : (path === 'tables' ? 900 : 500) * MIB)
+  await keeper.open({ ...ports, storage: { walDirectory: 'log' }, repair: { stateDirectory: 'tables' }, freeBytes })
   await keep()
   await fill()
   await clock.advanceAsync(2 * LASTING_MS)
-  expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps: false })
+  expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps })
 })
 
 it('holds its reserve, and is not full, although the figure says that the reserve does not fit', async () => {

@@ -205,7 +205,8 @@ export class SpaceKeeper extends DiskSpace {
     const lasting = isUndecided ? Infinity : this.#lastingBytes(free, fileBytes + logBytes)
     // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
     const missing = this.isFull ? Math.min(lower, RESERVE_MARGIN * this.#reserveBytes - lower) : 0
-    const isOtherVolume = this.#isAmple(figure) && !this.#isAmple(reserveFigure ?? Infinity)
+    const other = this.isFull ? Math.min(reserveFigure ?? Infinity, this.#sample(this.#ports?.storage?.walDirectory) ?? Infinity) : Infinity
+    const isOtherVolume = other < RESERVE_MARGIN * this.#reserveBytes && (figure ?? 0) > other + historyBytes
     const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
     const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
     if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
