@@ -32,7 +32,7 @@ import type { RaisedAlarm } from '../model/alarms.js'
 import { pageOfLeases } from '../mvcc/lease-pages.js'
 import { hasKeyLeases, keysOfLease } from '../mvcc/leases.js'
 import { MvccStore, type StoreWrites } from '../mvcc/mvcc-store.js'
-import { STEP_KEYS } from '../mvcc/execute-txn.js'
+import { chargesOldValues, STEP_KEYS } from '../mvcc/execute-txn.js'
 import { operationsIn } from '../model/txn.js'
 import { isHeavy, keysInRanges, mayBeHeavy } from '../mvcc/txn-weight.js'
 import { paced, Pacing } from '../scheduling/pacing.js'
@@ -293,7 +293,8 @@ export class KvStateMachine implements StateMachine<CommandResult, KvQuery, KvAn
 
   #isLongTxn(command: Command | null): boolean {
     if (command?.type !== 'txn') return false
-    return isHeavy(this.#backend, command.txn, this.#maxKeys, this.clusterVersion, this.#pacing.stepTimer(), this.#journal.isOpen)
+    const needsOldValues = this.#journal.isOpen || chargesOldValues(command.txn, this.#store.counters.dataBytes)
+    return isHeavy(this.#backend, command.txn, this.#maxKeys, this.clusterVersion, this.#pacing.stepTimer(), needsOldValues)
   }
 
   /** Estimates how many keys the command would read or write now. Counting stops soon after `maxKeys`. */

@@ -88,16 +88,16 @@ export function* planTxn(reader: VersionReader, context: TxnContext, txn: Txn): 
     sortBytes: hasRule(cluster.version, 'writeBudgets') ? MAX_WRITE_SORT_BYTES : MAX_SORT_BYTES,
     deletions,
     deletedBytes:
-      hasRule(cluster.version, 'writeBudgets') && dataBytes > MAX_DELETED_BYTES && mayDeleteRange(txn)
-        ? MAX_DELETED_BYTES
-        : Number.POSITIVE_INFINITY,
+      hasRule(cluster.version, 'writeBudgets') && chargesOldValues(txn, dataBytes) ? MAX_DELETED_BYTES : Number.POSITIVE_INFINITY,
     readBudget,
     planned: new PlannedWrites(),
   }
   return (yield* checkPath(reader, context, path, budget)) ?? (budget.bytes < 0 ? 'TOO_LARGE' : path)
 }
 
-const mayDeleteRange = (txn: Txn): boolean => operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn)
+/** Whether the transaction could replace or delete too many bytes, so that planning must read the old values. */
+export const chargesOldValues = (txn: Txn, dataBytes: number): boolean =>
+  dataBytes > MAX_DELETED_BYTES && (operationsIn(txn) * LARGE_REQUEST_BYTES > MAX_DELETED_BYTES || isRanged(txn))
 
 /** The remaining read budget. The transaction is refused if it falls below 0. */
 interface ReadBudget {

@@ -27,7 +27,7 @@ export const mayBeHeavy = (txn: Txn): boolean => isRanged(txn) || operationsIn(t
 
 /**
  * Whether the transaction should run in time slices: its ranges have more than `maxKeys` keys, its values cost as much as that, or reading
- * a sample of them is repeatedly slow. False if the transaction will be refused. If `isWatched`, every write reads the old value.
+ * a sample of them is repeatedly slow. False if the transaction will be refused. With `needsOldValues`, every put reads one.
  */
 export function isHeavy(
   tables: TableReader,
@@ -35,12 +35,12 @@ export function isHeavy(
   maxKeys: number,
   clusterVersion = 1,
   timer: StepTimer = UNTIMED,
-  isWatched = false,
+  needsOldValues = false,
 ): boolean {
   if (operationsIn(txn) > MAX_TXN_OPERATIONS) return txnRefusal(txn, clusterVersion) === null
   // Validation is slow (it looks for duplicate keys), so do it last if there are no ranges. With ranges, it must come before any read.
   if (!isRanged(txn)) {
-    const readsValues = isWatched || operationsIn(txn) - blindPutsIn(txn) >= KEYS_PER_SAMPLE
+    const readsValues = needsOldValues || operationsIn(txn) - blindPutsIn(txn) >= KEYS_PER_SAMPLE
     return readsMore(tables, txn, maxKeys, timer, readsValues) && txnRefusal(txn, clusterVersion) === null
   }
   if (txnRefusal(txn, clusterVersion) !== null) return false
@@ -48,9 +48,11 @@ export function isHeavy(
   return keys > maxKeys || (keys + operationsIn(txn) >= KEYS_PER_SAMPLE && readsMore(tables, txn, maxKeys, timer, true))
 }
 
-/** Counts the puts that move the old value to the history without reading it. */
+/** Counts the puts that move the old value to the history without reading it. A leased key's head may be too long for that. */
 const blindPutsIn = ({ success, failure }: Txn): number =>
-  [...success, ...failure].filter((each) => each.type === 'put' && !each.previous && each.value !== null && each.lease !== null).length
+  [...success, ...failure].filter(
+    (each) => each.type === 'put' && !each.previous && each.value !== null && each.lease === 0n && each.ttlMs === undefined,
+  ).length
 
 function readsMore(tables: TableReader, txn: Txn, maxKeys: number, timer: StepTimer, readsValues: boolean): boolean {
   let [seen, bytes, steps] = [0, 0, 0]
