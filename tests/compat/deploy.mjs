@@ -13,8 +13,9 @@ const STOCK_SERIES = `etcd_server_has_leader etcd_server_leader_changes_seen_tot
   etcd_network_peer_received_bytes_total etcd_network_client_grpc_sent_bytes_total etcd_network_client_grpc_received_bytes_total
   grpc_server_started_total grpc_server_handled_total grpc_server_handling_seconds_bucket process_resident_memory_bytes`.split(/\s+/)
 
-/** promtool warnings to ignore, about names that cannot change: etcd's gauges end in _total, and release 0.1.0 has a quantile label. */
-const KNOWN_ADVICE = /^etcd_\w+ non-counter metrics should not have "_total" suffix|^balsa_event_loop_delay_seconds .*"quantile" label/
+/** promtool warnings to ignore, about names that cannot change: some of etcd's, and a quantile label of release 0.1.0. */
+const KNOWN_ADVICE =
+  /^etcd_\w+ non-counter metrics should not have "_total" suffix|^etcd_server_health_\w+ counter|^balsa_event_loop_delay_seconds .*"quantile" label/
 
 export async function prepare() {
   await installed('systemd-analyze', ['systemd'])
