@@ -1,4 +1,5 @@
 import type { FileSystem } from '../ports/file-system.js'
+import { withFile } from '../ports/with-file.js'
 import { syncOrFail } from './spare-pool.js'
 
 /** Replaces a small file atomically: a crash leaves either the old or the new contents. */
@@ -6,22 +7,14 @@ export async function replaceFile(fileSystem: FileSystem, directory: string, nam
   const path = `${directory}/${name}`
   const temporary = `${path}.tmp`
   if (await fileSystem.exists(temporary)) await fileSystem.remove(temporary)
-  const handle = await fileSystem.open(temporary, 'create')
-  try {
+  await withFile(fileSystem.open(temporary, 'create'), async (handle) => {
     handle.write(0, bytes)
     await syncOrFail(handle)
-  } finally {
-    await handle.close()
-  }
+  })
   await fileSystem.rename(temporary, path)
   await fileSystem.syncDirectory(directory)
 }
 
 export async function readFile(fileSystem: FileSystem, path: string): Promise<Uint8Array> {
-  const handle = await fileSystem.open(path, 'read')
-  try {
-    return await handle.read(0, await handle.size())
-  } finally {
-    await handle.close()
-  }
+  return withFile(fileSystem.open(path, 'read'), async (handle) => handle.read(0, await handle.size()))
 }

@@ -10,6 +10,7 @@
 import { BalsaError } from '../base/errors.js'
 import type { FileSystem } from '../ports/file-system.js'
 import { formatId } from '../base/types.js'
+import { withFile } from '../ports/with-file.js'
 import { homeOf, type StoredIdentity } from './identity-file.js'
 import { readFile, replaceFile } from './replace-file.js'
 import { isSegmentName, isSpareName } from './segment.js'
@@ -89,12 +90,7 @@ async function claim(fileSystem: FileSystem, directory: string, owner: string): 
 
 async function copySegment(fileSystem: FileSystem, from: string, to: string, name: string): Promise<void> {
   // Sync the original first. Its last sync marker may not be durable, and a power loss must not make it differ from the copy.
-  const original = await fileSystem.open(`${from}/${name}`, 'readwrite')
-  try {
-    await syncOrFail(original)
-  } finally {
-    await original.close()
-  }
+  await withFile(fileSystem.open(`${from}/${name}`, 'readwrite'), async (original) => syncOrFail(original))
   const bytes = await readFile(fileSystem, `${from}/${name}`)
   if (!(await fileSystem.exists(`${to}/${name}`))) return replaceFile(fileSystem, to, name, bytes)
   const copy = await readFile(fileSystem, `${to}/${name}`)

@@ -16,6 +16,7 @@ import type { StoreOptions } from '../log/survey.js'
 import { nullIfDamaged } from '../repair/files.js'
 import { hasTag, sessionTag } from '../replica/sessions/session-format.js'
 import { EntryType } from '../base/types.js'
+import { withFile } from '../ports/with-file.js'
 
 export type StateKind = 'store' | 'replicate' | 'replica'
 
@@ -111,16 +112,13 @@ async function snapshotHead(home: StoreOptions, identity: StoredIdentity): Promi
   const { fileSystem, directory, crc32 } = home
   const snapshot = await findNewestSnapshot({ ...home, identity }, await fileSystem.list(directory))
   if (snapshot === null) return null
-  const handle = await fileSystem.open(snapshot.path, 'read')
-  try {
+  return withFile(fileSystem.open(snapshot.path, 'read'), async (handle) => {
     const head: number[] = []
     for await (const chunk of readSnapshotState(handle, crc32)) {
       if (head.push(...chunk.subarray(0, REPLICATE_TAG.length)) >= REPLICATE_TAG.length) break
     }
     return head.length === 0 ? null : Uint8Array.from(head)
-  } finally {
-    await handle.close()
-  }
+  })
 }
 
 async function firstCommand({ fileSystem, directory, crc32 }: StoreOptions): Promise<Uint8Array | null> {

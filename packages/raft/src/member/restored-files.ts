@@ -1,5 +1,6 @@
 /** Cleans up the copies that remain if a member crashes while the file watch is restoring files. */
 import { findIdentity, homeOf } from '../log/identity-file.js'
+import { withFile } from '../ports/with-file.js'
 import type { MemberPorts } from './options.js'
 
 export const RESTORED_SUFFIX = '.restored'
@@ -17,18 +18,10 @@ export async function adoptRestoredFiles({ fileSystem, directory, crc32, storage
     const copies = names.filter((name) => name.endsWith(RESTORED_SUFFIX) && (each === repair?.stateDirectory || OWN_NAME.test(name)))
     for (const name of copies) {
       const [path, original] = [`${each}/${name}`, name.slice(0, -RESTORED_SUFFIX.length)]
-      if (names.includes(original) || (await isEmpty(fileSystem, path))) await fileSystem.remove(path)
+      const isUseless = names.includes(original) || (await withFile(fileSystem.open(path, 'read'), (copy) => copy.size())) === 0
+      if (isUseless) await fileSystem.remove(path)
       else await fileSystem.rename(path, `${each}/${original}`)
     }
     if (copies.length > 0) await fileSystem.syncDirectory(each)
-  }
-}
-
-async function isEmpty(fileSystem: MemberPorts['fileSystem'], path: string): Promise<boolean> {
-  const handle = await fileSystem.open(path, 'read')
-  try {
-    return (await handle.size()) === 0
-  } finally {
-    await handle.close()
   }
 }

@@ -1,6 +1,7 @@
 /** Tracks the expected contents of one file in use, and rebuilds the file. file-watch.ts decides when. */
 import { syncOrFail } from '../log/spare-pool.js'
 import type { FileHandle, FileSystem } from '../ports/file-system.js'
+import { withFile } from '../ports/with-file.js'
 import { QUARANTINE_SUFFIX } from '../repair/files.js'
 import { RESTORED_SUFFIX } from './restored-files.js'
 
@@ -175,15 +176,12 @@ export class WatchedFile {
 
   /** Writes in place, because a reader may have the file open. */
   async #rewrite(fileSystem: FileSystem): Promise<void> {
-    const handle = await fileSystem.open(this.path, 'readwrite')
-    try {
+    await withFile(fileSystem.open(this.path, 'readwrite'), async (handle) => {
       if (this.#contents === null) return
       handle.write(0, this.#contents)
       await handle.truncate(this.#size)
       await syncOrFail(handle)
-    } finally {
-      await handle.close()
-    }
+    })
   }
 
   /** Puts a copy at the file's path, and keeps whatever is there as `NAME.damaged`. */

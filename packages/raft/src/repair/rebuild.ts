@@ -7,6 +7,7 @@ import { readSnapshotState } from '../log/snapshot-file.js'
 import { isSnapshotName } from '../log/snapshot-store.js'
 import { SparePool } from '../log/spare-pool.js'
 import { readStore } from '../log/survey.js'
+import { withFile } from '../ports/with-file.js'
 import { type MemberFiles, nullIfDamaged, quarantine, removeQuarantined } from './files.js'
 
 /** A snapshot up to this size is assumed to be only a reference to the durable state. A wrong guess just selects a slower repair. */
@@ -36,14 +37,11 @@ export async function verifySnapshot(files: MemberFiles): Promise<boolean> {
 
 /** Verifies a snapshot file. Returns true if it contains the state, false if it only refers to it. Throws CORRUPT (fatal). */
 export async function holdsState(files: MemberFiles, path: string): Promise<boolean> {
-  const handle = await files.fileSystem.open(path, 'read')
-  try {
+  return withFile(files.fileSystem.open(path, 'read'), async (handle) => {
     let bytes = 0
     for await (const chunk of readSnapshotState(handle, files.crc32)) bytes += chunk.length
     return bytes > MAX_REFERENCE_BYTES
-  } finally {
-    await handle.close()
-  }
+  })
 }
 
 /**
