@@ -58,7 +58,7 @@ it.each([false, true])('survives a failed write, and records them if it is asked
 
 it('gives an empty member those of the peer that it joined through, even if that no longer responds', async () => {
   const bodies = [JSON.stringify({ clusterId: String(CLUSTER_ID), members: [], former: ['1 a:1'] })]
-  const getMembers = async () => ({ code: 200, body: bodies.pop() ?? (await Promise.reject(new Error('no response'))) })
+  const getMembers = async () => ({ code: bodies.length > 0 ? 200 : 502, body: bodies.pop() ?? '' })
   const discovery = planSearch({ peers: [{ name: 'x', address: 'x:1' }] } as never, { getMembers })
   await discovery.probe('x:1')
   const ports = { directory: '/data', fileSystem: new MemoryFileSystem(), logger: console, place: { discovery } }
