@@ -158,6 +158,9 @@ it.each([
   await fill()
   await clock.advanceAsync(2 * LASTING_MS)
   expect(needs.at(-1)).toMatchObject({ lacksRoom: true, helps })
+  await fileSystem.remove('data/ballast')
+  await clock.advanceAsync(3000)
+  expect([keeper.isFull, needs.some((need) => need.lacksRoom && need.helps)]).toEqual([false, helps])
 })
 
 it('holds its reserve, and is not full, although the figure says that the reserve does not fit', async () => {

@@ -81,6 +81,8 @@ export class SpaceKeeper extends DiskSpace {
   #rooms: { atMs: number; readonly bytes: number }[] = []
   /** When the member last ran out of space for a lasting cause. */
   #lackedAtMs = -Infinity
+  /** Whether the member is full because of a volume that holds no history. */
+  #isOtherVolume = false
   /** `releasedAtMs`: when it last gave space back, which it also does if it fails to grow. */
   readonly #reserve = { bytes: 0, releasedAtMs: -Infinity }
   #reserving: Promise<unknown> | null = null
@@ -206,14 +208,15 @@ export class SpaceKeeper extends DiskSpace {
     // A full member gains something only if it gets its reserve back, or if the history outweighs the space that it still has.
     const missing = this.isFull ? Math.min(lower, RESERVE_MARGIN * this.#reserveBytes - lower) : 0
     const other = this.isFull ? Math.min(reserveFigure ?? Infinity, this.#sample(this.#ports?.storage?.walDirectory) ?? Infinity) : Infinity
-    const isOtherVolume = other < RESERVE_MARGIN * this.#reserveBytes && (figure ?? 0) > other + historyBytes
+    const hasRoom = this.#isAmple(figure) || (figure ?? 0) > RESERVE_MARGIN * this.#reserveBytes + historyBytes
+    this.#isOtherVolume = this.isFull && hasRoom && (this.#isOtherVolume || other < RESERVE_MARGIN * this.#reserveBytes)
     const hasReturned = this.isFull && this.clock.now() - this.#lackedAtMs < LASTING_MS
     const lacksRoom = hasReturned || (!isAmple && historyBytes > Math.max(free, lasting))
     if (lacksRoom && this.isFull) this.#lackedAtMs = this.clock.now()
     user.onSample({
       garbageBytes: isAmple || this.isStuck ? Infinity : Math.max(free, this.leastBytes),
       lacksRoom,
-      helps: !this.isStuck && !isOtherVolume && historyBytes > Math.max(missing, this.leastBytes),
+      helps: !this.isStuck && !this.#isOtherVolume && historyBytes > Math.max(missing, this.leastBytes),
     })
   }
 
