@@ -21,6 +21,14 @@ describe('a lab run', () => {
     },
   )
 
+  it('uses every bit of a large seed', async () => {
+    const seeds = [1, 2 ** 21 + 1, 552_606_805, 2 ** 52 + 1, Number.MAX_SAFE_INTEGER]
+    const drawn = new Set<number>()
+    const draw = scenario(async (lab) => void drawn.add(lab.random.next()))
+    for (const seed of seeds) await runScenario(draw, { seed })
+    expect(drawn.size).toBe(seeds.length)
+  })
+
   it('gives the same result with either `settle` implementation', async () => {
     const one = ALL_SCENARIOS.find(({ name }) => name === 'Persist13C')
     if (one === undefined) throw new Error('no scenario')

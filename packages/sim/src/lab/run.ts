@@ -66,5 +66,6 @@ function describe(error: unknown): string {
 function mixed(seed: number, name: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193)
-  return (hash >>> 0) + seed * 0x1_0000_0000
+  // A safe integer has 21 bits above the hash. The seed's other bits go into the hash.
+  return ((hash ^ (seed / 2 ** 21)) >>> 0) + (seed % 2 ** 21) * 2 ** 32
 }
