@@ -108,6 +108,7 @@ async function huntAll() {
       // The quick run only tests the runner itself, so it neither reads nor writes cached results.
       const cached = values.again || values.quick ? undefined : ledger.get(mutant)
       const known = cached?.caught === 'survivor' ? undefined : cached
+      progress.at(key, 0)
       const result = known ?? (await hunt(mutant, control, limits, (runs) => progress.at(key, runs)))
       fresh.push(result)
       if (known === undefined && !values.quick) ledger.put(mutant, result)
