@@ -6,6 +6,8 @@ import { Violation } from '../world/violation.js'
 /** The offset of the repair stage in the identity file. The stage is RESET_STAGE while the log is being replaced. */
 const STAGE_AT = 40
 const RESET_STAGE = 2
+/** A process must complete this many repairs before it may give up on recurring damage. */
+const MIN_REPAIRS = 5
 
 /** Connects one member's simulated tables to self-repair, and checks the errors with which the member stops. */
 export class SimRepair {
@@ -21,6 +23,8 @@ export class SimRepair {
   isReopening = false
   /** Whether the current process has found corruption that it has not repaired yet. */
   isRepairing = false
+  /** The number of repairs, other than patches, that the current process has completed. */
+  completed = 0
   readonly #member: SimMember
   #life: () => Life | null = () => null
   #hasRunAtVersion1 = false
@@ -46,7 +50,7 @@ export class SimRepair {
     }
     if (!isDamage(error)) return false
     // Restart a process that gave up because corruption recurred: simulated faults recur more often than production tolerates.
-    if (this.isReopening || error.message.includes('the damage came back')) return true
+    if (this.isReopening || (this.completed >= MIN_REPAIRS && error.message.includes('the damage came back'))) return true
     // A member may give up if its identity file is corrupt. A missing file excuses it only before its first full start or after a wipe.
     const excuse = this.storage === null || this.#member.wiped ? /identity file is (damaged|missing)/ : /identity file is damaged/
     const isTooOld = world.members.some(({ repair }) => repair.#hasRunAtVersion1) && error.message.includes('cluster version 1')
@@ -60,6 +64,7 @@ export class SimRepair {
     const { maxClusterVersion } = life()
     this.#life = life
     this.isRepairing = false
+    this.completed = 0
     this.#hasRunAtVersion1 ||= maxClusterVersion === 1
     return {
       maxClusterVersion,

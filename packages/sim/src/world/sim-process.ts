@@ -229,6 +229,7 @@ export class SimProcess {
   #onRepair(event: RepairEvent): void {
     this.#record(event.type === 'repaired' ? `repaired by ${event.method}` : `repair ${event.type}`)
     this.#member.repair.isRepairing = event.type !== 'repaired'
+    if (event.type === 'repaired' && event.method !== 'patch') this.#member.repair.completed++
     if (event.type === 'damaged') this.#nextLife(event.error)
   }
 
