@@ -1,5 +1,5 @@
 /** Measures the cost of a job as the number of store calls and of keys that they touch. */
-import type { JobOptions, KeyValue, Operation, OperationResult, Transaction } from '@balsa/kv'
+import type { KeyValue, Operation, OperationResult, Transaction } from '@balsa/kv'
 import { expect, it } from 'vitest'
 import { testStore } from '../test-store/test-store.js'
 import { Deployment } from './instances.test-support.js'
@@ -20,11 +20,12 @@ function keysOf(operations: readonly Operation[], results: readonly OperationRes
 }
 
 /** Enqueues `waiting` jobs, runs `measured` of them, and returns the number of calls and of keys touched per job. */
-async function costOf(waiting: number, measured: number, options: JobOptions): Promise<{ calls: number; keys: number }> {
+async function costOf(waiting: number, measured: number, groups = 0, concurrency = 16): Promise<{ calls: number; keys: number }> {
   const store = await testStore()
   const queue = store.queue('q')
+  const add = (n: number) => queue.add(n, groups === 0 ? {} : { group: `g${n % groups}` })
   for (let added = 0; added < waiting; added += 5000)
-    await Promise.all(Array.from({ length: Math.min(5000, waiting - added) }, (_, n) => queue.add(n, options)))
+    await Promise.all(Array.from({ length: Math.min(5000, waiting - added) }, (_, n) => add(n)))
   let [calls, keys, done] = [0, 0, 0]
   const [transaction, range, entries] = [store.transaction.bind(store), store.range.bind(store), store.entries.bind(store)]
   Object.assign(store, {
@@ -49,24 +50,30 @@ async function costOf(waiting: number, measured: number, options: JobOptions): P
     },
   })
   const cost = await new Promise<{ calls: number; keys: number }>((resolve) => {
-    queue.work(() => ++done === measured && resolve({ calls: calls / measured, keys: keys / measured }), { concurrency: 16 })
+    queue.work(() => ++done === measured && resolve({ calls: calls / measured, keys: keys / measured }), { concurrency })
   })
   await store.close()
   return cost
 }
 
 it("a job's cost does not grow with the number of waiting jobs", { timeout: 600_000 }, async () => {
-  const [few, many] = [await costOf(1000, 600, {}), await costOf(MANY_WAITING, 600, {})]
+  const [few, many] = [await costOf(1000, 600), await costOf(MANY_WAITING, 600)]
   expect(many.keys).toBeLessThan(1.05 * few.keys)
   expect(many.keys).toBeLessThan(8)
   expect(many.calls).toBeLessThan(0.25)
 })
 
 it("a job's cost does not grow with the size of its group", { timeout: 600_000 }, async () => {
-  const [few, many] = [await costOf(50, 50, { group: 'g' }), await costOf(MANY_IN_GROUP, MANY_IN_GROUP, { group: 'g' })]
+  const [few, many] = [await costOf(50, 50, 1), await costOf(MANY_IN_GROUP, MANY_IN_GROUP, 1)]
   expect(many.keys).toBeLessThan(1.05 * few.keys)
   expect(many.calls).toBeLessThan(1.05)
   expect(many.keys).toBeLessThan(5)
+})
+
+it("a job's cost does not grow with the size of groups that take turns in one slot", { timeout: 600_000 }, async () => {
+  const [few, many] = [await costOf(50, 50, 2, 1), await costOf(MANY_IN_GROUP, MANY_IN_GROUP, 2, 1)]
+  expect(many.keys).toBeLessThan(1.05 * few.keys)
+  expect(many.calls).toBeLessThan(1.05 * few.calls)
 })
 
 it('a job costs one write if an idle worker in the same process takes it', async () => {
