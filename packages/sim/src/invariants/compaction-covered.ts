@@ -30,7 +30,8 @@ export class CompactionCovered implements Observer {
     const cuts = this.#cuts.get(life) ?? []
     // Compare with the lowest index, because the list also holds states sent for a peer's repair, which never become snapshots.
     const index = cuts.length === 0 ? 0 : Math.min(...cuts)
-    const own = cuts.findLastIndex((cut) => cut <= input.meta.index)
+    // The next snapshot may have begun already. Its index is no higher if no command was applied in between, so keep what follows.
+    const own = cuts.indexOf(Math.max(...cuts.filter((cut) => cut <= input.meta.index)))
     if (index <= input.meta.index) return void cuts.splice(0, own + 1)
     violate(
       life.member.world,
