@@ -25,7 +25,7 @@ import { PeerCalls } from './peer-calls.js'
 import { PeerList } from './peer-list.js'
 import { Reach } from './reach.js'
 import { forPeer } from './peer-versions.js'
-import { type DescribeMember, ProposalTable } from './proposals.js'
+import { type DescribeMember, ProposalTable, refusalError } from './proposals.js'
 import { ReadTable } from './reads.js'
 import { routeReplicaMessage } from './replica-routing.js'
 import { SnapshotTaker } from './snapshot-taking.js'
@@ -141,7 +141,13 @@ export class Driver<Result> {
     this.calls = new PeerCalls({ ...shared, id: core.id, maxVersion: options.versions.max, members: () => core.configuration.members })
     this.#writeBatching = new GroupCommit(gatherMs)
     this.#readBatching = new GroupCommit(gatherMs / READ_SHARE)
-    this.reads = new ReadTable({ maxPending: limits.maxPendingReads, guards: this.guards, clock, onResume: () => this.#resumeReads() })
+    this.reads = new ReadTable({
+      maxPending: limits.maxPendingReads,
+      guards: this.guards,
+      clock,
+      onResume: () => this.#resumeReads(),
+      noLeader: () => (this.core.leaderId === null ? refusalError('NO_LEADER', null, this.describe) : null),
+    })
     this.transfers = new TransferTable(this.guards)
     this.changes = new ChangeTable(this.guards)
     const hooks = {

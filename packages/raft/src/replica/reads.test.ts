@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import type { BalsaError } from '../base/errors.js'
+import { BalsaError } from '../base/errors.js'
 import { ManualClock } from '../testing/memory/manual-clock.js'
 import { asIndex, asMemberId } from '../base/types.js'
 import { CallGuards } from './calls.js'
@@ -14,14 +14,25 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
 describe('read table', () => {
   let clock: ManualClock
   let reads: ReadTable
+  let noLeader: BalsaError | null
 
   beforeEach(() => {
     clock = new ManualClock()
-    reads = new ReadTable({ maxPending: 2, guards: new CallGuards(clock), clock, onResume: () => undefined })
+    noLeader = null
+    reads = new ReadTable({ maxPending: 2, guards: new CallGuards(clock), clock, onResume: () => undefined, noLeader: () => noLeader })
   })
 
   const add = (options = {}) => reads.add(options, (index) => index)
   const confirm = (ref: number | null, index: number): void => reads.outcomes([{ ref: ref ?? -1, index: asIndex(index) }], () => ({}))
+
+  it('refuses with NO_LEADER when it is full and the leader is lost, and keeps the confirmed reads', async () => {
+    const confirmed = [add(), add()]
+    confirm(reads.take(), 7)
+    noLeader = new BalsaError('NO_LEADER', 'no leader is known')
+    expect(await codeOf(add())).toBe('NO_LEADER')
+    reads.applied(asIndex(7))
+    expect(await Promise.all(confirmed)).toEqual([7, 7])
+  })
 
   it('resolves a read only after its read index is both confirmed and applied', async () => {
     let answer = 0

@@ -52,6 +52,8 @@ export interface ReadTableOptions {
   readonly clock: Pick<Clock, 'now' | 'defer'>
   /** Called when reads have a new time slice. The driver must call `applied` again. */
   readonly onResume: () => void
+  /** Returns NO_LEADER if this member knows no leader, or else null. */
+  readonly noLeader: () => BalsaError | null
 }
 
 /**
@@ -61,6 +63,7 @@ export interface ReadTableOptions {
 export class ReadTable {
   readonly #guards: CallGuards
   readonly #maxPending: number
+  readonly #noLeader: () => BalsaError | null
   #queue: PendingRead[] = []
   #submitted = new NumberMap<readonly PendingRead[]>()
   #confirmed: Confirmed[] = []
@@ -71,7 +74,8 @@ export class ReadTable {
   /** The time budget for stale reads. It is separate so that neither kind of read starves the other. */
   readonly #staleTime: QueryTime
 
-  constructor({ maxPending, guards, clock, onResume }: ReadTableOptions) {
+  constructor({ maxPending, guards, clock, onResume, noLeader }: ReadTableOptions) {
+    this.#noLeader = noLeader
     this.#maxPending = maxPending
     this.#guards = guards
     this.#time = new QueryTime(clock, onResume)
@@ -96,7 +100,9 @@ export class ReadTable {
 
   /** Queues a linearizable read. `ready` runs synchronously once the state machine has applied the confirmed read index. */
   add<T>(options: CallOptions, ready: (index: LogIndex) => T): Promise<T> {
-    return this.#admit(options, ready, this.#queue)
+    // Without a leader, a full table may never drain. OVERLOADED would make the client retry here instead of at another member.
+    const refusal = this.#pending < this.#maxPending ? null : this.#noLeader()
+    return refusal === null ? this.#admit(options, ready, this.#queue) : Promise.reject(refusal)
   }
 
   /** Runs `query` at once, or in the next time slice if this one is used up. */
