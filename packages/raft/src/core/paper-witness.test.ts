@@ -83,6 +83,36 @@ describe('a leader with a witness', () => {
     expect(pass(other === 'acknowledges' ? 0 : 100)).toBe(true)
   })
 
+  it.each([4, 5])('a leader of %i voters withholds an entry from a witness until the witness would complete its quorum', (size) => {
+    const node = settled(withWitness(size, [1, 2, 3, 4, 5].slice(0, size)))
+    const isSent = (): boolean => {
+      node.receive(heartbeatAnswer(size, 1, 0))
+      node.tick(5)
+      return node.sent.some((message) => message.type === 'appendEntries' && message.to === size && message.entries.length > 0)
+    }
+    // The followers with data fall silent. If the leader were lost now, they could need the witness's vote.
+    node.tick(250)
+    node.propose('a')
+    expect(isSent()).toBe(false)
+    node.receive(ackFrom(2, 1, 2))
+    expect(isSent()).toBe(true)
+    node.receive(ackFrom(size, 1, 2))
+    expect(node.core.commitIndex).toBe(2)
+  })
+
+  it('a leader that needs two witnesses withholds an entry from one while the other is unreachable', () => {
+    const node = settled({ ...configurationOf([1, 2, 3, 4]), witnesses: [asMemberId(3), asMemberId(4)] })
+    const isSent = (to: number): boolean => {
+      node.receive(heartbeatAnswer(to, 1, 0))
+      node.tick(5)
+      return node.sent.some((message) => message.type === 'appendEntries' && message.to === to && message.entries.length > 0)
+    }
+    node.tick(250)
+    node.propose('a')
+    expect(isSent(3)).toBe(false)
+    expect([isSent(4), isSent(3)]).toEqual([true, true])
+  })
+
   it('a leader sends a witness a snapshot without state, even if other peers get a state transfer', () => {
     const node = settled(withWitness(3))
     node.propose('a')

@@ -2,6 +2,7 @@ import { BalsaError } from '../base/errors.js'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex, EntryType } from '../base/types.js'
 import { allowanceMs, isReachable, type Progress } from './progress.js'
+import { quorumValue } from './quorum.js'
 import type { CoreState } from './state.js'
 
 /**
@@ -27,13 +28,18 @@ const stripped = (entry: Entry): Entry =>
 export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
   const { configuration, log } = state
   if (!isWitness(configuration, progress.id)) return log.lastIndex
+  const syncedBy = (id: MemberId): number => (id === state.id ? log.stableIndex : (state.leadership?.progress.get(id)?.matchIndex ?? 0))
   let held: number = 0
-  for (const id of configuration.voters) {
-    if (isWitness(configuration, id)) continue
-    held = Math.max(held, id === state.id ? log.stableIndex : (state.leadership?.progress.get(id)?.matchIndex ?? 0))
-  }
-  const spread = Math.min(spreadIndex(state, configuration.voters), spreadIndex(state, configuration.votersOutgoing))
+  for (const id of configuration.voters) if (!isWitness(configuration, id)) held = Math.max(held, syncedBy(id))
+  // An entry that the reachable witnesses cannot commit yet would only make them refuse the candidates that lack it.
+  const committable = quorumValue(configuration, (id) => (id === progress.id || isReachableWitness(state, id) ? Infinity : syncedBy(id)))
+  const spread = Math.min(committable, spreadIndex(state, configuration.voters), spreadIndex(state, configuration.votersOutgoing))
   return asIndex(Math.min(held, Math.max(spread, state.commitIndex), log.lastIndex))
+}
+
+function isReachableWitness(state: CoreState, id: MemberId): boolean {
+  const peer = state.leadership?.progress.get(id)
+  return peer !== undefined && isWitness(state.configuration, id) && isReachable(state, peer)
 }
 
 /**
