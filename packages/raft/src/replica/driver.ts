@@ -141,13 +141,7 @@ export class Driver<Result> {
     this.calls = new PeerCalls({ ...shared, id: core.id, maxVersion: options.versions.max, members: () => core.configuration.members })
     this.#writeBatching = new GroupCommit(gatherMs)
     this.#readBatching = new GroupCommit(gatherMs / READ_SHARE)
-    this.reads = new ReadTable({
-      maxPending: limits.maxPendingReads,
-      guards: this.guards,
-      clock,
-      onResume: () => this.#resumeReads(),
-      noLeader: () => (this.core.leaderId === null ? refusalError('NO_LEADER', null, this.describe) : null),
-    })
+    this.reads = this.#createReadTable(clock, limits.maxPendingReads)
     this.transfers = new TransferTable(this.guards)
     this.changes = new ChangeTable(this.guards)
     const hooks = {
@@ -189,6 +183,11 @@ export class Driver<Result> {
     this.#timers = new DriverTimers(clock, core, { schedule: shared.schedule, fired: (lateMs) => this.#automatic?.timerFired(lateMs) })
     this.peers = new PeerList(core, ports.transport)
     this.stalls = new StallMonitor(this, clock, options)
+  }
+
+  #createReadTable(clock: Clock, maxPending: number): ReadTable {
+    const noLeader = (): BalsaError | null => (this.core.leaderId === null ? refusalError('NO_LEADER', null, this.describe) : null)
+    return new ReadTable({ maxPending, guards: this.guards, clock, onResume: () => this.#resumeReads(), noLeader })
   }
 
   set unfit(reason: string | null) {
