@@ -17,6 +17,15 @@ describe('table keys', () => {
     )
   })
 
+  it('escapes every zero byte of a padded key', () => {
+    fc.assert(
+      fc.property(key, fc.nat(40), key, (start, zeros, end) => {
+        const padded = start + '\0'.repeat(zeros) + end
+        expect(pastFrom(padded)).toBe(`${padded.split('\0').join('\0\u00ff')}\0\0`)
+      }),
+    )
+  })
+
   it('finds the first key after a prefix', () => {
     expect(behindPrefix('ab')).toBe('ac')
     expect(behindPrefix('a\u00ff\u00ff')).toBe('b')

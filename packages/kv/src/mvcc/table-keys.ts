@@ -43,7 +43,14 @@ export function u64At(key: ByteString, at: number): number {
   return high === 0 ? u32At(key, at + 4) : high * TWO_32 + u32At(key, at + 4)
 }
 
-const escaped = (key: ByteString): ByteString => (key.includes('\0') ? key.replaceAll('\0', '\0\u00ff') : key)
+const PADDING = '\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0'
+const ESCAPED_ZERO = '\0\u00ff'
+
+function escaped(key: ByteString): ByteString {
+  if (!key.includes('\0')) return key
+  // Each replacement allocates, so replace whole runs in a key that is padded with zeros.
+  return key.includes(PADDING) ? key.replace(/\0+/g, (run) => ESCAPED_ZERO.repeat(run.length)) : key.replaceAll('\0', ESCAPED_ZERO)
+}
 
 export const pastKey = (key: ByteString, revision: number): ByteString => escaped(key) + TERMINATOR + u64Key(revision)
 
@@ -58,7 +65,7 @@ export interface Version {
 export function versionOf(pastTableKey: ByteString): Version {
   const key = pastTableKey.slice(0, -(REVISION_BYTES + TERMINATOR.length))
   return {
-    key: key.includes('\0') ? key.replaceAll('\0\u00ff', '\0') : key,
+    key: key.includes('\0') ? key.replaceAll(ESCAPED_ZERO, '\0') : key,
     revision: u64At(pastTableKey, pastTableKey.length - REVISION_BYTES),
   }
 }
