@@ -149,6 +149,23 @@ describe('NodeHttp2Dialer', () => {
     await new Promise<void>((resolve) => strict.close(() => resolve()))
   })
 
+  it('a session can be closed during its TLS handshake', async () => {
+    const secure = createSecureServer({ cert: pem('server.pem'), key: pem('server.key') })
+    rawServer = secure
+    secure.on('sessionError', () => undefined)
+    // Close when the server has sent its part, so that the handshake still completes.
+    secure.once('keylog', () => setImmediate(() => session?.close()))
+    await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve))
+    const address = secure.address()
+    const endpoint = `https://127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
+    const events: string[] = []
+    await new Promise<void>((resolve) => {
+      const handlers = { onOpen: () => events.push('open'), onGoAway: () => events.push('leaving'), onClose: () => resolve() }
+      session = new NodeHttp2Dialer({ ca: pem('ca.pem') }).dial(endpoint, handlers)
+    })
+    expect(events).toEqual([])
+  })
+
   it('a session can be closed while it is still connecting', async () => {
     const endpoint = await serve(() => undefined)
     const events: string[] = []

@@ -52,10 +52,11 @@ const outgoingTlsOptions = ({ current, policy }: Dialing): ConnectionOptions => 
  */
 export function acceptSameNameCas(socket: Socket, { ca }: TlsOptions): void {
   if (ca === undefined) return
-  socket.prependOnceListener('secure', () => {
-    const handle = Reflect.get(socket, '_handle') as { verifyError?: () => NodeJS.ErrnoException | null } | null | undefined
+  // Use `this`, because `socket` may be the proxy of an HTTP/2 session, which throws once the session is closed.
+  socket.prependOnceListener('secure', function (this: TLSSocket) {
+    const handle = Reflect.get(this, '_handle') as { verifyError?: () => NodeJS.ErrnoException | null } | null | undefined
     const error = handle?.verifyError?.()?.code ?? ''
-    if (handle && overrulesForServer(error, () => reportedChain(socket as TLSSocket), ca, Date.now())) {
+    if (handle && overrulesForServer(error, () => reportedChain(this), ca, Date.now())) {
       // Hide the error only once, so that a renegotiation is verified again.
       handle.verifyError = () => (delete handle.verifyError, null)
     }
