@@ -113,6 +113,7 @@ export const durability = [
       ],
     ],
     swarm: ['disk'],
+    tests: ['packages/raft/src/log/wal.test.ts'],
   },
   {
     key: 'F10',
