@@ -9,7 +9,7 @@ import {
   type ReplicaEvent,
   type WaitCondition,
 } from '@balsa/raft'
-import { FAIL, type Lifecycle, RECOVERY } from '@balsa/raft/internal'
+import { CONNECTED, FAIL, type Lifecycle, RECOVERY } from '@balsa/raft/internal'
 import type { ReplicaMetrics } from '@balsa/server/internal'
 import type { MembershipCalls } from '../embedded/management-types.js'
 import { membershipCalls } from '../embedded/membership-calls.js'
@@ -172,6 +172,6 @@ function delegate<Own extends object>(current: () => Replica, own: Own): Replica
         : { get: (): unknown => Reflect.get(current(), name) }
     Object.defineProperty(prototype, name, { ...descriptor, configurable: true })
   }
-  Object.defineProperty(prototype, RECOVERY, { get: () => current()[RECOVERY] })
+  for (const key of [RECOVERY, CONNECTED] as const) Object.defineProperty(prototype, key, { get: () => current()[key] })
   return Object.assign(Object.create(prototype) as Replica, own)
 }

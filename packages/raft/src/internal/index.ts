@@ -20,6 +20,7 @@ export { decodeSessionCommand, type SessionCommand, snapshotHeader, splitSnapsho
 export { SessionTable } from '../replica/sessions/session-table.js'
 export { MESSAGE_TYPES } from '../wire/message-codec.js'
 export { newStreamId } from '../wire/replica-messages.js'
+export { CONNECTED } from '../replica/peer-list.js'
 export { DURING_RECOVERY, RECOVERY } from '../replica/recovery.js'
 export { AWAITED_BY } from '../replica/proposals.js'
 export { FAILED_READ, REFUSED_CHANGE, REFUSED_OPEN, Retries, type RetryClock, type RetryPolicy } from '../ports/passing-errors.js'

@@ -1,15 +1,19 @@
-import type { Member } from '../base/types.js'
+import type { Member, MemberId } from '../base/types.js'
 import type { Transport } from '../ports/transport.js'
 import type { ConsensusCore } from './consensus-core.js'
 
 /** The key of the replica's method for `PeerList.introduce`. It is a symbol so that the method stays out of the public API. */
 export const INTRODUCE: unique symbol = Symbol('introduce')
+/** The key of the replica's getter for `PeerList.connected`. */
+export const CONNECTED: unique symbol = Symbol('connected')
 
 /**
  * Gives the transport the members of both the active and the committed configuration. A change that may never commit must not disconnect
  * this member from a leader that the change removes.
  */
 export class PeerList {
+  /** The peers that the transport has reported as up. */
+  readonly connected: Set<MemberId> = new Set()
   readonly #core: ConsensusCore
   readonly #transport: Transport
   /** Whether an uncommitted change removes members, so that the list must be updated when it commits. */

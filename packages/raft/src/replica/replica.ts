@@ -24,7 +24,7 @@ import { FAIL } from './fail.js'
 import type { ReplicaOptions, ResolvedReplicaOptions } from './options.js'
 import { resolveReplicaOptions } from './options.js'
 import type { PeerCallHandler } from './peer-calls.js'
-import { INTRODUCE } from './peer-list.js'
+import { CONNECTED, INTRODUCE } from './peer-list.js'
 import { PeerVersions } from './peer-versions.js'
 import type { Proposed, Started } from './proposals.js'
 import { LOG_SPACE, type SpaceKeeper } from '../space/space-keeper.js'
@@ -383,6 +383,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   /** Stops at once with a fatal error that was found outside the replica. `closed` resolves to it. */
   [FAIL](error: BalsaError): void {
     this.#driver.fail(error)
+  }
+
+  /** The connected peers, including those whose `peer` event came before `open` returned. */
+  get [CONNECTED](): ReadonlySet<MemberId> {
+    return this.#driver.peers.connected
   }
 
   /** Also connects to members that the log does not list. */

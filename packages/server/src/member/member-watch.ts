@@ -1,7 +1,7 @@
 import { withNames } from '@balsa/service'
 import type { TransportEvent } from '@balsa/host'
 import type { Clock, MemberId, RepairMethod, Replica } from '@balsa/raft'
-import type { Meters, StorageHealth } from '@balsa/raft/internal'
+import { CONNECTED, type Meters, type StorageHealth } from '@balsa/raft/internal'
 import { formatId } from '../base/ids.js'
 import { errorFields, type Logger } from '../base/logger.js'
 import type { MemberMetrics } from '../base/metrics/member-metrics.js'
@@ -14,7 +14,7 @@ const TRANSFER_TEXTS = {
   failed: 'leadership transfer failed; retrying later',
 } as const
 
-type Watched = Pick<Replica, 'on' | 'status' | 'id'> & Partial<Pick<Replica, 'onStall'>>
+type Watched = Pick<Replica, 'on' | 'status' | 'id'> & Partial<Pick<Replica, 'onStall' | typeof CONNECTED>>
 
 /** Counts and logs the replica's events. Returns a live set of the connected peers. */
 export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): ReadonlySet<MemberId> {
@@ -53,11 +53,13 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
     if (stall === null) logger.info({}, 'the disk has recovered')
     else logger.warn({ reason: stall.reason }, 'the disk is stalled')
   })
-  replica.on('peer', ({ id, up }) => {
+  const onPeer = (id: MemberId, up: boolean): void => {
     if (up) peersUp.add(id)
     else peersUp.delete(id)
     logger.info({ peer: formatId(id), up }, up ? 'peer connected' : 'peer disconnected')
-  })
+  }
+  for (const id of replica[CONNECTED] ?? []) onPeer(id, true)
+  replica.on('peer', ({ id, up }) => onPeer(id, up))
   replica.on('membership', ({ index, configuration }) => {
     const { voters, votersOutgoing, learners, witnesses } = configuration
     const names = (ids: readonly MemberId[]): string =>
