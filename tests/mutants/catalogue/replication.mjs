@@ -221,7 +221,7 @@ export const replication = [
     key: 'B17',
     title: 'the leader counts itself before its own disk has the entry',
     patches: [
-      ['raft/core/leader', 'id === state.id ? state.log.stableIndex :', 'id === state.id ? state.log.lastIndex :'],
+      ['raft/core/leader', 'syncedIndexOf(state, id);', '(id === state.id ? state.log.lastIndex : syncedIndexOf(state, id));'],
       [
         'raft/core/leader',
         'state.effects.proposalOutcome({ ref, index: asIndex(index++), term: state.term });\n    }\n    broadcast(state, leadership, false);',

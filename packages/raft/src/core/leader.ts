@@ -2,7 +2,7 @@ import { invariant } from '../base/errors.js'
 import { decodeConfiguration, encodeConfiguration } from '../base/configuration-codec.js'
 import { configurationAt } from '../base/stored-configuration.js'
 import type { Configuration, Entry, LogIndex, MemberId } from '../base/types.js'
-import { asIndex, EntryType, ZERO_INDEX } from '../base/types.js'
+import { asIndex, EntryType } from '../base/types.js'
 import type { Proposal } from './effects.js'
 import { changeCommitted, abandonChange, promoteJoining, retire } from './change.js'
 import { becomeFollower } from './election.js'
@@ -11,7 +11,7 @@ import { startRoundIfDue } from './lease.js'
 import { isJoint, leaveJoint, mayFollow, replicationTargets } from './membership.js'
 import { AdaptiveTimeout } from './adaptive-timeout.js'
 import { commitDelayMs, endDelay, paceAfterCommit, paceAfterSync } from './pacing.js'
-import { Progress } from './progress.js'
+import { Progress, syncedIndexOf } from './progress.js'
 import { isVoter, quorumValue } from './quorum.js'
 import { confirmReads, refuseAllReads, startRound, widenRound } from './read-index.js'
 import { replicate, sendEntries } from './replication.js'
@@ -186,8 +186,7 @@ export function broadcast(state: CoreState, leadership: Leadership, evenEmpty: b
  * term. Figure 8 shows why. The leader counts itself only up to the index that its own disk has synced.
  */
 export function advanceCommit(state: CoreState, leadership: Leadership): void {
-  const matchIndexOf = (id: MemberId): number =>
-    id === state.id ? state.log.stableIndex : (leadership.progress.get(id)?.matchIndex ?? ZERO_INDEX)
+  const matchIndexOf = (id: MemberId): number => syncedIndexOf(state, id)
   const index = asIndex(quorumValue(state.configuration, matchIndexOf))
   if (index <= state.commitIndex || index > state.log.lastIndex || state.log.termAt(index) !== state.term) return
   state.commitTo(index)

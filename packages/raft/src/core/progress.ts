@@ -166,3 +166,7 @@ export class Progress {
 export const allowanceMs = ({ options }: CoreState, { roundTrip }: Progress): number => options.electionTimeoutMs + roundTrip.ms
 
 export const isReachable = (state: CoreState, peer: Progress): boolean => state.nowMs - peer.lastContactMs < allowanceMs(state, peer)
+
+/** The last index that the leader knows to be durable on a member. For a peer, this is the paper's `matchIndex`. */
+export const syncedIndexOf = (state: CoreState, id: MemberId): LogIndex =>
+  id === state.id ? state.log.stableIndex : (state.leadership?.progress.get(id)?.matchIndex ?? ZERO_INDEX)

@@ -1,7 +1,7 @@
 import { BalsaError } from '../base/errors.js'
 import type { Configuration, Entry, LogIndex, MemberId, SnapshotMeta } from '../base/types.js'
 import { asIndex, EntryType } from '../base/types.js'
-import { allowanceMs, isReachable, type Progress } from './progress.js'
+import { allowanceMs, isReachable, type Progress, syncedIndexOf } from './progress.js'
 import { quorumValue } from './quorum.js'
 import type { CoreState } from './state.js'
 
@@ -28,7 +28,7 @@ const stripped = (entry: Entry): Entry =>
 export function lastIndexFor(state: CoreState, progress: Progress): LogIndex {
   const { configuration, log } = state
   if (!isWitness(configuration, progress.id)) return log.lastIndex
-  const syncedBy = (id: MemberId): number => (id === state.id ? log.stableIndex : (state.leadership?.progress.get(id)?.matchIndex ?? 0))
+  const syncedBy = (id: MemberId): number => syncedIndexOf(state, id)
   let held: number = 0
   for (const id of configuration.voters) if (!isWitness(configuration, id)) held = Math.max(held, syncedBy(id))
   // An entry that the reachable witnesses cannot commit yet would only make them refuse the candidates that lack it.
