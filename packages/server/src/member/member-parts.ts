@@ -15,6 +15,7 @@ import {
 import { type Backend, decodeCommand, KvStateMachine, MAX_CLUSTER_VERSION } from '@balsa/kv'
 import type { Clock, DurableStorage, MemberId, Random } from '@balsa/raft'
 import {
+  CONNECTED,
   type Lifecycle,
   MemberNames,
   type MemberNetwork,
@@ -180,7 +181,7 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
     replicaOptions(options, { clock, machine, metrics, hooks }),
     metersOf(metrics, clock, lateHeartbeats),
   )
-  const peersUp = watchReplica(replica, metrics, logger)
+  watchReplica(replica, metrics, logger)
   return {
     ...host,
     metrics,
@@ -190,7 +191,7 @@ async function openParts(host: MemberHost, context: RunContext, newest: Newest):
     replica,
     transport: newest.transport,
     hooks,
-    peersUp,
+    peersUp: replica[CONNECTED],
     lateHeartbeats,
   }
 }

@@ -1,4 +1,5 @@
 import { asMemberId, type EventOf, foundingConfiguration, type ReplicaEventType } from '@balsa/raft'
+import { CONNECTED } from '@balsa/raft/internal'
 import { describe, expect, it } from 'vitest'
 import { withNames } from '@balsa/service'
 import { SILENT_LOGGER } from '../base/logger.js'
@@ -14,6 +15,7 @@ describe('watchReplica', () => {
     const configuration = foundingConfiguration([{ id: asMemberId(77_777), name: 'n2', address: '', clientAddress: '' }])
     const replica = {
       id,
+      [CONNECTED]: new Set<never>(),
       status: () => ({ configuration }) as never,
       on: <T extends ReplicaEventType>(type: T, listener: (event: EventOf<T>) => void): Disposable => {
         listeners.set(type, listener)

@@ -14,11 +14,10 @@ const TRANSFER_TEXTS = {
   failed: 'leadership transfer failed; retrying later',
 } as const
 
-type Watched = Pick<Replica, 'on' | 'status' | 'id'> & Partial<Pick<Replica, 'onStall' | typeof CONNECTED>>
+type Watched = Pick<Replica, 'on' | 'status' | 'id' | typeof CONNECTED> & Partial<Pick<Replica, 'onStall'>>
 
-/** Counts and logs the replica's events. Returns a live set of the connected peers. */
-export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): ReadonlySet<MemberId> {
-  const peersUp = new Set<MemberId>()
+/** Counts and logs the replica's events. */
+export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: Logger): void {
   let lastLeader: MemberId | null = null
   let lastLogged = ''
   replica.on('role', ({ role, term, leaderId, reason }) => {
@@ -53,12 +52,8 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
     if (stall === null) logger.info({}, 'the disk has recovered')
     else logger.warn({ reason: stall.reason }, 'the disk is stalled')
   })
-  const onPeer = (id: MemberId, up: boolean): void => {
-    if (up) peersUp.add(id)
-    else peersUp.delete(id)
-    logger.info({ peer: formatId(id), up }, up ? 'peer connected' : 'peer disconnected')
-  }
-  for (const id of replica[CONNECTED] ?? []) onPeer(id, true)
+  const onPeer = (id: MemberId, up: boolean): void => logger.info({ peer: formatId(id), up }, up ? 'peer connected' : 'peer disconnected')
+  for (const id of replica[CONNECTED]) onPeer(id, true)
   replica.on('peer', ({ id, up }) => onPeer(id, up))
   replica.on('membership', ({ index, configuration }) => {
     const { voters, votersOutgoing, learners, witnesses } = configuration
@@ -81,7 +76,6 @@ export function watchReplica(replica: Watched, metrics: MemberMetrics, logger: L
     metrics.snapshotsInstalled.increment({})
     logger.info({ index: meta.index, term: meta.term, bytes: meta.sizeBytes }, 'installed a snapshot from the leader')
   })
-  return peersUp
 }
 
 /**

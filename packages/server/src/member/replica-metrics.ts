@@ -1,7 +1,7 @@
 /** Logging and metrics for a member that is not a store. It reuses the store's messages and series for Raft, peers and the disk. */
 import { freeDiskBytes } from '@balsa/host'
 import type { Clock, Replica } from '@balsa/raft'
-import type { Meters, StorageHealth } from '@balsa/raft/internal'
+import { CONNECTED, type Meters, type StorageHealth } from '@balsa/raft/internal'
 import type { Logger } from '../base/logger.js'
 import { collectConsensus } from '../base/metrics/collect.js'
 import { createMemberMetrics } from '../base/metrics/member-metrics.js'
@@ -28,12 +28,12 @@ export class ReplicaMetrics {
 
   /** Starts logging and measuring a replica. Call it for each replica that the member opens. */
   watch(replica: Replica, logger: Logger): void {
-    const peersUp = watchReplica(replica, this.#metrics, logger)
+    watchReplica(replica, this.#metrics, logger)
     this.#collect = () => {
       const status = replica.status()
       const isRunning = status.state === 'running'
       collectConsensus(this.#metrics, isRunning ? status : { ...status, role: 'follower', leaderId: null })
-      this.#metrics.peersUp.set({}, isRunning ? peersUp.size : 0)
+      this.#metrics.peersUp.set({}, isRunning ? replica[CONNECTED].size : 0)
     }
   }
 
