@@ -176,13 +176,21 @@ export class Instance {
   async read(reader: Code, options: ReadOptions, fitsAnyState = false): Promise<unknown> {
     if (typeof reader !== 'function') throw new BalsaError('INVALID', 'read takes a function, for example read((state) => state.n)')
     const limited = this.#waiting === null || options.consistency === 'stale' ? options : await this.#untilReady(this.#waiting, options)
-    const attempt = (each: ReadOptions) =>
-      this.#replica.read((state) => {
+    const attempt = (each: ReadOptions) => {
+      const read = this.#replica.read((state) => {
         if (this.machine.data.state === null) this.#requireNewCluster(each)
         const refusal = fitsAnyState ? undefined : this.migrator.readRefusal
         if (refusal !== undefined) throw refusal.code === 'NO_LEADER' ? this.#notYet(refusal.message, each) : refusal
         return reader(state)
       }, each)
+      if (this.machine.data.state !== null || each.maxStaleMs !== undefined) return read
+      return read.catch((error: unknown) => {
+        // A member that waits to be added keeps trying until the deadline.
+        if (error instanceof BalsaError && error.code === 'TOO_STALE' && this.#replica.status().lastIndex === 0)
+          this.#requireNewCluster(each)
+        throw error
+      })
+    }
     return decodeValue(await retryCall(this.#clock, limited, attempt))
   }
 

@@ -211,4 +211,21 @@ describe('self-repair', { timeout: 60_000 }, () => {
     expect(await a.read(({ n }) => n)).toBe(3)
     expect(warned().match(/repaired by a reset/g)).toHaveLength(2)
   })
+
+  it('a stale read on a joining member waits for a leader until its deadline', async () => {
+    const place = await placesFor('a', 'b', 'c')
+    const { c: address = '', ...members } = place('c').members
+    const start = (id: string) => open({ ...place(id), members }, { add })
+    const [a, b] = await Promise.all([start('a'), start('b')])
+    await a.commands.add(1)
+    await a.addMember('c', address)
+    await Promise.all([a.close(), b.close()])
+    await start('a')
+    const joining = { ...place('c'), join: true }
+    const c = await open(joining, { add })
+    const read = (timeoutMs: number) => c.read(({ n }) => n, { consistency: 'stale', timeoutMs })
+    await expect(read(3000)).rejects.toMatchObject({ code: 'DEADLINE' })
+    await start('b')
+    expect(await read(30_000)).toBe(1)
+  })
 })

@@ -71,3 +71,25 @@ describe('a restarted member', () => {
     await expect(cluster.run(restarted.read('length', STALE))).rejects.toMatchObject({ code: 'TOO_STALE' })
   })
 })
+
+describe('a member that joins', () => {
+  it.each([false, true])('refuses stale reads until it has caught up (restarted meanwhile: %s)', async (restarts) => {
+    const cluster = await TestReplicas.open(1, { bootId: 'first' })
+    const leader = await cluster.leader()
+    await cluster.run(leader.replica.propose(bytesOf('a')))
+    const joiner = await cluster.join(2)
+    const restart = () => cluster.run(joiner.lifecycle.close({})).then(() => cluster.restart(joiner))
+    const read = () => cluster.run(joiner.replica.read('length', STALE))
+    // Programs poll `query` while a member joins.
+    expect(joiner.replica.query('length')).toBe(0)
+    if (restarts) await restart()
+    await expect(read()).rejects.toMatchObject({ code: 'TOO_STALE' })
+    const member = { id: joiner.id, name: 'n2', address: 'n2', clientAddress: '' }
+    await cluster.run(leader.replica.changeMembership([{ type: 'add', member, promote: false, witness: false }]))
+    await cluster.until(() => joiner.replica.leaderId !== null)
+    expect(await read()).toBe(1)
+    await cluster.crash(leader)
+    await restart()
+    expect(await read()).toBe(1)
+  })
+})

@@ -4,6 +4,8 @@
  *
  *  - It has replayed its log up to the entry in an exact `AppliedRecord`. This needs no other member.
  *  - It has applied everything that a leader had committed at some time after the start.
+ *
+ * A member that joins hides its state in the same way, because that state starts empty however long the cluster has had data.
  */
 import { BalsaError } from '../base/errors.js'
 import type { Storage } from '../log/storage.js'
@@ -34,12 +36,16 @@ export interface RecoveryPlan {
   readonly committed: AppliedPoint | null
   /** The highest index whose state the member may have exposed before the restart. Infinity if unknown. */
   readonly shownIndex: number
+  /** Whether this is the first start of a member that joins a running cluster. */
+  readonly isJoining: boolean
 }
 
 export async function planRecovery(record: AppliedRecord | null, storage: Storage, start: LogPosition): Promise<RecoveryPlan> {
-  const { lastIndex } = storage.recovered
+  const { lastIndex, baseConfiguration } = storage.recovered
   const point = record?.recovered ?? null
-  const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity }
+  const isJoining = record !== null && point === null && lastIndex === 0 && baseConfiguration.members.length === 0
+  const plan = { record, start, committed: null, shownIndex: point?.isExact === true ? point.index : Infinity, isJoining }
+  if (isJoining) return plan
   if (point === null) return { ...plan, shownIndex: record === null ? 0 : await lastChangeAfter(storage, start.index) }
   // The record is older than the snapshot. An earlier release, which keeps no record, may have run since and applied the whole log.
   if (point.index < start.index) return { ...plan, shownIndex: Math.max(plan.shownIndex, await lastChangeAfter(storage, start.index)) }
@@ -106,6 +112,11 @@ export class Recovery {
     return this.#isComplete
   }
 
+  /** Whether the state may be older than one that this member has shown before. */
+  get mayHaveRegressed(): boolean {
+    return !this.#plan.isJoining && !this.isComplete
+  }
+
   /** Ends the recovery. Call it when the member has applied a read index, or a command that it proposed. */
   readonly complete = (): void => {
     if (this.#isComplete) return
@@ -144,6 +155,11 @@ export class Recovery {
     }
   }
 
+  /** Like `wait`, but outlasts any time without a leader. Rejects only if the replica stops. */
+  untilComplete(): Promise<void> {
+    return Promise.any([this.#parts.until(() => this.isComplete, {}), this.#parts.untilCaughtUp({})])
+  }
+
   async close(): Promise<void> {
     await this.#plan.record?.close(this.#parts.driver.core.lastIndex)
   }
@@ -171,6 +187,6 @@ export class Recovery {
 }
 
 export const notRecovered = (): BalsaError =>
-  new BalsaError('TOO_STALE', 'this member has restarted, and may have shown a newer state before; it has not caught up yet', {
-    hint: 'Ask another member, or start a majority. If the majority is lost, stop this member and run balsactl recover.',
+  new BalsaError('TOO_STALE', 'this member has restarted or joined, and has not caught up yet', {
+    hint: 'Ask another member, or start a majority. If the majority is lost, run balsactl recover on a stopped member that has data.',
   })

@@ -283,11 +283,11 @@ export class Replica<Result = unknown, Query = unknown, Answer = unknown> implem
   }
 
   /**
-   * Queries the applied state synchronously; it may be stale.
+   * Queries the applied state synchronously. It may be stale, and starts empty on a member that joins.
    * @throws UNAVAILABLE while a snapshot is restored or on a witness, TOO_STALE until a restarted member has caught up, STOPPED.
    */
   query(query: Query): Answer {
-    if (this.#driver.running && !this[RECOVERY].isComplete && !this.#driver.core.isWitness) throw notRecovered()
+    if (this.#driver.running && this[RECOVERY].mayHaveRegressed && !this.#driver.core.isWitness) throw notRecovered()
     return this.#query(query)
   }
 

@@ -12,6 +12,8 @@ export interface GuardedEndpointsOptions {
   readonly endpointsFor: (principal: Principal) => readonly Endpoint[]
   /** Whether the member knows a leader. Without one, calls with the `hasleader` header are refused. */
   readonly hasLeader: () => boolean
+  /** Returns a promise while the member's state is too old to say whether authentication is enabled. */
+  readonly whenRecovered?: () => Promise<void> | null
 }
 
 type Table = ReadonlyMap<string, Endpoint>
@@ -25,7 +27,8 @@ const AUTHORIZES_ITSELF = '/etcdserverpb.Watch/Watch'
 const OUTLIVES_TOKENS = '/etcdserverpb.Lease/LeaseKeepAlive'
 
 /** Returns endpoints that authenticate each call and dispatch it to the caller's own endpoint. */
-export function guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader }: GuardedEndpointsOptions): readonly Endpoint[] {
+export function guardedEndpoints(options: GuardedEndpointsOptions): readonly Endpoint[] {
+  const { guard, authenticator, endpointsFor, hasLeader, whenRecovered } = options
   const tables = new Map<Principal, Table>()
   const tableOf = (principal: Principal): Table => {
     const known = tables.get(principal)
@@ -60,12 +63,16 @@ export function guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader
     }
     const handle = (request: never, caller: Caller): unknown => {
       if (caller.header('hasleader') === 'true' && !hasLeader()) throw etcdError('noLeader')
+      const resume = (): unknown => authorizeAfterCatchUp(caller).handle(request, caller as never)
+      const recovering = authenticator.enabled || callers === 'everybody' || !hasCredentials(caller) ? null : whenRecovered?.()
+      // Continue after a failure too. A call that needs the state then fails by itself.
+      if (recovering) return recovering.then(resume, resume)
       let authorized: Endpoint
       try {
         authorized = authorize(caller)
       } catch {
         // Catch up and retry, even without a token: authentication may just have been disabled.
-        return authenticator.catchUp().then(() => authorizeAfterCatchUp(caller).handle(request, caller as never))
+        return authenticator.catchUp().then(resume)
       }
       return authorized.handle(request, caller as never)
     }
@@ -79,6 +86,8 @@ const refusalFor = (callers: Callers, principal: Principal, { authorizer }: Guar
 /** Returns the caller's token, or ''. etcd's gRPC clients send `token`, and gateway clients `Authorization`, with an optional `Bearer`. */
 export const tokenOf = (caller: Pick<Caller, 'header'>): string =>
   caller.header('token') ?? caller.header('authorization')?.replace(/^Bearer /i, '') ?? ''
+
+const hasCredentials = (caller: Caller): boolean => caller.hasSecret === true || caller.certificateName !== '' || tokenOf(caller) !== ''
 
 /** Identifies the caller by the cluster's secret, its token or its certificate, in that order. Throws GrpcError. */
 function principalOf(

@@ -7,13 +7,14 @@ import {
   type KvStateMachine,
   type MemberStatus,
   type RangeQuery,
-  type WatchHub,
+  type Watches,
 } from '@balsa/kv'
 import { type AgedAnswer, BalsaError, type Clock, diskFullRefusal, invariant, type MemberId, type Replica } from '@balsa/raft'
 import { DURING_RECOVERY, RECOVERY } from '@balsa/raft/internal'
 import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
+import { HeldWatches } from './held-watches.js'
 import { type LaggingReplica, LagWatch } from './lag-watch.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
 import { ReadClock } from './read-clock.js'
@@ -49,7 +50,7 @@ export const TRANSIENT: ReadonlySet<string> = new Set(['NOT_LEADER', 'NO_LEADER'
 export class ReplicaStore implements MemberStore {
   readonly clusterId: number
   readonly memberId: number
-  readonly watches: WatchHub
+  readonly watches: Watches
   readonly #options: ReplicaStoreOptions
   readonly #lag: LagWatch
   readonly #readClock: ReadClock
@@ -60,7 +61,8 @@ export class ReplicaStore implements MemberStore {
     this.#options = options
     this.clusterId = options.clusterId
     this.memberId = options.replica.id
-    this.watches = options.machine.watches
+    const recovery = options.replica[RECOVERY]
+    this.watches = recovery === undefined ? options.machine.watches : new HeldWatches(options.machine.watches, recovery)
     this.#lag = new LagWatch(options.replica, options.clock, options.electionTimeoutMs)
     this.#readClock = new ReadClock(this, options.machine, options.clock)
   }

@@ -110,7 +110,7 @@ export class AuthService {
   /** Returns a user's roles. Root may read any user. Other users may read only themselves. */
   async user(name: string): Promise<AuthUserGetResponseInit> {
     const header = await this.#now()
-    if (this.#member.principal !== name) this.#requireRoot()
+    if (this.#member.principal !== name) this.#member.requireRoot()
     const user = this.#member.guard.state.users.get(name)
     if (user === undefined) throw etcdError('userNotFound')
     return { ...header, roles: user.roles }
@@ -120,15 +120,10 @@ export class AuthService {
     const header = await this.#now()
     const { state } = this.#member.guard
     const own = state.users.get(this.#member.principal ?? '')?.roles ?? []
-    if (!own.includes(name)) this.#requireRoot()
+    if (!own.includes(name)) this.#member.requireRoot()
     const role = state.roles.get(name)
     if (role === undefined && name !== ROOT) throw etcdError('roleNotFound')
     return { ...header, perm: (role ?? []).map(permissionOf) }
-  }
-
-  #requireRoot(): void {
-    const refusal = this.#member.guard.authorizer.ofRoot(this.#member.principal)
-    if (refusal !== null) throw statusOfCode(refusal, refusal)
   }
 
   async #addUser(user: string, password: string, noPassword: boolean, hashed: string): Answer {
@@ -194,7 +189,7 @@ export class AuthService {
   /** Catches up, then checks again that the caller is root, because the first check may have missed a revocation. */
   async #nowAsRoot(): Answer {
     const response = await this.#now()
-    this.#requireRoot()
+    this.#member.requireRoot()
     return response
   }
 

@@ -53,6 +53,7 @@ export class EtcdFront implements HttpFront {
       ...options,
       endpointsFor: (principal) => this.#endpointsFor(principal, options),
       hasLeader: () => this.#member.hasLeader,
+      whenRecovered: () => this.#member.whenRecovered(),
     })
     this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins, undefined, undefined, options.requestLimits.maxRequestBytes)
     this.#servesGateway = options.gateway ?? true

@@ -137,6 +137,7 @@ export class MaintenanceService {
 
   /** Hashes all pairs that existed at the revision, with their revisions and leases. The hash is equal on all members. */
   async hashKv({ revision }: HashKVRequest): Promise<HashKVResponseInit> {
+    await this.#member.whenRecovered()
     const { compactedRevision, revision: now } = await this.#stats()
     const at = revision <= 0 ? now : revision
     const { hash, revision: newest } = await this.#hashAt(at)
@@ -145,8 +146,10 @@ export class MaintenanceService {
 
   async snapshot(sink: Sink<SnapshotResponseInit>): Promise<void> {
     this.#requireData()
-    await this.#member.store.whenRecovered?.({ untilMs: this.#member.untilMs() })?.catch(rethrow)
+    await this.#member.whenRecovered()
     const { dataBytes, historyBytes } = await this.#stats()
+    // The call was admitted by the state before the recovery, which may not have had authentication enabled.
+    this.#member.requireRoot()
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
     const write = async (chunk: Uint8Array, remainingBytes: number): Promise<void> => {

@@ -209,6 +209,11 @@ export class EtcdMember {
     return this.clock.now() + this.#options.requestTimeoutMs
   }
 
+  /** Null if the member may show its state. Otherwise resolves when it may, or rejects with GrpcError. */
+  whenRecovered(): Promise<void> | null {
+    return this.store.whenRecovered?.({ untilMs: this.untilMs() })?.catch(rethrow) ?? null
+  }
+
   /** Runs a query. Rejects with GrpcError. */
   read<Query extends KvQuery>(query: Query, serializable: boolean): Promise<AnswerOf<Query>> {
     return this.answerRead(query, serializable, identity)
@@ -322,6 +327,12 @@ export class EtcdMember {
   /** Resolves when this member has applied everything that was committed before the call. */
   async synchronise(): Promise<void> {
     await this.read({ type: 'stats' }, false)
+  }
+
+  /** Throws GrpcError unless the applied state gives the caller root's permissions. */
+  requireRoot(): void {
+    const refusal = this.guard.authorizer.ofRoot(this.principal)
+    if (refusal !== null) throw statusOfCode(refusal, refusal)
   }
 }
 

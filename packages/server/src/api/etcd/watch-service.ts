@@ -40,7 +40,7 @@ export class WatchService {
     for await (const request of requests) {
       if (this.#isForbidden(request)) await this.#member.authenticator.catchUp()
       const isFromNow = request.requestUnion?.case === 'createRequest' && request.requestUnion.value.startRevision === 0
-      const recovering = isFromNow ? this.#member.store.whenRecovered?.({ untilMs: this.#member.untilMs() }) : null
+      const recovering = isFromNow ? this.#member.whenRecovered() : null
       if (recovering) await recovering
       await stream.inTurn(() => this.#answer(request, stream, output))
       if (output.queuedBytes > MAX_UNREAD_BYTES) await output.writable()
