@@ -71,6 +71,17 @@ const ASKS_FOR_KEYS = /^\/etcdserverpb\.KV\/(?:Range|RangeStream|DeleteRange|Com
 const NAMES_A_USER = /\/UserAdd$/
 const WATCH = '/etcdserverpb.Watch/Watch'
 
+it('fails a call with credentials if the recovery times out, unless there is no leader', async () => {
+  await store.execute({ type: 'auth', change: { type: 'disable' }, user: ROOT })
+  const timeout = new GrpcError(GrpcCode.UNAVAILABLE, 'timeout')
+  const defragment = (isLed: boolean): unknown =>
+    guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader: () => isLed, whenRecovered: () => Promise.reject(timeout) })
+      .find(({ method }) => method.path.endsWith('/Defragment'))
+      ?.handle({} as never, new TestSink({ token: tokens.get(ROOT) ?? '' }) as never)
+  await expect(defragment(true)).rejects.toBe(timeout)
+  expect(await defragment(false)).toEqual({})
+})
+
 describe('with authentication enabled', () => {
   it.each(endpoints.map((endpoint) => [endpoint.method.path, endpoint] as const))(
     'admits only the allowed callers to %s',

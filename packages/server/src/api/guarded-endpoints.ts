@@ -1,7 +1,7 @@
 import { type Guard, type Principal, type RefusalCode, refusalError } from '@balsa/kv'
 import { invariant } from '@balsa/raft'
 import type { Caller, Endpoint } from './etcd/endpoint.js'
-import { etcdError, statusOfError } from './etcd/errors.js'
+import { etcdError, rethrow, statusOfError } from './etcd/errors.js'
 import type { Authenticator } from '../auth/authenticator.js'
 import { type Callers, callersOf } from './method-rights.js'
 
@@ -65,8 +65,8 @@ export function guardedEndpoints(options: GuardedEndpointsOptions): readonly End
       if (caller.header('hasleader') === 'true' && !hasLeader()) throw etcdError('noLeader')
       const resume = (): unknown => authorizeAfterCatchUp(caller).handle(request, caller as never)
       const recovering = authenticator.enabled || callers === 'everybody' || !hasCredentials(caller) ? null : whenRecovered?.()
-      // Continue after a failure too. A call that needs the state then fails by itself.
-      if (recovering) return recovering.then(resume, resume)
+      // Without a leader, continue after a failure: some calls need no state, and the others fail by themselves.
+      if (recovering) return recovering.then(resume, (error: unknown) => (hasLeader() ? rethrow(error) : resume()))
       let authorized: Endpoint
       try {
         authorized = authorize(caller)

@@ -148,7 +148,7 @@ export class MaintenanceService {
     this.#requireData()
     await this.#member.whenRecovered()
     const { dataBytes, historyBytes } = await this.#stats()
-    // The call was admitted by the state before the recovery, which may not have had authentication enabled.
+    // The state that admitted the call may have been old. The read above has checked the credentials again; now check the role.
     this.#member.requireRoot()
     const send = (blob: Uint8Array, remainingBytes: number): boolean =>
       sink.send({ header: this.#member.header(), remainingBytes, blob, version: ETCD_API_VERSION })
