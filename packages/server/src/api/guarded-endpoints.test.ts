@@ -77,7 +77,7 @@ it('fails a call with credentials if the recovery times out, unless there is no 
   const defragment = (isLed: boolean): unknown =>
     guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader: () => isLed, whenRecovered: () => Promise.reject(timeout) })
       .find(({ method }) => method.path.endsWith('/Defragment'))
-      ?.handle({} as never, new TestSink({ token: tokens.get(ROOT) ?? '' }) as never)
+      ?.handle({} as never, new TestSink({ token: tokens.get(ROOT) ?? '' }))
   await expect(defragment(true)).rejects.toBe(timeout)
   expect(await defragment(false)).toEqual({})
 })
