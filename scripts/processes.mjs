@@ -58,7 +58,8 @@ function ended(group) {
   if (running.size === 0) for (const [signal, end] of INTERRUPTIONS) process.off(signal, end)
 }
 
-const LOWEST_PRIORITY = 19
+/** Not the lowest: with about 1 % of a busy core, a Vitest worker can miss its fixed 60 s limit to start, and the suite crashes. */
+const LOW_PRIORITY = 10
 
 /**
  * Linux may share the cores between sessions first, and each program here has its own: `nice` alone changes nothing then.
@@ -66,8 +67,8 @@ const LOWEST_PRIORITY = 19
  */
 function lowerPriority(pid) {
   try {
-    setPriority(pid, LOWEST_PRIORITY)
-    writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY))
+    setPriority(pid, LOW_PRIORITY)
+    writeFileSync(`/proc/${pid}/autogroup`, String(LOW_PRIORITY))
   } catch {
     // A system without that.
   }
@@ -81,7 +82,7 @@ function lowerPriority(pid) {
  */
 
 /**
- * Runs a program to its end. Children that it leaves in its process group are killed. `background`: at the lowest priority.
+ * Runs a program to its end. Children that it leaves in its process group are killed. `background`: at low priority.
  * @param {readonly string[]} command
  * @param {{ show?: boolean, background?: boolean, deadlineMs?: number, env?: Record<string, string>,
  *   onStart?: (group: number) => void }} [options]
