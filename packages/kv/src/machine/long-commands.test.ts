@@ -220,7 +220,7 @@ describe('range commands that yield at random points', () => {
       { numRuns: 150, endOnFailure: true },
     )
     expect(pauses).toBeGreaterThan(1000)
-  }, 60_000)
+  })
 })
 
 describe('a delete of very many keys', () => {
