@@ -118,6 +118,15 @@ export class Follower {
     if (missing.length > 0) await catchUp()
     for (const ttl of missing) this.ttls.hide(ttl)
     this.currentAtMs = Math.max(this.currentAtMs, startMs)
+    const endMs = this.#environment.mirrorClock.now()
+    if (endMs - this.currentAtMs <= this.settings.maxStaleMs / 2) return
+    // After a long wait, the mirror would be too stale for the read that follows.
+    try {
+      await catchUp()
+      this.currentAtMs = Math.max(this.currentAtMs, endMs)
+    } catch {
+      // The sync itself has succeeded. A read reports the mirror's age or its error.
+    }
   }
 
   /** Waits until the mirror has reached `revision`. Throws DEADLINE, ABORTED or the error that closed the mirror. */

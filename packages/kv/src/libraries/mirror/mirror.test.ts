@@ -108,6 +108,14 @@ describe.each([4, 3])('at cluster version %i, a mirror', (version) => {
     expect(shown(mirror)).toBe('m/a=2 m/b=1')
   })
 
+  it('is readable after a sync that took longer than maxStaleMs', async () => {
+    const { log, other, mirror, link } = await mirrored(version, { maxStaleMs: 400 })
+    link.events.close()
+    await log.run(other.put('m/a', '2'))
+    log.clock.setTimer(1000, () => link.events.open())
+    expect(await log.run(mirror.sync().then(() => shown(mirror)))).toBe('m/a=2 m/b=1')
+  })
+
   it('reloads after compaction, and reports the difference as one change', async () => {
     const { log, other, mirror, changes, link } = await mirrored(version)
     await log.run(other.put('m/c', '1'))
