@@ -12,6 +12,7 @@ const RELEASED = {
   '0.2.0': { commit: '08db3d99', clusterVersion: 2 },
   '0.3.0': { commit: 'f3138eb2', clusterVersion: 3 },
   '0.4.0': { commit: '1a7210bc', clusterVersion: 4 },
+  '0.5.0': { commit: '912b4d82', clusterVersion: 5 },
 }
 /** @typedef {keyof typeof RELEASED} Release */
 export const RELEASES = /** @type {Release[]} */ (Object.keys(RELEASED))
