@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path'
 const STAMP = 'node_modules/.cache/balsa-build'
 /** The playground is built with some of the mutants. */
 const FOLDERS = ['packages', 'scripts', 'tests/mutants/catalogue']
+const OUTPUT = /[\\/](dist|console[\\/]generated)[\\/]/
 
 /** @param {string} folder @returns {string[]} */
 function filesIn(folder) {
@@ -25,7 +26,7 @@ function digest(root, ofOutputs) {
   const hash = createHash('sha256')
   for (const path of files.sort()) {
     const name = path.slice(root.length)
-    if (/[\\/]dist[\\/]/.test(name) !== ofOutputs) continue
+    if (OUTPUT.test(name) !== ofOutputs) continue
     const { size, mtimeMs } = statSync(path)
     hash.update(`${name} ${size} ${mtimeMs}\n`)
   }

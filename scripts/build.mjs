@@ -1,5 +1,5 @@
 // @ts-check
-/** `npm run build`: compiles every package into its `dist`, then bundles `balsa` and the playground. npm runs it before packing. */
+/** `npm run build`: compiles the console and every package, then bundles `balsa` and the playground. npm runs it before packing. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,6 +12,7 @@ if (!existsSync(join(root, 'node_modules/@typescript/native'))) {
 }
 
 const isBuilt = await buildIfChanged(root, async () => {
+  await (await import('./codegen/console.mjs')).writeConsole()
   if (spawnSync(process.execPath, [tool('tsc'), '-b'], { cwd: root, stdio: 'inherit' }).status !== 0) return false
   await (await import('./bundle.mjs')).bundlePackage()
   await (await import('./playground/page.mjs')).writePage()

@@ -1,19 +1,14 @@
 #!/usr/bin/env node
 // @ts-check
-/**
- * `npm run codegen` generates packages/proto/src/generated from the .proto files in packages/proto/proto, and compiles the web console into
- * a module of the server.
- */
+/** `npm run codegen` generates packages/proto/src/generated from the .proto files in packages/proto/proto. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { consoleParts } from './codegen/console.mjs'
 import { generate } from './codegen/generate.mjs'
 import { root } from './processes.mjs'
 
 export const protoFolder = 'packages/proto/proto'
 export const generatedFolder = 'packages/proto/src/generated'
-export const consoleFile = 'packages/server/src/api/console/generated/parts.ts'
 
 /** Reads a folder's files, keyed by relative path. @param {string} folder @param {string} ending @returns {Map<string, string>} */
 export function readFolder(folder, ending) {
@@ -30,6 +25,4 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
     writeFileSync(target, text)
   }
   console.log(`wrote ${files.size} files into ${generatedFolder}`)
-  writeFileSync(join(root, consoleFile), await consoleParts())
-  console.log(`wrote ${consoleFile}`)
 }

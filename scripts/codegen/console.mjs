@@ -1,18 +1,19 @@
 // @ts-check
 /** Compiles the web console's script and style into a module of the server, because `balsad` is one file and reads no assets. */
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { root } from '../processes.mjs'
 
 const source = 'packages/console/src'
+const target = join(root, 'packages/server/src/api/console/generated/parts.ts')
 /** Aliases that resolve the packages to their sources, so that no build is needed. */
 const packages = ['kv', 'raft'].flatMap((name) =>
   ['/internal', ''].map((entry) => [`@balsa/${name}${entry}`, join(root, `packages/${name}/src${entry}/index.ts`)]),
 )
 
-/** The text of packages/server/src/api/console/generated/parts.ts. @returns {Promise<string>} */
-export async function consoleParts() {
+/** @returns {Promise<string>} */
+async function consoleParts() {
   const bundle = await rolldown({
     input: join(root, source, 'view/app.ts'),
     platform: 'browser',
@@ -28,9 +29,15 @@ export async function consoleParts() {
   // Refuse `</` and `<!--`, which could end the enclosing HTML element.
   if (/<\/|<!--/.test(script + style)) throw new Error('the parts of the console must not hold markup')
   return [
-    `// Written by \`npm run codegen\` from ${source}. Do not edit.`,
+    `// Written by \`npm run build\` from ${source}. Do not edit.`,
     `export const STYLE = ${JSON.stringify(style)}`,
     `export const SCRIPT = ${JSON.stringify(script)}`,
     '',
   ].join('\n')
+}
+
+/** Writes the module, which git ignores. The server imports it, so this comes before the compiler. */
+export async function writeConsole() {
+  mkdirSync(dirname(target), { recursive: true })
+  writeFileSync(target, await consoleParts())
 }

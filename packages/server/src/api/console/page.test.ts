@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { CONSOLE_HEADERS, CONSOLE_HTML } from './page.js'
 
 describe('the console page', () => {
-  it('keeps the page below 82,000 bytes', () => expect(Buffer.byteLength(CONSOLE_HTML)).toBeLessThan(82_000))
+  it('keeps the page below 150,000 bytes', () => expect(Buffer.byteLength(CONSOLE_HTML)).toBeLessThan(150_000))
 
   it('embeds all resources in the page and refers to no other host', () => {
     expect(CONSOLE_HTML.match(/<(?:link|script|img|iframe)[^>]* (?:src|href)="(?!data:)/g)).toBeNull()

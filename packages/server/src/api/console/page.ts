@@ -1,4 +1,4 @@
-/** The web console as one self-contained page. `npm run codegen` builds its script and style from packages/console. */
+/** The web console as one self-contained page. `npm run build` builds its script and style from packages/console. */
 import { createHash } from 'node:crypto'
 import { SCRIPT, STYLE } from './generated/parts.js'
 
