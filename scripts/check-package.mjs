@@ -30,13 +30,14 @@ function unpack(tarball) {
   return files
 }
 
-/** @param {Map<string, Buffer>} files */
+/** @param {string} path */
+const isPage = (path) => path.endsWith('.md')
+
+/** Checks the links between pages. Links to the source need a clone. @param {Map<string, Buffer>} files */
 function checkLinks(files) {
-  const paths = [...files.keys()]
-  for (const page of paths.filter((path) => path.endsWith('.md')))
-    for (const target of linkedPaths(page, String(files.get(page))))
-      if (!paths.some((path) => `${path}/`.startsWith(`${target}/`)))
-        fail(`${page} links to ${target}, which the package omits: run \`npm run fix\``)
+  for (const page of [...files.keys()].filter(isPage))
+    for (const target of linkedPaths(page, String(files.get(page))).filter(isPage))
+      if (!files.has(target)) fail(`${page} links to ${target}, which the package omits`)
 }
 
 /** @param {string} problem */

@@ -9,7 +9,6 @@ const commands = [
   [tool('biome'), 'format', '--write', ...sources, ...configuration],
   [process.execPath, 'scripts/docs-errors.mjs'],
   [process.execPath, 'scripts/version.mjs'],
-  [process.execPath, 'scripts/package-files.mjs'],
 ]
 
 // The linter fails when something is left that only a person can mend; the format is written all the same.
