@@ -26,7 +26,7 @@ for (const name of RELEASES) {
     await lead(a)
 
     for (const member of cluster.members) await restart(member, BALSAD)
-    for (const member of cluster.members) await until(async () => (await version(member)) === 5, { what: 'cluster version 5' })
+    for (const member of cluster.members) await until(async () => (await version(member)) === 6, { what: 'cluster version 6' })
     await writes()
     await verify()
   })

@@ -3,7 +3,7 @@
  * Rules marked "Peer link" are checked against the version that a peer announces, and the others against the replicated cluster version.
  */
 export const RULE_VERSIONS = {
-  // Versions 1 to 5 are releases 0.1.0 to 0.5.0.
+  // Versions 1 to 6 are releases 0.1.0 to 0.6.0.
 
   /** Peer link: forwarded proposals and calls between members. */
   peerCalls: 2,
@@ -80,6 +80,6 @@ export const RULE_VERSIONS = {
 export type VersionRule = keyof typeof RULE_VERSIONS
 
 /** The highest cluster version that this release supports. */
-export const LATEST_VERSION = 5
+export const LATEST_VERSION = 6
 
 export const hasRule = (version: number, rule: VersionRule): boolean => version >= RULE_VERSIONS[rule]
