@@ -107,6 +107,24 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
     })
     equal([seen, deleted, await store.get('k')], [['k=b', 'k=c'], null, null], 'a delete after a conflict')
   },
+  async 'updateMany gives a TTL to one key of several'(store) {
+    const view = store.namespace('a/').json<number>()
+    await view.put('stock', 5)
+    await view.put('cart', 7)
+    const keys = ['stock', 'hold', 'cart', 'missing']
+    await view.updateMany(keys, ([stock = 0], transaction) => {
+      for (const key of keys.slice(1)) transaction.expire(key, HOUR_MS)
+      return [stock - 1, 1, undefined, undefined]
+    })
+    const ttls = () => Promise.all(keys.map(async (key) => (await store.leaseInfo(await leaseOf(store, `a/${key}`)))?.ttlMs ?? 0))
+    equal(await view.getMany(keys), [4, 1, 7, undefined], 'the values')
+    equal(await ttls(), [0, HOUR_MS, HOUR_MS, 0], 'the TTLs')
+    await view.updateMany(keys, (values, transaction) => (transaction.expire('hold', 3 * HOUR_MS), values), { ttlMs: 2 * HOUR_MS })
+    equal(await ttls(), [2 * HOUR_MS, 3 * HOUR_MS, 2 * HOUR_MS, 0], 'the option for the other keys')
+    const expiring = (key: string, ttlMs: number) => view.updateMany(keys, (_, transaction) => transaction.expire(key, ttlMs))
+    await refuses(expiring('other', HOUR_MS), 'INVALID', 'a key that is not updated')
+    await refuses(expiring('hold', 0), 'INVALID', 'a TTL of 0')
+  },
   async 'getMany reads any number of keys at one revision'(store) {
     const { revision } = await store.put('a', '0')
     equal(await store.getMany([]), [], 'no keys')

@@ -79,6 +79,7 @@ function updaterIn(prefix: KeyPrefix, updater: EntriesUpdater): EntriesUpdater {
       entries.map((entry) => prefix.entry(entry)),
       {
         delete: (key) => transaction.delete(prefix.key(key)),
+        expire: (key, ttlMs) => transaction.expire(prefix.key(key), ttlMs),
         add(...success) {
           toTxn({ success })
           transaction.add(...(prefix.transaction({ success }).success ?? []))

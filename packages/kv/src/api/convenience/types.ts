@@ -42,6 +42,11 @@ export type Updater = (current: KeyValue | null) => BytesLike | null | undefined
 export interface UpdateTransaction {
   /** Deletes one of the updated keys. Return `undefined` as its value. */
   delete(key: BytesLike): void
+  /**
+   * Makes one of the updated keys expire `ttlMs` after the write, whether or not its value changes. The other keys keep their expiry.
+   * It has no effect on a key that is deleted or stays missing.
+   */
+  expire(key: BytesLike, ttlMs: number): void
   /** Adds operations on other keys, such as `queue.adding(data)`. They take effect if and only if this attempt does. */
   add(...operations: readonly Operation[]): void
 }
@@ -80,7 +85,8 @@ export interface Store extends KeyValueStore, Jobs {
   update(key: BytesLike, updater: Updater, options?: UpdateOptions): Promise<KeyValue | null>
   /**
    * Like `update`, for several keys: reads them at one revision, and writes in one transaction unless any of them has changed meanwhile.
-   * A new value of `null` deletes its key, and `ttlMs` applies to every key that is written. Returns the resulting entries.
+   * A new value of `null` deletes its key, and `ttlMs` applies to every key that is written. To give only one of them a TTL, call
+   * {@link UpdateTransaction.expire}. Returns the resulting entries.
    * @throws The errors of `update` and of a transaction; INVALID if a key is listed twice, or the values do not match the keys.
    * @example
    * await store.updateMany(['draft', 'published'], ([draft]) => (draft === null ? undefined : [null, draft.value]))
