@@ -75,6 +75,10 @@ export const RULE_VERSIONS = {
   compactedOpenBlock: 5,
   /** Every schema of `replicate` records the last `initial`. A member of release 0.4.0 would drop that record. */
   recordedInitial: 5,
+  /** Peer link: a member that cannot dial a peer asks that peer to open the connection. */
+  reverseConnections: 6,
+  /** Peer link: the hello says which cluster token the dialer states. */
+  statedTokens: 6,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
