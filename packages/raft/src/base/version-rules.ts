@@ -79,6 +79,8 @@ export const RULE_VERSIONS = {
   reverseConnections: 6,
   /** Peer link: the hello says which cluster token the dialer states. */
   statedTokens: 6,
+  /** An `increment` can count in a window: it gives a TTL to any key that has none, and its result has the time left. */
+  windowCounters: 6,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
