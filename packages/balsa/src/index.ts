@@ -64,10 +64,12 @@ export {
   keyText,
   type KeyValueJson,
   type Namespace,
+  type StartWatchOptions,
   type Store,
   type UpdateOptions,
   type Updater,
   type UpdateTransaction,
+  type Watch,
 } from '@balsa/kv'
 export type {
   AddedJob,

@@ -22,7 +22,7 @@ export type {
   UpdateTransaction,
 } from './api/convenience/types.js'
 export type { JsonInput, JsonOf } from './model/json.js'
-export type { JsonEvent } from './api/store-types.js'
+export type { JsonEvent, StartWatchOptions, Watch } from './api/store-types.js'
 export type {
   AddedJob,
   AddOptions,

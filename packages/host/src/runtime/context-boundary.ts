@@ -33,7 +33,13 @@ const NAMESPACE: Rules = {
   cron: WORKER,
 }
 
-const STORE: Rules = { ...NAMESPACE, watch: ITERABLE, entries: ITERABLE, election: { returns: () => ({ campaign: {} }) } }
+const STORE: Rules = {
+  ...NAMESPACE,
+  watch: ITERABLE,
+  startWatch: { returns: () => ITERATOR },
+  entries: ITERABLE,
+  election: { returns: () => ({ campaign: {} }) },
+}
 
 const isObject = (value: unknown): value is Methods => typeof value === 'object' && value !== null
 

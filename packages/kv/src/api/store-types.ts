@@ -302,8 +302,8 @@ export interface LeaseInfo {
 /** Options of {@link KeyValueStore.watch}. */
 export interface WatchOptions {
   /**
-   * The first revision to report, in the past or the future. Default: the next change. To miss nothing after a read, pass that read's
-   * revision plus one.
+   * The first revision to report, in the past or the future. Default: the next change, and at the latest this store's next write. To
+   * miss nothing after a read, pass that read's revision plus one.
    */
   readonly fromRevision?: number
   /** Include each key's previous entry. */
@@ -314,6 +314,24 @@ export interface WatchOptions {
   readonly progress?: boolean
   /** Cancels the watch with ABORTED. */
   readonly signal?: AbortSignal
+}
+
+/** Options of `startWatch`. */
+export interface StartWatchOptions extends WatchOptions {
+  /** The time limit for the start; Infinity for none. Default: the store's `deadlineMs`, normally 10,000. */
+  readonly deadlineMs?: number
+}
+
+/** A watch or subscription that has started. Read it with `for await`. It ends when that loop exits, on `close`, or with its store. */
+export interface Watch<Event> extends AsyncDisposable {
+  /** Waits for the next event. */
+  next(): Promise<IteratorResult<Event, undefined>>
+  /** Ends the watch. `for await` calls this when the loop exits. */
+  return(): Promise<IteratorResult<Event, undefined>>
+  /** Ends the watch, and drops the events that have not been read. A loop over it ends without an error. Safe to call again. */
+  close(): Promise<void>
+  /** Returns this object: all loops share one stream of events. */
+  [Symbol.asyncIterator](): Watch<Event>
 }
 
 /** A change to a watched key, or a `progress` event with the revision that the watch has reached. */

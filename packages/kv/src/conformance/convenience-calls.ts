@@ -1,5 +1,5 @@
-import type { Store } from '../api/convenience/types.js'
-import { keyText } from '../api/store-types.js'
+import type { Namespace, Store } from '../api/convenience/types.js'
+import { keyText, type WatchEvent } from '../api/store-types.js'
 import { all, equal, refuses } from './store-assertions.js'
 
 /** A conformance test for a {@link Store}. `run` needs an empty store, and rejects on failure. */
@@ -138,6 +138,43 @@ const cases: Record<string, (store: Store) => Promise<void>> = {
       upTo(5).map(() => 1_000_000),
       'more than fits one response',
     )
+  },
+  async 'a watch reports a write that its store is asked for right after the iteration began'(store) {
+    const ask = async (view: Namespace, key: string) => {
+      const events = view.watch(key)[Symbol.asyncIterator]()
+      const first = events.next()
+      await view.put(key, 'first')
+      // Without this write, a watch that missed the first one would wait forever.
+      await view.put(key, 'second')
+      const { value } = (await first) as IteratorYieldResult<WatchEvent>
+      await events.return?.()
+      return value.type === 'put' && value.entry.text()
+    }
+    await store.put('warm', '')
+    const answers = await Promise.all(upTo(40).map((at) => ask(at % 2 === 0 ? store : store.namespace('a/'), `reply/${at}`)))
+    equal([...new Set(answers)], ['first'], 'the first events')
+  },
+  async 'startWatch reports the writes after it, also before anything reads it'(store) {
+    const view = store.namespace('a/').json<number>()
+    const { revision } = await view.put('k', 0)
+    const [events, earlier] = await Promise.all([view.startWatch(), view.startWatch('k', { fromRevision: revision })])
+    await view.put('k', 1)
+    equal((await events.next()).value, { type: 'put', key: 'k', revision: revision + 1, value: 1 }, 'the next write')
+    for await (const event of earlier) if (event.revision === revision) break
+    const pending = events.next()
+    await events.close()
+    equal([(await pending).done, (await earlier.next()).done], [true, true], 'after close, and after a loop')
+    await refuses(view.startWatch('k', { deadlineMs: 0 }), 'INVALID', 'a deadline of 0')
+  },
+  async 'an observer sees a campaign that its store is asked for right after the iteration began'(store) {
+    const election = store.election('e')
+    const observed = (async () => {
+      for await (const leader of election.observe()) if (leader !== null) return leader.text()
+      return null
+    })()
+    const leadership = await election.campaign('one')
+    equal(await observed, 'one', 'the leader')
+    await leadership.resign()
   },
   async 'a namespace reads, writes and watches only its own keys'(store) {
     for (const key of ['a', 'a/', 'a0']) await store.put(key, 'outside')

@@ -6,7 +6,7 @@ import type { Mirrors } from '../libraries/mirror/mirrors.js'
 import { toKeys } from '../api/convenience/get-many.js'
 import { jsonStore } from '../api/convenience/json-store.js'
 import { KeyPrefix } from '../api/convenience/key-prefix.js'
-import { mapIterable } from '../api/convenience/map-iterable.js'
+import { mapIterable, mapWatch } from '../api/convenience/map-iterable.js'
 import type { Namespace } from '../api/convenience/types.js'
 import { checkUpdater, type EntriesUpdater } from '../api/convenience/update-many.js'
 
@@ -33,6 +33,8 @@ export function namespaceOf(store: Namespace, name: BytesLike, jobsIn: (prefix: 
         () => store.watch(prefix.selection(selection), options),
         (event) => prefix.event(event),
       ),
+    startWatch: async (selection, options) =>
+      mapWatch(await store.startWatch(prefix.selection(selection), options), (event) => prefix.event(event)),
     mirror: (selection, options) => mirrors.open(selection, options, prefix),
     put: put as Namespace['put'],
     append: async (key, value, options) => store.append(prefix.key(key), value, options),

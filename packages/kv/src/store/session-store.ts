@@ -26,8 +26,10 @@ import type {
   ReadOptions,
   RevokedLease,
   Selection,
+  StartWatchOptions,
   Transaction,
   TransactionResult,
+  Watch,
   WatchEvent,
   WatchOptions,
   WriteOptions,
@@ -59,7 +61,7 @@ import type { ClientQuery, ClientQueryAnswer } from '../protocol/queries.js'
 import type { CommandResult } from '../model/result.js'
 import type { StoreAnswer, StoreBackend, StoreRequest } from '../api/calls/backend.js'
 import type { CallEnvironment } from '../api/calls/call.js'
-import { type CallName, checkCall } from '../api/calls/call-options.js'
+import type { CallName } from '../api/calls/call-options.js'
 import type { Commands, Draft } from '../api/calls/commands.js'
 import { allLeases, leaseInfo } from '../api/calls/leases.js'
 import { entriesOf, pageOf, rangeQuery } from '../api/calls/ranges.js'
@@ -74,7 +76,7 @@ import {
   revokeResult,
   valueOf,
 } from '../api/calls/results.js'
-import { isSingle, positive, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode, toWatchRequest } from '../api/calls/selection.js'
+import { isSingle, positive, toBytes, toKey, toKeyRange, toLease, toNumber, toReadMode } from '../api/calls/selection.js'
 import {
   expectedOf,
   guardedDelete,
@@ -91,7 +93,9 @@ import {
   unexpectedResponse,
 } from '../api/calls/transactions.js'
 import type { SessionStoreOptions } from '../api/calls/store-options.js'
-import { WatchCall } from '../api/calls/watch-call.js'
+import type { WatchCall } from '../api/calls/watch-call.js'
+import { StoreWatches } from '../api/calls/watches.js'
+import { toWatch } from '../api/convenience/map-iterable.js'
 import { CallQueue, type Reject, type Resolve } from '../api/calls/call-queue.js'
 import type { IfJsonChanges } from '../model/json.js'
 import { Suspensions } from '../scheduling/suspensions.js'
@@ -101,9 +105,6 @@ export type { SessionStoreOptions }
 
 const DEFAULT_DEADLINE_MS = 10_000
 const NO_OPTIONS = {}
-
-/** A watch reconnects after this long without a message. A healthy member reports progress several times in this period. */
-const WATCH_SILENCE_MS = 35_000
 
 /** How long `close` waits for pending calls: enough for a leader change, but less than a terminating process's usual grace period. */
 const CLOSING_MS = 3000
@@ -119,7 +120,7 @@ export class SessionStore implements Store {
   readonly #environment: CallEnvironment
   readonly #calls: CallQueue
   readonly #maxTxnOperations: number
-  readonly #watches = new Set<WatchCall>()
+  readonly #watches: StoreWatches
   readonly #coordinator: Coordinator
   readonly #convenience: ConvenienceEnvironment
   readonly #updates: Updates
@@ -137,6 +138,12 @@ export class SessionStore implements Store {
     }
     this.#calls = new CallQueue(this.#environment, options, (call) => this.#requireOpen(call))
     this.#maxTxnOperations = positive(options.maxTxnOperations ?? Number.POSITIVE_INFINITY, 'maxTxnOperations')
+    this.#watches = new StoreWatches({
+      ...this.#environment,
+      reserveWrite: () => this.#calls.reserveWrite(),
+      // An empty transaction needs no permission on any key.
+      revision: async (signal) => (await this.transaction({}, { signal })).revision,
+    })
     const commands: Commands = {
       mayHave: (rule) => hasRule(backend.clusterVersion ?? MAX_CLUSTER_VERSION, rule),
       reserve: () => this.#calls.reserveWrite(),
@@ -364,17 +371,12 @@ export class SessionStore implements Store {
 
   #watch(selection: Selection, options: WatchOptions): WatchCall {
     this.#requireOpen('watch')
-    checkCall('watch', options)
-    const { clock, backend, attemptTimeoutMs } = this.#environment
-    const silenceMs = Number.isFinite(attemptTimeoutMs) ? WATCH_SILENCE_MS : Number.POSITIVE_INFINITY
-    const call = new WatchCall({ clock, backend, silenceMs }, toWatchRequest(selection, options), {
-      progress: options.progress ?? false,
-      signal: options.signal,
-      onEnd: (ended) => this.#watches.delete(ended),
-    })
-    this.#watches.add(call)
-    call.begin()
-    return call
+    return this.#watches.begin(selection, options)
+  }
+
+  async startWatch(selection: Selection, options: StartWatchOptions = {}): Promise<Watch<WatchEvent>> {
+    this.#requireOpen('startWatch')
+    return toWatch(await this.#watches.start(selection, options))
   }
 
   mirror(selection: Selection, options: MirrorOptions = {}): Promise<Mirror> {
@@ -418,7 +420,7 @@ export class SessionStore implements Store {
     this.#failure = error
     // Fail the calls first: abandoning the session would reject the writes that wait for it with STOPPED.
     for (const call of this.#calls.all) call.fail(error)
-    for (const watch of [...this.#watches]) watch.end(error)
+    this.#watches.endAll(error)
     this.#coordinator.fail(error)
     this.#calls.abandonSession()
   }
@@ -429,7 +431,7 @@ export class SessionStore implements Store {
     if (handingBack !== null) await handingBack
     this.#state = 'closing'
     this.#mirrors.close()
-    for (const watch of [...this.#watches]) watch.end(null)
+    this.#watches.endAll(null)
     await new Promise<void>((resolve) => {
       const timer = clock.setTimer(CLOSING_MS, resolve)
       void this.#coordinator

@@ -15,6 +15,7 @@ import type {
   RangeOptions,
   RangeSelection,
   ReadOptions,
+  StartWatchOptions,
   Transaction,
   WatchOptions,
   WriteOptions,
@@ -46,6 +47,13 @@ const PUT: OptionKinds<PutOptions> = {
   ifModRevision: 'number',
   previous: 'boolean',
 }
+const WATCH: OptionKinds<WatchOptions> = {
+  signal: 'signal',
+  fromRevision: 'number',
+  previous: 'boolean',
+  only: 'string',
+  progress: 'boolean',
+}
 const CAMPAIGN: OptionKinds<CampaignOptions> = { ...CALL, ttlMs: 'number', waitMs: 'number' }
 
 const OPTIONS = {
@@ -69,13 +77,8 @@ const OPTIONS = {
   keepLeaseAlive: CALL,
   leaseInfo: { ...READ, keys: 'boolean' } satisfies OptionKinds<LeaseInfoOptions>,
   leases: READ,
-  watch: {
-    signal: 'signal',
-    fromRevision: 'number',
-    previous: 'boolean',
-    only: 'string',
-    progress: 'boolean',
-  } satisfies OptionKinds<WatchOptions>,
+  watch: WATCH,
+  startWatch: { ...WATCH, ...CALL } satisfies OptionKinds<StartWatchOptions>,
   mirror: { ...CALL, maxStaleMs: 'number', maxBytes: 'number' } satisfies OptionKinds<MirrorOptions>,
   sync: CALL,
   lock: { ...CAMPAIGN, value: 'any' } satisfies OptionKinds<LockOptions>,

@@ -17,7 +17,9 @@ export interface WatchEnvironment {
 export interface WatchCallOptions {
   readonly progress: boolean
   readonly signal: AbortSignal | undefined
-  readonly onEnd: (call: WatchCall) => void
+  /** Called when a member has first responded to a watch without a start revision. */
+  readonly onStart?: () => void
+  readonly onEnd: (call: WatchCall, error: BalsaError | null) => void
 }
 
 /** The flow-control window: bytes of events in transit or queued. */
@@ -53,6 +55,8 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   #silence: Timer | null = null
   /** The next revision to deliver; 0 to start at the store's next revision. */
   #nextRevision: number
+  /** The first revision to report, if `startAfter` fixed it before a member responded; otherwise 0. */
+  #fixedStart = 0
   /** How many events of `#nextRevision` have been delivered. */
   #seen = 0
   /** How many events of `#nextRevision` the current attempt has received. */
@@ -62,6 +66,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   #window = 0
   #error: BalsaError | null = null
   #ended = false
+  #lastError: BalsaError | null = null
 
   constructor(environment: WatchEnvironment, request: WatchRequest, options: WatchCallOptions) {
     this.#environment = environment
@@ -74,6 +79,16 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   begin(): void {
     if (this.#options.signal?.aborted === true) this.#onAbort()
     else this.#try()
+  }
+
+  /** Fixes where a watch without a start revision begins. Has no effect once a member has responded. */
+  startAfter(revision: number): void {
+    this.#fixedStart = revision + 1
+  }
+
+  /** Why the last failed attempt failed. */
+  get lastError(): BalsaError | null {
+    return this.#lastError
   }
 
   /** Whether `next` would return an event without waiting. */
@@ -123,7 +138,7 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
       first?.resolve({ done: true, value: undefined })
     }
     for (const waiter of others) waiter.resolve({ done: true, value: undefined })
-    this.#options.onEnd(this)
+    this.#options.onEnd(this, error)
   }
 
   #stopAttempt(): void {
@@ -142,7 +157,9 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
     const request = { ...this.#request, startRevision: this.#nextRevision }
     this.#attempt = this.#environment.backend.watch(request, this.#window, {
       onEvents: (watched) => {
-        if (number === this.#attemptNumber) this.#received(watched)
+        if (number !== this.#attemptNumber) return
+        if (this.#nextRevision === 0) this.#started(watched)
+        else this.#received(watched)
       },
       onError: (error, retryAfterMs) => {
         if (number === this.#attemptNumber) this.#failed(error, retryAfterMs)
@@ -165,10 +182,19 @@ export class WatchCall implements AsyncIterator<WatchEvent, undefined> {
   }
 
   #failed(error: BalsaError, retryAfterMs: number | null): void {
+    this.#lastError = error
     this.#attempt = null
     this.#stopAttempt()
     if (retryAfterMs === null) return this.end(error)
     this.#timer = this.#environment.clock.setTimer(retryAfterMs, () => this.#try())
+  }
+
+  /** Handles the first response. The member may have begun after a fixed start, so the watch then asks again from there. */
+  #started(watched: WatchedEvents): void {
+    this.#nextRevision = this.#fixedStart
+    if (this.#fixedStart === 0) this.#received(watched)
+    else this.#try()
+    this.#options.onStart?.()
   }
 
   #received({ position, more, events }: WatchedEvents): void {

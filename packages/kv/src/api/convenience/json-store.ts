@@ -1,7 +1,15 @@
 import { BalsaError, messageOf } from '@balsa/raft'
 import { unexpectedResponse } from '../calls/transactions.js'
-import { type EntriesOptions, type Selection, type JsonEvent, keyText, type KeyValue, type WatchEvent } from '../store-types.js'
-import { mapIterable } from './map-iterable.js'
+import {
+  type EntriesOptions,
+  type Selection,
+  type JsonEvent,
+  keyText,
+  type KeyValue,
+  type WatchEvent,
+  type WatchOptions,
+} from '../store-types.js'
+import { mapIterable, mapWatch } from './map-iterable.js'
 import type { JsonStore, ManyUpdater, Namespace, UpdateOptions } from './types.js'
 import { compareBytes } from '../../backend/byte-string.js'
 import { stringify } from '../../model/json.js'
@@ -51,8 +59,9 @@ export function jsonStore<T>(store: Namespace, parser?: (value: unknown) => T): 
         () => valueEntries(store, selection, options),
         (entry) => [entry.keyText(), parse(entry.json())],
       ),
-    watch: (selection = ALL, options = {}) =>
-      mapIterable(() => store.watch(selection, { ...options, progress: false, previous: options.only !== 'puts' }), eventOf, isValueEvent),
+    watch: (selection = ALL, options = {}) => mapIterable(() => store.watch(selection, forValues(options)), eventOf, isValueEvent),
+    startWatch: async (selection = ALL, options = {}) =>
+      mapWatch(await store.startWatch(selection, forValues(options)), eventOf, isValueEvent),
     mirror: async (selection = ALL, options = {}) => (await store.mirror(selection, options)).json(parse),
   }
 }
@@ -78,6 +87,9 @@ function checkReadable(key: string, text: string, parse?: (value: unknown) => un
     return refuse(cause)
   }
 }
+
+/** A deletion needs its previous entry, which tells whether the key was the application's. */
+const forValues = (options: WatchOptions): WatchOptions => ({ ...options, progress: false, previous: options.only !== 'puts' })
 
 function isValueEvent(event: WatchEvent): boolean {
   const entry = event.type === 'put' ? event.entry : event.type === 'delete' ? event.previous : null

@@ -11,6 +11,9 @@ import type {
   PutOptions,
   PutResult,
   Selection,
+  StartWatchOptions,
+  Watch,
+  WatchEvent,
   WatchOptions,
   WriteOptions,
 } from '../store-types.js'
@@ -104,6 +107,16 @@ export interface Store extends KeyValueStore, Jobs {
    */
   getMany(keys: readonly BytesLike[], options?: GetManyOptions): Promise<(KeyValue | null)[]>
   /**
+   * Like `watch`, but starts at once. When it resolves, the watch reports every later write, by any store or instance.
+   * @throws DEADLINE if no member opens the watch in time. The iteration throws the errors of `watch`.
+   * @example
+   * const replies = await store.startWatch('reply/7')
+   * await store.put('reply/7', 'done')
+   * const { value: event } = await replies.next()
+   * await replies.close()
+   */
+  startWatch(selection: Selection, options?: StartWatchOptions): Promise<Watch<WatchEvent>>
+  /**
    * Loads the selected keys into this process's memory and keeps them current, for synchronous reads. A write of this store to those keys
    * resolves when the mirror shows it. The mirror closes with the store.
    * @throws TOO_LARGE if the keys exceed `maxBytes`.
@@ -168,6 +181,8 @@ export interface JsonStore<T> extends Pick<Store, 'delete' | 'touch'> {
   entries(selection?: Selection, options?: Omit<EntriesOptions, 'keysOnly'>): AsyncIterable<[string, T]>
   /** Like {@link KeyValueStore.watch}. Default: all keys. */
   watch(selection?: Selection, options?: Omit<WatchOptions, 'previous' | 'progress'>): AsyncIterable<JsonEvent<T>>
+  /** Like {@link Store.startWatch}. Default: all keys. */
+  startWatch(selection?: Selection, options?: Omit<StartWatchOptions, 'previous' | 'progress'>): Promise<Watch<JsonEvent<T>>>
   /** Like {@link Store.mirror}. Default: all keys. */
   mirror(selection?: Selection, options?: MirrorOptions): Promise<JsonMirror<T>>
 }

@@ -1,0 +1,68 @@
+/**
+ * Makes a watch report every later write of its own store. A watch without a start revision begins wherever the member is when it opens the
+ * watch, so later writes wait until the member has responded. That normally takes one round trip.
+ *
+ * A member can also refuse watches for a long time while it accepts writes, for example at its limit on watches. After MAX_HOLD_MS, one
+ * linearizable read therefore fixes the start revision of all waiting watches, and the writes go on.
+ */
+import type { Clock, Timer } from '@balsa/raft'
+import type { Reservation } from './commands.js'
+import type { WatchCall } from './watch-call.js'
+
+const MAX_HOLD_MS = 250
+
+export interface WatchStartsEnvironment {
+  readonly clock: Clock
+  reserveWrite(): Reservation
+  /** Reads the store's current revision. */
+  revision(signal: AbortSignal): Promise<number>
+}
+
+export class WatchStarts {
+  readonly #environment: WatchStartsEnvironment
+  readonly #holds = new Map<WatchCall, Reservation>()
+  #timer: Timer | null = null
+  #reading: AbortController | null = null
+
+  constructor(environment: WatchStartsEnvironment) {
+    this.#environment = environment
+  }
+
+  /** Holds back the writes that are called from now on, until `release`. */
+  hold(watch: WatchCall): void {
+    this.#holds.set(watch, this.#environment.reserveWrite())
+    this.#setTimer()
+  }
+
+  /** Call when the watch has started or ended. */
+  release(watch: WatchCall): void {
+    const hold = this.#holds.get(watch)
+    if (hold === undefined) return
+    this.#holds.delete(watch)
+    if (this.#holds.size === 0) {
+      this.#timer?.cancel()
+      this.#timer = null
+      this.#reading?.abort()
+    }
+    hold.release()
+  }
+
+  #setTimer(): void {
+    if (this.#holds.size === 0 || this.#reading !== null) return
+    this.#timer ??= this.#environment.clock.setTimer(MAX_HOLD_MS, () => void this.#readRevision())
+  }
+
+  async #readRevision(): Promise<void> {
+    this.#timer = null
+    this.#reading = new AbortController()
+    // Leave out the watches that begin during the read: its revision may precede writes that were acknowledged before they began.
+    const watches = [...this.#holds.keys()]
+    const revision = await this.#environment.revision(this.#reading.signal).catch(() => null)
+    this.#reading = null
+    if (revision !== null) {
+      for (const watch of watches) watch.startAfter(revision)
+      for (const watch of watches) this.release(watch)
+    }
+    this.#setTimer()
+  }
+}
