@@ -81,6 +81,8 @@ export const RULE_VERSIONS = {
   statedTokens: 6,
   /** An `increment` can count in a window: it gives a TTL to any key that has none, and its result has the time left. */
   windowCounters: 6,
+  /** Peer link: during a replacement, a dial for the other member at the same address is refused with MEMBER_UNKNOWN. */
+  replacementRefusals: 6,
 } as const
 
 export type VersionRule = keyof typeof RULE_VERSIONS
