@@ -9,6 +9,7 @@ import {
   type Principal,
 } from '@balsa/kv'
 import { BalsaError, type MemberId } from '@balsa/raft'
+import { AccessGate, GATE } from './access-gate.js'
 import { AdminRequests } from './admin/admin-requests.js'
 import { AdminRouter } from './admin/admin-router.js'
 import { memberStatus, withNames } from './admin/member-status.js'
@@ -50,6 +51,7 @@ export class MemberService {
   readonly store: MemberStore
   readonly native: NativeServer
   readonly peers: PeerClient
+  readonly [GATE]: AccessGate
   readonly #settings: ServiceSettings
   readonly #requests: MemberRequestsOptions
   readonly #legacy: LegacyLink | null
@@ -66,13 +68,15 @@ export class MemberService {
     const status = (): MemberStatus => this.status()
     const clientAddressOf = (id: MemberId): string => this.#clientAddressOf(id)
     this.#settings = settings
+    const gate = new AccessGate({ ...settings, guard })
+    this[GATE] = gate
     this.#legacy = dialer === null ? null : new LegacyLink({ ...settings, dialer })
     const peers = new PeerClient({ ...settings, legacy: this.#legacy, clientAddressOf })
     this.peers = peers
     const admission = new WriteAdmission(settings)
     this.#downtime = DowntimeCounter.start(settings)
     const store = new ReplicaStore({ ...settings, downtime: this.#downtime, admission, peers, status })
-    this.store = new GuardedStore({ store, guard, principal: '' })
+    this.store = new GuardedStore({ store, guard, principal: '', [GATE]: gate })
     const local = new AdminRequests({
       ...settings,
       store: this.store,
@@ -85,6 +89,7 @@ export class MemberService {
       ...settings,
       store,
       guard,
+      [GATE]: gate,
       admin: new AdminRouter({ ...settings, guard, local, peers }),
       redirects: new Redirects({ ...settings, clientAddressOf }),
       history: settings.machine,
@@ -109,7 +114,7 @@ export class MemberService {
   /** Returns the store for a client, with request limits and the permissions of `principal`. Null is an anonymous client. */
   storeFor(principal: Principal): MemberStore {
     const { store, guard, requestLimits } = this.#requests
-    return new GuardedStore({ store, guard, principal, limits: requestLimits })
+    return new GuardedStore({ store, guard, principal, limits: requestLimits, [GATE]: this[GATE] })
   }
 
   /** Runs an admin call on the leader, by default with the member's own unrestricted permissions. */
@@ -198,6 +203,7 @@ export class MemberService {
 
   /** The first step of a graceful stop: reports "not ready" and ends the background duties, but still serves requests. */
   beginShutdown(): void {
+    this[GATE].stop()
     this.#tracker?.stop()
     this.#duties?.stop()
   }

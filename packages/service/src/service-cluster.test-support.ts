@@ -4,7 +4,7 @@ import { type Clock, crc32, invariant, MemoryFileSystem, MemoryStreams } from '@
 import type { RunContext } from '@balsa/raft/internal'
 import { CLUSTER_ID, memberOf, VirtualCluster } from 'virtual-cluster'
 import { MemberService } from './member-service.js'
-import type { KvReplica } from './service-options.js'
+import type { KvReplica, ServiceOptions } from './service-options.js'
 import type { StoreCallOptions } from './store/member-store.js'
 
 export interface TestMember {
@@ -20,6 +20,10 @@ export class ServiceCluster extends VirtualCluster {
   readonly members: TestMember[] = []
   /** The error of each member's wall clock, in ms. A member without an entry has no wall clock. */
   wallErrorsMs: number[] = []
+  /** More options for the service of each member that is opened from now on. */
+  serviceOptions: (machine: KvStateMachine) => Partial<ServiceOptions> = () => ({})
+
+  readonly #stops = new Map<TestMember, () => Promise<void>>()
 
   /** Starts three members. `versions` holds the highest cluster version that each supports. */
   static async start(versions = [2, 2, 2], wallErrorsMs: number[] = []): Promise<ServiceCluster> {
@@ -30,23 +34,40 @@ export class ServiceCluster extends VirtualCluster {
     return cluster
   }
 
-  async open(number: number, initialMembers: readonly number[], maxClusterVersion = 2): Promise<TestMember> {
+  async open(
+    number: number,
+    initialMembers: readonly number[],
+    maxClusterVersion = 2,
+    fileSystem = new MemoryFileSystem(),
+  ): Promise<TestMember> {
     const [clock, { random }] = [this.#clockOf(number), this]
-    const fileSystem = new MemoryFileSystem()
     const machine = new KvStateMachine({ clock, maxClusterVersion })
     const opened: { member?: TestMember } = {}
     const firstCommand = (context: { index: number }) => opened.member?.service.firstCommand(context) ?? null
     const open = async ({ startReplica }: RunContext): Promise<void> => {
       const { replica } = await startReplica<CommandResult, KvQuery, KvAnswer>({ stateMachine: machine, maxClusterVersion, firstCommand })
-      const service = new MemberService({ replica, machine, clock, random, crc32, clusterId: CLUSTER_ID, dialer: this.streams.dialer() })
+      const ports = { clock, random, crc32, dialer: this.streams.dialer() }
+      const service = new MemberService({ ...ports, replica, machine, clusterId: CLUSTER_ID, ...this.serviceOptions(machine) })
       opened.member = { service, replica, machine, fileSystem }
     }
-    await this.run(this.lifecycleOf(number, initialMembers, { fileSystem, clock, kind: 'store', reopens: false, open }).start())
+    const lifecycle = this.lifecycleOf(number, initialMembers, { fileSystem, clock, kind: 'store', reopens: false, open })
+    await this.run(lifecycle.start())
     const { member } = opened
     invariant(member !== undefined, 'a started member has been opened')
-    this.streams.listen(memberOf(number).clientAddress, (connection) => member.service.accept(connection))
+    const listener = this.streams.listen(memberOf(number).clientAddress, (connection) => member.service.accept(connection))
+    this.#stops.set(member, async () => {
+      listener.close()
+      member.service.close()
+      await lifecycle.close()
+    })
     this.members.push(member)
     return member
+  }
+
+  /** Stops a member cleanly. To restart it, pass its file system to `open`. */
+  async stop(member: TestMember): Promise<void> {
+    this.members.splice(this.members.indexOf(member), 1)
+    await this.run(this.#stops.get(member)?.() ?? Promise.resolve())
   }
 
   #clockOf(number: number): Clock {

@@ -155,11 +155,6 @@ export class Recovery {
     }
   }
 
-  /** Like `wait`, but outlasts any time without a leader. Rejects only if the replica stops. */
-  untilComplete(): Promise<void> {
-    return Promise.any([this.#parts.until(() => this.isComplete, {}), this.#parts.untilCaughtUp({})])
-  }
-
   async close(): Promise<void> {
     await this.#plan.record?.close(this.#parts.driver.core.lastIndex)
   }

@@ -71,15 +71,28 @@ const ASKS_FOR_KEYS = /^\/etcdserverpb\.KV\/(?:Range|RangeStream|DeleteRange|Com
 const NAMES_A_USER = /\/UserAdd$/
 const WATCH = '/etcdserverpb.Watch/Watch'
 
-it('fails a call with credentials if the recovery times out, unless there is no leader', async () => {
+it('lets only status calls and holders of the secret past a closed gate, whatever the local state says', async () => {
   await store.execute({ type: 'auth', change: { type: 'disable' }, user: ROOT })
-  const timeout = new GrpcError(GrpcCode.UNAVAILABLE, 'timeout')
-  const defragment = (isLed: boolean): unknown =>
-    guardedEndpoints({ guard, authenticator, endpointsFor, hasLeader: () => isLed, whenRecovered: () => Promise.reject(timeout) })
-      .find(({ method }) => method.path.endsWith('/Defragment'))
-      ?.handle({} as never, new TestSink({ token: tokens.get(ROOT) ?? '' }))
-  await expect(defragment(true)).rejects.toBe(timeout)
-  expect(await defragment(false)).toEqual({})
+  const closed = new GrpcError(GrpcCode.UNAVAILABLE, 'closed')
+  const stubsFor = (principal: Principal) => endpoints.map((endpoint) => ({ ...endpoint, handle: () => ({ principal }) }) as Endpoint)
+  const atGate = () => Promise.reject(closed)
+  const gated = guardedEndpoints({ guard, authenticator, endpointsFor: stubsFor, hasLeader: () => true, atGate })
+  const served: string[] = []
+  for (const { method, handle } of gated) {
+    const call = async (sink: object): Promise<unknown> => handle({} as never, sink as never)
+    if ((await call(new TestSink()).catch((error: unknown) => error)) !== closed) served.push(method.path.replace(/^.*\./, ''))
+    const holder = Object.assign(new TestSink(), { hasSecret: true })
+    expect(await call(holder)).toEqual({ principal: callersOf(method.path) === 'everybody' ? null : '' })
+  }
+  expect([...new Set(served)].sort()).toEqual([
+    'Auth/AuthStatus',
+    'Cluster/MemberList',
+    'Health/Check',
+    'Health/Watch',
+    'Maintenance/Status',
+    'Node/Status',
+    'ServerReflection/ServerReflectionInfo',
+  ])
 })
 
 describe('with authentication enabled', () => {

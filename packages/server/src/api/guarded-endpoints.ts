@@ -3,7 +3,7 @@ import { invariant } from '@balsa/raft'
 import type { Caller, Endpoint } from './etcd/endpoint.js'
 import { etcdError, rethrow, statusOfError } from './etcd/errors.js'
 import type { Authenticator } from '../auth/authenticator.js'
-import { type Callers, callersOf } from './method-rights.js'
+import { type Callers, callersOf, isStatusCall } from './method-rights.js'
 
 export interface GuardedEndpointsOptions {
   readonly guard: Guard
@@ -12,8 +12,8 @@ export interface GuardedEndpointsOptions {
   readonly endpointsFor: (principal: Principal) => readonly Endpoint[]
   /** Whether the member knows a leader. Without one, calls with the `hasleader` header are refused. */
   readonly hasLeader: () => boolean
-  /** Returns a promise while the member's state is too old to say whether authentication is enabled. */
-  readonly whenRecovered?: () => Promise<void> | null
+  /** Returns a promise while callers must wait at the member's gate, because it does not know their rights yet. */
+  readonly atGate?: () => Promise<void> | null
 }
 
 type Table = ReadonlyMap<string, Endpoint>
@@ -28,7 +28,7 @@ const OUTLIVES_TOKENS = '/etcdserverpb.Lease/LeaseKeepAlive'
 
 /** Returns endpoints that authenticate each call and dispatch it to the caller's own endpoint. */
 export function guardedEndpoints(options: GuardedEndpointsOptions): readonly Endpoint[] {
-  const { guard, authenticator, endpointsFor, hasLeader, whenRecovered } = options
+  const { guard, authenticator, endpointsFor, hasLeader, atGate } = options
   const tables = new Map<Principal, Table>()
   const tableOf = (principal: Principal): Table => {
     const known = tables.get(principal)
@@ -47,7 +47,7 @@ export function guardedEndpoints(options: GuardedEndpointsOptions): readonly End
     const callers = callersOf(path)
     invariant(callers !== null, 'every method has an access rule', { path })
     const authorize = (caller: Caller): Endpoint => {
-      if (!authenticator.enabled || callers === 'everybody') return endpoint
+      if (callers === 'everybody' || (!authenticator.enabled && caller.hasSecret !== true)) return endpoint
       const principal = principalOf(caller, authenticator, guard, path === OUTLIVES_TOKENS)
       const refusal = refusalFor(callers, principal, guard)
       if (refusal !== null) throw statusOfError(refusalError(refusal))
@@ -61,20 +61,22 @@ export function guardedEndpoints(options: GuardedEndpointsOptions): readonly End
         throw error
       }
     }
-    const handle = (request: never, caller: Caller): unknown => {
-      if (caller.header('hasleader') === 'true' && !hasLeader()) throw etcdError('noLeader')
-      const resume = (): unknown => authorizeAfterCatchUp(caller).handle(request, caller as never)
-      const recovering = authenticator.enabled || callers === 'everybody' || !hasCredentials(caller) ? null : whenRecovered?.()
-      // Without a leader, continue after a failure: some calls need no state, and the others fail by themselves.
-      if (recovering) return recovering.then(resume, (error: unknown) => (hasLeader() ? rethrow(error) : resume()))
+    const dispatch = (request: never, caller: Caller): unknown => {
       let authorized: Endpoint
       try {
         authorized = authorize(caller)
       } catch {
         // Catch up and retry, even without a token: authentication may just have been disabled.
-        return authenticator.catchUp().then(resume)
+        return authenticator.catchUp().then(() => authorizeAfterCatchUp(caller).handle(request, caller as never))
       }
       return authorized.handle(request, caller as never)
+    }
+    const isGated = !isStatusCall(path)
+    const handle = (request: never, caller: Caller): unknown => {
+      if (caller.header('hasleader') === 'true' && !hasLeader()) throw etcdError('noLeader')
+      const waiting = isGated && caller.hasSecret !== true ? atGate?.() : null
+      if (!waiting) return dispatch(request, caller)
+      return waiting.then(() => (caller.cancelled === null ? dispatch(request, caller) : rethrow(caller.cancelled)), rethrow)
     }
     return { ...endpoint, handle } as Endpoint
   })
@@ -86,8 +88,6 @@ const refusalFor = (callers: Callers, principal: Principal, { authorizer }: Guar
 /** Returns the caller's token, or ''. etcd's gRPC clients send `token`, and gateway clients `Authorization`, with an optional `Bearer`. */
 export const tokenOf = (caller: Pick<Caller, 'header'>): string =>
   caller.header('token') ?? caller.header('authorization')?.replace(/^Bearer /i, '') ?? ''
-
-const hasCredentials = (caller: Caller): boolean => caller.hasSecret === true || caller.certificateName !== '' || tokenOf(caller) !== ''
 
 /** Identifies the caller by the cluster's secret, its token or its certificate, in that order. Throws GrpcError. */
 function principalOf(

@@ -41,3 +41,10 @@ export function callersOf(path: string): Callers | null {
   const name = path.slice(1)
   return METHODS[name] ?? SERVICES[name.split('/')[0] ?? ''] ?? null
 }
+
+/**
+ * Whether the method shows no more than the /status page does, and so is served before the member knows anybody's rights. A login is open
+ * to everybody too, but its result depends on the users.
+ */
+export const isStatusCall = (path: string): boolean =>
+  path === '/balsa.v1.Node/Status' || (callersOf(path) === 'everybody' && path !== '/etcdserverpb.Auth/Authenticate')

@@ -16,6 +16,8 @@ export interface AuthenticatorOptions {
   readonly ownAddresses?: () => readonly string[]
   /** Resolves when this member has applied all earlier changes to users, or has failed to catch up. Default: resolves at once. */
   readonly catchUp?: () => Promise<void>
+  /** Like `catchUp`, but rejects if the member cannot catch up. Default: `catchUp`. */
+  readonly confirmUsers?: () => Promise<void>
   /** Returns the Unix time in milliseconds. Default: the system clock. */
   readonly today?: () => number
 }
@@ -62,11 +64,10 @@ export class Authenticator {
 
   /**
    * Checks the credentials and returns a token, or '' if authentication is disabled. `from` is the client's address, and `signal` aborts
-   * when the client disconnects. Rejects with UNAUTHENTICATED, OVERLOADED, TOO_LARGE, ABORTED or STOPPED.
+   * when the client disconnects. Rejects with UNAUTHENTICATED, NO_LEADER, TOO_STALE, OVERLOADED, TOO_LARGE, ABORTED or STOPPED.
    */
   async login({ user, password, token }: Credentials, challenge = '', from = '', signal?: AbortSignal): Promise<string> {
-    // Catch up first: the user may just have been created, or given a new password, through another member.
-    if (user !== '' && !this.#isProof(token)) await this.catchUp()
+    if (user !== '' && !this.#isProof(token)) await this.#confirmUsers()
     if (!this.enabled) return ''
     if (user === '') {
       const addresses = this.#options.ownAddresses?.() ?? []
@@ -85,6 +86,13 @@ export class Authenticator {
     if (known === undefined || known.passwordHash !== hash) throw unauthenticated('the password has just changed')
     const claim = this.#claimFor(user, known)
     return this.#options.jwtTokens?.sign(claim) ?? makeToken(claim, this.#key)
+  }
+
+  /** The user may have been created, deleted or given a new password through another member. */
+  async #confirmUsers(): Promise<void> {
+    // Without authentication a login grants nothing, so it need not fail for lack of a leader.
+    if (!this.enabled) await this.catchUp()
+    if (this.enabled) await (this.#options.confirmUsers?.() ?? this.catchUp())
   }
 
   /**

@@ -2,6 +2,7 @@ import type { Server as HttpServer } from 'node:http'
 import type { Socket } from 'node:net'
 import { freeDiskBytes } from '@balsa/host'
 import { type MemberService, type Readiness, statusJson } from '@balsa/service'
+import { GATE } from '@balsa/service/internal'
 import type { Authenticator } from '../auth/authenticator.js'
 import { usersWithoutBcrypt } from '../auth/passwords.js'
 import { writeEtcdSnapshot } from '../base/etcd-snapshot/export.js'
@@ -72,6 +73,7 @@ export class ClientEndpoint {
       store: this.#service.store,
       storeFor: (principal) => this.#service.storeFor(principal),
       guard: machine.guard,
+      gate: this.#service[GATE],
       authenticator,
       clock,
       random,

@@ -49,10 +49,8 @@ async function callWhileJoining({ hasAuthentication = false, logsIn = false }): 
   const joiner = await Member.start({ ...config, clusterId: leader.store.clusterId, memberId: member.id, members: [] })
   cluster.members.push(joiner)
   const responses = Object.entries(CALLS).map(([path, request]) => call(joiner, path, request, token))
-  // An anonymous watch opens at once. It is sent last, so the metric shows that the calls have arrived.
-  if (logsIn) responses.push(call(joiner, 'watch', CALLS.watch))
-  const metrics = async () => (await fetch(`http://${clientAddress}/metrics`)).text()
-  await expect.poll(metrics, { timeout: 30_000 }).toContain('mvcc_watcher_total 1')
+  // A status call does not wait. It is sent last, so its response shows that the other calls have arrived.
+  await call(joiner, 'maintenance/status', {})
   await leader.replica.changeMembership([{ type: 'add', member, promote: false, witness: false }])
   return Promise.all(responses)
 }

@@ -3,7 +3,7 @@ import { crc32, dialerFor, freeDiskBytes } from '@balsa/host'
 import { type BalsaError, isDamage, type MembershipChange } from '@balsa/raft'
 import type { MemberFront, RunContext } from '@balsa/raft/internal'
 import { DEFAULT_CLIENT_LIMITS, MemberService, type Readiness } from '@balsa/service'
-import { EarlyCompaction } from '@balsa/service/internal'
+import { EarlyCompaction, GATE } from '@balsa/service/internal'
 import { Authenticator } from '../auth/authenticator.js'
 import { openFileLimit, withinOpenFiles } from './open-files.js'
 import type { Parts } from './member-parts.js'
@@ -35,6 +35,7 @@ export class RunningMember implements MemberFront {
       jwtTokens: options.jwtTokens,
       ownAddresses: () => [options.advertiseClient ?? this.clientAddress, this.clientAddress],
       catchUp: () => this.service.catchUp(),
+      confirmUsers: () => this.service[GATE].confirmUsers(),
     })
     this.service = this.#createService()
     parts.hooks.service = this.service

@@ -1,4 +1,5 @@
 /** For the other packages of this repository. Not public API: the `balsa` package does not export it. */
+export { type AccessGate, GATE } from '../access-gate.js'
 export { memberDetails } from '../admin/member-details.js'
 export { COMPACTED_EARLY, EarlyCompaction } from '../background/early-compaction.js'
 export { refuseBackupIfDiverged } from '../background/divergence-watch.js'

@@ -26,6 +26,7 @@ import {
   type Random,
   type Timer,
 } from '@balsa/raft'
+import { GATE } from '../access-gate.js'
 import { ReadThrottle } from '../flow/read-throttle.js'
 import type { RequestHolder, RequestMemory } from '../flow/request-memory.js'
 import type { ClientLimits } from './client-limits.js'
@@ -33,7 +34,7 @@ import { WaitingClient } from './waiting-client.js'
 import type { CutReason, Outcome, RequestKind, ServiceMetrics } from '../ports/metrics.js'
 import type { Logger } from '../ports/logger.js'
 import type { ClientStream, ClientStreamHandlers } from '../ports/client-stream.js'
-import type { MemberAnswer, MemberRequest, MemberWatches, RequestHandler } from './handler.js'
+import type { Admission, MemberAnswer, MemberRequest, MemberWatches, RequestHandler } from './handler.js'
 
 /** The state and services that all client sessions of one member share. */
 export interface SessionHost {
@@ -87,6 +88,8 @@ const UNREAD_EVENTS_BYTES = 128 * 1024
 /** The error for a connection whose credentials became invalid. It is retryable, so that the client reconnects and logs in again. */
 const DISMISSED = new BalsaError('UNAVAILABLE', 'connection closed because authentication has changed; log in again')
 
+const NOT_IDENTIFIED = new BalsaError('UNAVAILABLE', 'the request arrived before this member had caught up', { hint: 'Retry.' })
+
 const isUnauthenticated = (answer: MemberAnswer): boolean =>
   answer.type === 'error'
     ? answer.error.code === 'UNAUTHENTICATED'
@@ -130,6 +133,8 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   /** Serves requests with the permissions of the authenticated user. */
   #handler: RequestHandler
   #token: string
+  /** Identifies the client by its certificate. Null once the client has passed the gate, where that is done with current users. */
+  #identify: (() => Admission) | null
   readonly #challenge: string
   /** The login in progress; aborted on disconnect. */
   #loggingIn: AbortController | null = null
@@ -170,7 +175,8 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       now: () => host.clock.now(),
       turns: host.scheduler,
     }
-    const { handler, token } = initial.admit(client.certificateName ?? '')
+    this.#identify = () => initial.admit(client.certificateName ?? '')
+    const { handler, token } = this.#identify()
     this.#handler = handler
     this.#token = token
     const watching = (): MemberWatches => this.#handler.watching
@@ -178,7 +184,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
       get watches() {
         return watching().watches
       },
-      barrier: (fresh) => watching().barrier(fresh),
+      barrier: (fresh) => this.#atGate()?.then(() => watching().barrier(fresh)) ?? watching().barrier(fresh),
     }
     this.#streams = new WatchStreams(service, connection, host.limits.maxWatchesPerConnection)
     // The magic bytes are sent together with the first response.
@@ -241,7 +247,32 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
   }
 
   #refuseUnread(body: Uint8Array): void {
-    this.#send({ type: 'error', id: requestIdOf(body), error: wireError(this.#dismissed ? DISMISSED : refusalError('UNAUTHENTICATED')) })
+    const id = requestIdOf(body)
+    const refuse = (error: unknown): void => void (this.#closed || this.#send({ type: 'error', id, error: wireError(error) }))
+    const waiting = this.#atGate()
+    const refuseAtGate = (): void => {
+      // At the gate the client's certificate may turn out to name a user. The client then gets an error that it retries.
+      if (this.#dismissed) refuse(DISMISSED)
+      else refuse(this.#handler.stillHolds(this.#token) ? NOT_IDENTIFIED : refusalError('UNAUTHENTICATED'))
+    }
+    if (waiting === null) refuseAtGate()
+    else waiting.then(refuseAtGate, refuse)
+  }
+
+  /** Returns null if the client may be served now, or else a promise to wait for. */
+  #atGate(): Promise<void> | null {
+    const waiting = this.#handler[GATE]?.() ?? null
+    if (waiting !== null) return waiting.then(() => this.#passedGate())
+    this.#passedGate()
+    return null
+  }
+
+  #passedGate(): void {
+    if (this.#identify === null) return
+    const { handler, token } = this.#identify()
+    this.#identify = null
+    this.#handler = handler
+    this.#token = token
   }
 
   #frame(body: Uint8Array): void {
@@ -300,7 +331,10 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
         error: wireError(new BalsaError('OVERLOADED', 'login rejected: another login is in progress on this connection')),
       })
     this.#loggingIn = new AbortController()
-    this.#handler.login(credentials, this.#challenge, this.#address, this.#loggingIn.signal).then(
+    const { signal } = this.#loggingIn
+    const logIn = (): Promise<Admission> => this.#handler.login(credentials, this.#challenge, this.#address, signal)
+    const admitted = this.#atGate()?.then(logIn) ?? logIn()
+    admitted.then(
       ({ handler, token }) => {
         this.#loggingIn = null
         this.#handler = handler
@@ -317,7 +351,7 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
 
   /** Ends the connection if its credentials are no longer valid. Requests in flight are still answered. */
   recheck(): void {
-    if (this.#trusted || this.#handler.stillHolds(this.#token)) return
+    if (this.#trusted || this.#identify !== null || this.#handler.stillHolds(this.#token)) return
     this.#dismissed = true
     this.#streams.end(DISMISSED)
     this.onEnd()
@@ -366,13 +400,22 @@ export class ClientSession implements ClientStreamHandlers, QueryCaller, Request
     }
     const refusal = this.#refusal()
     if (refusal !== null) return answer({ type: 'error', id: request.id, error: wireError(refusal) })
-    if (request.type !== 'query') return this.#handler.handle(request, answer, this)
-    const caller: WaitingClient = new WaitingClient(this, host.clock, () => {
-      if (answered) return
-      this.#longQueries.set(request.id, caller)
-      this.#send({ type: 'working', id: request.id })
+    const caller = request.type === 'query' ? this.#waitingClient(request.id, () => answered) : this
+    const waiting = kind === 'status' ? null : this.#atGate()
+    if (waiting === null) return this.#handler.handle(request, answer, caller)
+    waiting.then(
+      () => this.#handler.handle(request, answer, caller),
+      (error: unknown) => answer({ type: 'error', id: request.id, error: wireError(error) }),
+    )
+  }
+
+  #waitingClient(id: number, isAnswered: () => boolean): WaitingClient {
+    const caller: WaitingClient = new WaitingClient(this, this.#host.clock, () => {
+      if (isAnswered()) return
+      this.#longQueries.set(id, caller)
+      this.#send({ type: 'working', id })
     })
-    this.#handler.handle(request, answer, caller)
+    return caller
   }
 
   #refusal(): BalsaError | null {

@@ -1,4 +1,5 @@
 import type { Credentials, DecodedRequest, HistorySource, QueryCaller, ServerResponse, WatchService, Welcome } from '@balsa/kv'
+import type { GATE } from '../access-gate.js'
 import type { MemberStore } from '../store/member-store.js'
 
 /** A request that gets exactly one response. */
@@ -24,6 +25,8 @@ export interface RequestHandler {
   readonly watching: MemberWatches
   /** Lets a client check that the cluster's history contains its last epoch. If absent, clients use the check that they use with 0.1.0. */
   readonly history?: HistorySource | undefined
+  /** Returns a promise while the client must wait at the member's gate. Absent if the client has all rights in any case. */
+  readonly [GATE]?: (() => Promise<void> | null) | undefined
   greeting(): Pick<Welcome, 'clusterId' | 'memberId' | 'leaderAddress'>
   /** Calls `answer` exactly once, possibly before it returns, and at the latest after the request timeout. */
   handle(request: MemberRequest, answer: (answer: MemberAnswer) => void, caller?: QueryCaller): void

@@ -23,6 +23,7 @@ import {
   type WriteRequest,
 } from '@balsa/kv'
 import { BalsaError, type Clock } from '@balsa/raft'
+import { type AccessGate, GATE } from '../access-gate.js'
 import type { AdminRouter } from '../admin/admin-router.js'
 import type { Authenticator } from '../ports/authenticator.js'
 import { GuardedStore } from '../store/guarded-store.js'
@@ -35,6 +36,7 @@ export interface MemberRequestsOptions {
   /** The underlying store, which does not check permissions. */
   readonly store: MemberStore
   readonly guard: Guard
+  readonly [GATE]?: AccessGate
   readonly history?: HistorySource
   readonly authenticator: Authenticator
   readonly admin: Pick<AdminRouter, 'call'>
@@ -67,6 +69,7 @@ const ELSEWHERE_HINT = "This member does not know the leader's client address. L
 /** Translates requests of the native protocol into calls of the store and the admin router. */
 export class MemberRequests implements RequestHandler {
   readonly watching: MemberWatches
+  readonly [GATE]: RequestHandler[typeof GATE]
   readonly #options: MemberRequestsOptions
   readonly #principal: Principal
   readonly #forwarding: Forwarding
@@ -78,6 +81,9 @@ export class MemberRequests implements RequestHandler {
     this.#forwarding = forwarding
     const store = isRelay ? options.store : new GuardedStore({ ...options, principal, limits: options.requestLimits })
     this.#store = store
+    const gate = principal === '' ? undefined : options[GATE]
+    // Do not wait for a leader: native clients retry, and know other members.
+    this[GATE] = gate && (() => gate.wait({ patient: false }))
     this.watching = {
       watches: store.watches,
       barrier: async (fresh) => {

@@ -15,6 +15,7 @@ import {
   type WatchRequest,
 } from '@balsa/kv'
 import type { AgedAnswer, BalsaError } from '@balsa/raft'
+import { type AccessGate, GATE } from '../access-gate.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
 import { excessOf, type RequestLimits } from './request-limits.js'
 
@@ -24,6 +25,7 @@ export interface GuardedStoreOptions {
   readonly principal: Principal
   /** The request limits to enforce. Default: only the limits of the data model. */
   readonly limits?: RequestLimits | undefined
+  readonly [GATE]?: AccessGate | undefined
 }
 
 /** A principal's authentication. A new password, a new token secret or the user's deletion invalidates it. */
@@ -66,8 +68,10 @@ export class GuardedStore implements MemberStore {
   readonly #guard: Guard
   readonly #principal: Principal
   readonly #authentication: Authentication
+  readonly #gate: AccessGate | undefined
 
-  constructor({ store, guard, principal, limits }: GuardedStoreOptions) {
+  constructor({ store, guard, principal, limits, [GATE]: gate }: GuardedStoreOptions) {
+    this.#gate = gate
     this.#limits = limits
     this.#store = store
     this.#guard = guard
@@ -75,7 +79,7 @@ export class GuardedStore implements MemberStore {
     this.#authentication = new Authentication(guard, principal)
     this.clusterId = store.clusterId
     this.memberId = store.memberId
-    this.watches = new GuardedWatches(store.watches, guard, this.#authentication)
+    this.watches = new GuardedWatches(store.watches, guard, this.#authentication, principal === '' ? undefined : gate)
   }
 
   term(): number {
@@ -91,7 +95,8 @@ export class GuardedStore implements MemberStore {
   }
 
   whenRecovered(options: StoreCallOptions): Promise<void> | null {
-    return this.#store.whenRecovered?.(options) ?? null
+    const recovering = this.#store.whenRecovered?.(options) ?? null
+    return recovering === null ? this.#atGate(options) : recovering.then(async () => void (await this.#atGate(options)))
   }
 
   onBehind(listener: (error: BalsaError) => void): () => void {
@@ -107,6 +112,8 @@ export class GuardedStore implements MemberStore {
     if (this.#authentication.refusalBy(rule) === 'PERMISSION_DENIED') await this.#store.readWithAge({ type: 'stats' }, options)
     this.#authorize(rule)
     const aged = await this.#store.readWithAge(query, options)
+    const closed = query.type === 'stats' ? null : this.#atGate(options)
+    if (closed !== null) await closed
     this.#authorize(rule)
     const answer: KvAnswer = aged.answer
     if (answer.type === 'lease') this.#authorize((authorizer, principal) => authorizer.ofLeaseKeys(principal, answer.lease?.keys ?? []))
@@ -117,12 +124,26 @@ export class GuardedStore implements MemberStore {
   execute(command: ClientCommand, options: WriteOptions): Promise<CommandResult> {
     const excess = this.#limits === undefined ? null : excessOf(command, this.#limits)
     if (excess !== null) return Promise.reject(excess)
-    if (!this.#guard.authorizer.enabled) return this.#store.execute(command, options)
+    if (!this.#guard.authorizer.enabled) {
+      const result = this.#store.execute(command, options)
+      if (this.#principal !== '' || this.#gate?.isCaughtUp !== false) return result
+      // The member's own callers skip the gate, so their write may overtake the entry that enables authentication. Repeat it with the user.
+      return result.then((first) => (this.#lacksUser(first) ? this.execute(command, options) : first))
+    }
     const refusal = this.#authentication.refusalBy((authorizer, principal) => authorizer.ofUser(principal))
     if (this.#principal === null || refusal !== null) return Promise.reject(refusalError(refusal ?? 'UNAUTHENTICATED'))
     // When a member acts for a user, keep that user's name. Otherwise the command would run with unrestricted permissions.
     const user = this.#principal === '' ? (command.user ?? '') : this.#principal
     return this.#store.execute({ ...command, user }, { ...options, encoded: undefined })
+  }
+
+  #lacksUser(result: CommandResult): boolean {
+    return result.type === 'refused' && result.code === 'UNAUTHENTICATED' && this.#guard.authorizer.enabled
+  }
+
+  /** No result leaves while the gate is closed. An adapter has passed it before, but it closes again when a lone member finds a leader. */
+  #atGate({ untilMs }: StoreCallOptions): Promise<void> | null {
+    return this.#principal === '' || this.#gate?.isCaughtUp !== false ? null : this.#gate.wait({ untilMs, patient: true })
   }
 
   #authorize(rule: (authorizer: Authorizer, principal: Principal) => RefusalCode | null): void {
@@ -136,8 +157,10 @@ class GuardedWatches implements Watches {
   readonly #watches: Watches
   readonly #guard: Guard
   readonly #authentication: Authentication
+  readonly #gate: AccessGate | undefined
 
-  constructor(watches: Watches, guard: Guard, authentication: Authentication) {
+  constructor(watches: Watches, guard: Guard, authentication: Authentication, gate: AccessGate | undefined) {
+    this.#gate = gate
     this.#watches = watches
     this.#guard = guard
     this.#authentication = authentication
@@ -148,7 +171,7 @@ class GuardedWatches implements Watches {
   }
 
   get areCaughtUp(): boolean {
-    return this.#watches.areCaughtUp
+    return this.#watches.areCaughtUp && this.#gate?.showsEvents !== false
   }
 
   open(request: WatchRequest, onReady: () => void): GuardedWatcher {
@@ -157,7 +180,8 @@ class GuardedWatches implements Watches {
     let refusal = refusalNow()
     // Open no real watcher for a refused watch: even without events, its position would reveal when keys in its range were written.
     if (refusal !== null) return refusedWatcher(refusal)
-    const inner = this.#watches.open(request, onReady)
+    const watcher = this.#watches.open(request, onReady)
+    const inner = this.#gate?.pauseWhileClosed(watcher, onReady) ?? watcher
     const close = (): void => {
       forget()
       inner.close()

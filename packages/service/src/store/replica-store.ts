@@ -14,7 +14,6 @@ import { DURING_RECOVERY, RECOVERY } from '@balsa/raft/internal'
 import type { DowntimeCounter } from '../background/downtime.js'
 import type { PeerClient } from '../peers/peer-client.js'
 import type { ServiceMetrics } from '../ports/metrics.js'
-import { HeldWatches } from './held-watches.js'
 import { type LaggingReplica, LagWatch } from './lag-watch.js'
 import type { ClientCommand, MemberStore, ReadOptions, StoreCallOptions, WriteOptions } from './member-store.js'
 import { ReadClock } from './read-clock.js'
@@ -61,8 +60,7 @@ export class ReplicaStore implements MemberStore {
     this.#options = options
     this.clusterId = options.clusterId
     this.memberId = options.replica.id
-    const recovery = options.replica[RECOVERY]
-    this.watches = recovery === undefined ? options.machine.watches : new HeldWatches(options.machine.watches, recovery)
+    this.watches = options.machine.watches
     this.#lag = new LagWatch(options.replica, options.clock, options.electionTimeoutMs)
     this.#readClock = new ReadClock(this, options.machine, options.clock)
   }

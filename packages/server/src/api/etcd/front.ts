@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { MAX_REQUEST_BYTES, type Principal } from '@balsa/kv'
 import type { MemberStore } from '@balsa/service'
+import type { AccessGate } from '@balsa/service/internal'
 import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from '../../transport/grpc/grpc-server.js'
 import { balsaEndpoints } from '../balsa-v1/services.js'
 import { guardedEndpoints } from '../guarded-endpoints.js'
@@ -26,6 +27,7 @@ const MAX_CONCURRENT_STREAMS = 10_000
 export interface EtcdFrontOptions extends Omit<EtcdMemberOptions, 'principal' | 'sameAs'> {
   /** Returns the store with a client's limits and permissions. In contrast, `store` has the member's own permissions. */
   readonly storeFor: (principal: Principal) => MemberStore
+  readonly gate?: Pick<AccessGate, 'wait'>
   /** The origins that may call the gateway from a browser. `*` allows all. */
   readonly corsOrigins: readonly string[]
   readonly logger: Logger
@@ -53,7 +55,8 @@ export class EtcdFront implements HttpFront {
       ...options,
       endpointsFor: (principal) => this.#endpointsFor(principal, options),
       hasLeader: () => this.#member.hasLeader,
-      whenRecovered: () => this.#member.whenRecovered(),
+      // Wait for a leader, as etcd does. Many of its clients would not retry.
+      atGate: () => options.gate?.wait({ patient: true }) ?? null,
     })
     this.#gateway = new Gateway(endpoints, options.clock, options.corsOrigins, undefined, undefined, options.requestLimits.maxRequestBytes)
     this.#servesGateway = options.gateway ?? true

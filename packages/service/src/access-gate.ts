@@ -1,0 +1,207 @@
+/**
+ * The gate in front of every adapter. A member that has just started may have missed any change of users and roles, including the one
+ * that enabled authentication. So it serves callers whose rights matter only after it has applied an index that a leader confirmed after
+ * the start. The embedding program, holders of the cluster's secret, and status and health calls do not go through the gate.
+ *
+ * One exception keeps stale reads available in a cluster without authentication: a member that finds no leader, and whose own state has
+ * authentication disabled, serves that state. The gate closes again when a leader appears, until the member has caught up.
+ */
+import type { Guard, GuardedWatcher } from '@balsa/kv'
+import { BalsaError, type Clock, type Replica, type Timer } from '@balsa/raft'
+import { RECOVERY } from '@balsa/raft/internal'
+
+/** The key of a service's `AccessGate`. It is a symbol so that it stays out of the public API. */
+export const GATE: unique symbol = Symbol('gate')
+
+export interface AccessGateOptions {
+  readonly replica: Pick<Replica, 'leaderId' | 'ageMs' | 'on' | 'status' | 'waitFor' | typeof RECOVERY>
+  readonly guard: Guard
+  readonly clock: Clock
+  readonly electionTimeoutMs: number
+  readonly requestTimeoutMs: number
+}
+
+export interface GateCall {
+  /** The deadline, on the member's clock. Default: the time limit of a request. */
+  readonly untilMs?: number
+  /** Whether to wait while no leader is known. Otherwise the call is refused at once, so that its client can try another member. */
+  readonly patient: boolean
+}
+
+interface Waiter extends Required<GateCall> {
+  readonly resolve: () => void
+  readonly reject: (error: BalsaError) => void
+}
+
+/** A member has found no leader after this many election timeouts without one. */
+const SEARCH_TIMEOUTS = 8
+/** The search is never longer than this, so that it ends within the default time limit of a request. */
+const MAX_SEARCH_MS = 4000
+/** A login waits this many election timeouts for a leader, which is enough for an election. */
+const LOGIN_TIMEOUTS = 4
+const CHECK_INTERVAL_MS = 25
+const MAX_WAITING = 50_000
+
+export class AccessGate {
+  readonly #options: AccessGateOptions
+  readonly #subscription: Disposable
+  /** In order of arrival, which is also the order in which they pass. */
+  readonly #waiters = new Set<Waiter>()
+  /** The `onReady` of each watcher that was read while its events were hidden. */
+  readonly #pausedWatchers = new Set<() => void>()
+  /** Null while a leader is known. */
+  #leaderlessSinceMs: number | null
+  #isCaughtUp = false
+  #isCatchingUp = false
+  #isStopped = false
+  #timer: Timer | null = null
+
+  constructor(options: AccessGateOptions) {
+    const { replica, clock } = options
+    this.#options = options
+    this.#leaderlessSinceMs = replica.leaderId === null ? clock.now() : null
+    this.#subscription = replica.on('role', ({ leaderId }) => {
+      this.#leaderlessSinceMs = leaderId === null ? (this.#leaderlessSinceMs ?? clock.now()) : null
+    })
+  }
+
+  /** Whether the member has applied an index that a leader confirmed after the start. The gate then stays open. */
+  get isCaughtUp(): boolean {
+    // The state has a known age only after such a confirmation, which heartbeats also carry.
+    this.#isCaughtUp ||= this.#options.replica.ageMs < Infinity
+    return this.#isCaughtUp
+  }
+
+  /** Returns null if the caller may be served now, or else a promise to wait for. Refused: NO_LEADER, TOO_STALE, OVERLOADED, STOPPED. */
+  wait({ patient, untilMs }: GateCall): Promise<void> | null {
+    if (this.#waiters.size === 0 && this.#isOpen) return null
+    const call = { patient, untilMs: untilMs ?? this.#options.clock.now() + this.#options.requestTimeoutMs }
+    const refusal = this.#isOpen ? null : (this.#refusalOf(call) ?? (this.#waiters.size < MAX_WAITING ? null : overloaded()))
+    if (refusal !== null) return Promise.reject(refusal)
+    return new Promise((resolve, reject) => {
+      this.#waiters.add({ ...call, resolve, reject })
+      this.#checkSoon()
+    })
+  }
+
+  /**
+   * Resolves when the member has applied every change of users that was committed before the call. A password login needs that at any
+   * time, not only after the start. Refused: NO_LEADER, TOO_STALE, STOPPED.
+   */
+  async confirmUsers(): Promise<void> {
+    const { replica, clock, electionTimeoutMs, requestTimeoutMs } = this.#options
+    const endMs = clock.now() + requestTimeoutMs
+    do {
+      try {
+        return await replica.waitFor('caught-up', { untilMs: Math.min(endMs, clock.now() + LOGIN_TIMEOUTS * electionTimeoutMs) })
+      } catch (error) {
+        if (!(error instanceof BalsaError) || error.code !== 'DEADLINE') throw error
+      }
+    } while (replica.leaderId !== null && clock.now() < endMs)
+    throw this.#notCaughtUp('login rejected: this member cannot confirm that its users and passwords are current')
+  }
+
+  /**
+   * Pauses a watcher whenever the gate is closed. A watch that began without a leader would otherwise receive the keys that the member
+   * replays before it reaches the entry that enables authentication.
+   */
+  pauseWhileClosed(watcher: GuardedWatcher, onReady: () => void): GuardedWatcher {
+    if (this.isCaughtUp) return watcher
+    const showsEvents = (): boolean => this.showsEvents
+    // Hide the position too, because it would reveal when the watched keys were written.
+    let { position } = watcher
+    return {
+      get position() {
+        return showsEvents() ? watcher.position : position
+      },
+      pull: (maxBytes) => {
+        if (!this.showsEvents) {
+          this.#pausedWatchers.add(onReady)
+          this.#checkSoon()
+          return null
+        }
+        const delivery = watcher.pull(maxBytes)
+        position = watcher.position
+        return delivery
+      },
+      close: () => {
+        this.#pausedWatchers.delete(onReady)
+        watcher.close()
+      },
+    }
+  }
+
+  /** Like a read, a watch also needs the recovery: after a power loss, the member may have forgotten that authentication is enabled. */
+  get showsEvents(): boolean {
+    return this.isCaughtUp || (this.#servesAlone && this.#options.replica[RECOVERY].isComplete)
+  }
+
+  /** Refuses the callers that wait, and those that would have to. */
+  stop(): void {
+    this.#isStopped = true
+    this.#subscription[Symbol.dispose]()
+    this.#check()
+  }
+
+  get #isOpen(): boolean {
+    return this.isCaughtUp || this.#servesAlone
+  }
+
+  get #servesAlone(): boolean {
+    const { replica, guard, clock, electionTimeoutMs } = this.#options
+    if (guard.authorizer.enabled || replica.leaderId !== null || this.#leaderlessSinceMs === null || this.#isStopped) return false
+    if (clock.now() - this.#leaderlessSinceMs < Math.min(SEARCH_TIMEOUTS * electionTimeoutMs, MAX_SEARCH_MS)) return false
+    // An entry that is still to be replayed may enable authentication.
+    const { appliedIndex, commitIndex } = replica.status()
+    return appliedIndex >= commitIndex
+  }
+
+  /** Returns why a caller stops waiting at the closed gate, or null if it goes on waiting. */
+  #refusalOf({ untilMs, patient }: Required<GateCall>): BalsaError | null {
+    const { replica, clock } = this.#options
+    if (this.#isStopped) return new BalsaError('STOPPED', 'this member is stopping', { hint: 'Ask another member.' })
+    if (clock.now() < untilMs && (patient || replica.leaderId !== null)) return null
+    return this.#notCaughtUp('this member has not caught up since its start, so it cannot check permissions')
+  }
+
+  #notCaughtUp(message: string): BalsaError {
+    if (this.#options.replica.leaderId !== null) return new BalsaError('TOO_STALE', message, { hint: 'Retry, or ask another member.' })
+    return new BalsaError('NO_LEADER', `${message}: no leader is known`, { hint: 'Ask another member, or start a majority.' })
+  }
+
+  #checkSoon(): void {
+    if (this.#isStopped) return
+    this.#timer ??= this.#options.clock.setTimer(CHECK_INTERVAL_MS, () => this.#check())
+    if (this.#isCatchingUp) return
+    this.#isCatchingUp = true
+    // The ReadIndex round starts only when a caller needs it, so that an idle service sends nothing.
+    this.#options.replica.waitFor('caught-up').then(
+      () => {
+        this.#isCaughtUp = true
+        this.#check()
+      },
+      () => this.stop(),
+    )
+  }
+
+  #check(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+    const isOpen = this.#isOpen
+    for (const waiter of this.#waiters) {
+      const refusal = isOpen ? null : this.#refusalOf(waiter)
+      if (isOpen) waiter.resolve()
+      else if (refusal !== null) waiter.reject(refusal)
+      else continue
+      this.#waiters.delete(waiter)
+    }
+    if (this.showsEvents) {
+      const paused = [...this.#pausedWatchers]
+      this.#pausedWatchers.clear()
+      for (const onReady of paused) onReady()
+    }
+    if (this.#waiters.size + this.#pausedWatchers.size > 0) this.#checkSoon()
+  }
+}
+
+const overloaded = (): BalsaError => new BalsaError('OVERLOADED', `more than ${MAX_WAITING} calls wait for this member to catch up`)
