@@ -1,5 +1,7 @@
 // @ts-check
 /** Bugs in the service layer: forwarding, authorization, cluster version checks and history identity. These mutants' keys start with S. */
+const GATE = 'packages/service/src/access-gate.test.ts'
+
 /** @type {import('../catalogue.mjs').Mutant[]} */
 export const service = [
   {
@@ -110,5 +112,39 @@ export const service = [
     patches: [['service/admin/admin-router', 'if (decidesHere &&', 'if (false &&']],
     swarm: [],
     tests: ['packages/service/src/admin/admin-router.test.ts'],
+  },
+  {
+    key: 'S18',
+    title: 'a member that has just started serves callers with the rights in its old state',
+    patches: [
+      [
+        'service/access-gate',
+        'this.#isCaughtUp ||= this.#options.replica.ageMs < Infinity;',
+        'this.#isCaughtUp ||= this.#options.replica.leaderId !== null;',
+      ],
+    ],
+    swarm: ['access'],
+    tests: [GATE],
+  },
+  {
+    key: 'S19',
+    title: 'a member without a leader serves its old rights although authentication is enabled',
+    patches: [['service/access-gate', 'if (guard.authorizer.enabled || replica.leaderId', 'if (replica.leaderId']],
+    swarm: ['access'],
+    tests: [GATE],
+  },
+  {
+    key: 'S20',
+    title: 'a password login goes on after a catch-up that failed',
+    patches: [['service/access-gate', "throw this.#notCaughtUp('login rejected", "void this.#notCaughtUp('login rejected"]],
+    swarm: ['access'],
+    tests: [GATE],
+  },
+  {
+    key: 'S21',
+    title: 'a watch that began without a leader receives the keys that the member replays later',
+    patches: [['service/access-gate', 'if (!this.showsEvents) {', 'if (false) {']],
+    swarm: [],
+    tests: [GATE],
   },
 ]

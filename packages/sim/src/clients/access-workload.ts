@@ -7,6 +7,7 @@ import type { KvMembers } from '../world/kv-members.js'
 import type { World } from '../world/world.js'
 import { CallLoops } from './call-loops.js'
 import { bytesOf, DirectClient } from './direct-client.js'
+import { MissedRights } from './missed-rights.js'
 
 const ROLE = 'guests'
 const DEADLINE_MS = 1000
@@ -70,6 +71,9 @@ export class AccessWorkload {
       loops.repeat(PAUSE_MS / 2, () => this.#try(actor, direct))
       loops.repeat(PAUSE_MS / 2, () => this.#watch(actor))
     }
+    const missed = new MissedRights(this.#world, this.#members, this.#model, (error) => loops.failed(error))
+    loops.repeat(PAUSE_MS / 6, async () => missed.readAtStartingMembers())
+    loops.repeat(PAUSE_MS / 2, async () => missed.logIn())
   }
 
   stop(): void {

@@ -25,6 +25,8 @@ export class Authorization implements Observer {
   readonly name = 'authorized-writes'
   /** When each actor lost read access, or infinity while it has access. Anonymous clients lose it when authentication is enabled. */
   readonly readableUntil: Record<Actor, Moment> = { guest: NOT_YET, anonymous: NOT_YET }
+  /** When the guest was deleted, or infinity while it exists. */
+  guestDeletedMs = Infinity
   #index = 0
   #revision = 0
   #enabled = false
@@ -64,6 +66,8 @@ export class Authorization implements Observer {
     else if (change.type === 'grant') this.#access = change.permission.access
     else if (change.type === 'revoke') this.#access = null
     else if ('user' in change && change.user === GUEST) this.#hasRole = change.type === 'grantRole'
+    if (change.type === 'addUser' && change.user === GUEST) this.guestDeletedMs = Infinity
+    if (change.type === 'deleteUser' && change.user === GUEST) this.guestDeletedMs = now.timeMs
     for (const actor of [GUEST, 'anonymous'] as const) {
       if (this.#may(actor, 'read')) this.readableUntil[actor] = NOT_YET
       else if (this.readableUntil[actor] === NOT_YET) this.readableUntil[actor] = now

@@ -115,6 +115,7 @@ const STATES: readonly string[] = [
   'auth deleteUser',
   'access PERMISSION_DENIED',
   'access UNAUTHENTICATED',
+  'member missed a change of rights',
   'member upgraded',
   'member rolled back',
   'upgrade completed',

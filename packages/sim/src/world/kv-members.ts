@@ -23,6 +23,8 @@ export interface KvMember {
   readonly machine: KvStateMachine
   readonly replica: AnyReplica
   readonly service: MemberService
+  /** When the member began to open its state, in the world's time. */
+  readonly startedMs: number
 }
 
 /** The offset of members' caller numbers, which keeps their routes distinct from clients' routes. */
@@ -54,6 +56,7 @@ export class KvMembers {
     const maxClusterVersion = life.maxClusterVersion ?? MAX_CLUSTER_VERSION
     const machine = new KvStateMachine({ clock: life.clock, maxClusterVersion, ...options.machine?.(life) })
     const endpoint = `m${life.member.id}:client`
+    const startedMs = life.member.world.nowMs
     let compaction: EarlyCompaction | null = null
     return {
       machine,
@@ -65,8 +68,9 @@ export class KvMembers {
       },
       opened: (replica) => {
         const service = this.#openService(life, machine, replica)
-        this.#running.set(life, { life, machine, replica, service })
-        compaction = this.#compactEarly({ life, machine, replica, service })
+        const member = { life, machine, replica, service, startedMs }
+        this.#running.set(life, member)
+        compaction = this.#compactEarly(member)
         options.opened?.(life, replica)
         streams.listen(endpoint, life, (connection) => service.accept(connection, { forwarding }))
       },
@@ -99,7 +103,7 @@ export class KvMembers {
       random: random.fork(),
       crc32,
       clusterId: world.options.clusterId,
-      authenticator: plainAuthenticator(machine.guard, () => service.catchUp()),
+      authenticator: plainAuthenticator(machine.guard, () => service),
       dialer: startsOld ? streams.dialer(FIRST_MEMBER_CALLER + id, life) : null,
       disk: {
         get isFull() {

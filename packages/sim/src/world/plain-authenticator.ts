@@ -1,12 +1,14 @@
 import { type Guard, refusalError } from '@balsa/kv'
-import type { Authenticator } from '@balsa/service'
+import type { Authenticator, MemberService } from '@balsa/service'
+import { GATE } from '@balsa/service/internal'
 
 /** An Authenticator without cryptography. It accepts every known user, and a token is the user's name with a prefix. */
-export function plainAuthenticator(guard: Guard, catchUp: () => Promise<void>): Authenticator {
+export function plainAuthenticator(guard: Guard, service: () => MemberService): Authenticator {
   const isValid = (token: string): boolean => token === '@' || guard.state.users.has(token.slice(1))
   return {
     login: async ({ user, token }) => {
-      if (!isValid(token)) await catchUp()
+      if (!isValid(token) && !guard.authorizer.enabled) await service().catchUp()
+      if (!isValid(token) && guard.authorizer.enabled) await service()[GATE].confirmUsers()
       if (!guard.authorizer.enabled) return ''
       if (!isValid(`@${user}`)) throw refusalError('UNAUTHENTICATED')
       return `@${user}`

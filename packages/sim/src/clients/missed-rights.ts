@@ -1,0 +1,65 @@
+import type { SeededRandom } from '@balsa/raft'
+import { GATE } from '@balsa/service/internal'
+import { type Actor, type Authorization, GUARDED_KEY, GUEST } from '../invariants/authorization.js'
+import { violate } from '../invariants/violate.js'
+import type { KvMember, KvMembers } from '../world/kv-members.js'
+import type { World } from '../world/world.js'
+import { bytesOf } from './direct-client.js'
+
+const DEADLINE_MS = 1000
+
+/**
+ * Calls members that may have missed a change of rights: stale reads at those that have just started, and password logins at any. The
+ * calls are not awaited, because a call to a member that crashes never ends.
+ */
+export class MissedRights {
+  readonly #world: World
+  readonly #members: KvMembers
+  readonly #model: Authorization
+  readonly #random: SeededRandom
+  readonly #failed: (error: unknown) => void
+
+  constructor(world: World, members: KvMembers, model: Authorization, failed: (error: unknown) => void) {
+    this.#world = world
+    this.#members = members
+    this.#model = model
+    this.#random = world.random.fork()
+    this.#failed = failed
+  }
+
+  readAtStartingMembers(): void {
+    for (const member of this.#members.serving) {
+      if (member.service[GATE].isCaughtUp || member.life.member.isWitness) continue
+      this.#read(member, this.#random.pick([GUEST, 'anonymous'] as const)).catch(this.#failed)
+    }
+  }
+
+  logIn(): void {
+    const { serving } = this.#members
+    if (serving.length > 0) this.#logIn(this.#random.pick(serving)).catch(this.#failed)
+  }
+
+  async #read({ service, machine, replica, life, startedMs }: KvMember, actor: Actor): Promise<void> {
+    const lostMs = (): number => this.#model.readableUntil[actor].timeMs
+    const store = service.storeFor(actor === GUEST ? GUEST : null)
+    if (lostMs() < startedMs && machine.guard.authorizer.ofWatch(actor === GUEST ? GUEST : null, RANGE) === null)
+      this.#world.coverage.hit('member missed a change of rights')
+    await store.readWithAge({ type: 'get', key: RANGE.key }, { consistency: 'stale', untilMs: life.clock.now() + DEADLINE_MS })
+    const servesAlone = replica.leaderId === null && !machine.guard.authorizer.enabled
+    if (lostMs() >= startedMs || servesAlone) return
+    const message = `${actor} read at member ${replica.id}, which started at ${startedMs} ms, but lost that right at ${lostMs()} ms`
+    violate(this.#world, 'authorized-reads', message)
+  }
+
+  async #logIn({ service, replica }: KvMember): Promise<void> {
+    const calledMs = this.#world.nowMs
+    const { token } = await service.handler().login({ user: GUEST, password: '', token: '' }, '', '', NEVER_ABORTED)
+    const { guestDeletedMs } = this.#model
+    if (token === '' || guestDeletedMs >= calledMs) return
+    const message = `${GUEST} logged in at member ${replica.id} at ${calledMs} ms, but was deleted at ${guestDeletedMs} ms`
+    violate(this.#world, 'authorized-reads', message)
+  }
+}
+
+const RANGE = { key: bytesOf(GUARDED_KEY), rangeEnd: new Uint8Array(0) }
+const NEVER_ABORTED = new AbortController().signal
