@@ -4,6 +4,7 @@
 const swarm = ['jobs']
 const SCENARIOS = ['packages/balsa/src/jobs/scenarios.test.ts']
 const SCHEDULES = ['packages/balsa/src/jobs/schedules.test.ts']
+const FEATURES = ['packages/balsa/src/jobs/features.test.ts']
 const COST = ['packages/balsa/src/jobs/cost.test.ts']
 
 /** @type {readonly import('../catalogue.mjs').Mutant[]} */
@@ -11,7 +12,7 @@ export const jobs = [
   {
     key: 'J1',
     title: "a commit that adds to its own group drops the group's token",
-    patches: [['kv/libraries/jobs/run', '...this.#release(job, mode)]', "...this.#release(job, 'close')]"]],
+    patches: [['kv/libraries/jobs/run', 'held, job, mode);\n            let result', "held, job, 'close');\n            let result"]],
     swarm,
   },
   {
@@ -74,7 +75,7 @@ export const jobs = [
   {
     key: 'J11',
     title: 'a worker scans a group for each of its jobs',
-    patches: [['kv/libraries/jobs/run', 'if (job.isLast)', 'if (true)']],
+    patches: [['kv/libraries/jobs/handover', "group !== '' && job.isLast)", "group !== '')"]],
     tests: COST,
   },
   {
@@ -122,7 +123,7 @@ export const jobs = [
   {
     key: 'J19',
     title: 'cancel leaves the once key',
-    patches: [['kv/libraries/jobs/manage', 'path !== kept', 'false']],
+    patches: [['kv/libraries/jobs/manage', 'kept.includes(path)', 'true']],
     swarm,
   },
   {
@@ -148,5 +149,11 @@ export const jobs = [
     title: 'all additions share one lane',
     patches: [['kv/libraries/jobs/additions', '`${layout.id}add`', "'add'"]],
     tests: COST,
+  },
+  {
+    key: 'J24',
+    title: 'a once key expires while its job waits',
+    patches: [['kv/libraries/jobs/layout', "[guardPath(once), holderPath('once', once)]", "[holderPath('once', once)]"]],
+    tests: FEATURES,
   },
 ]

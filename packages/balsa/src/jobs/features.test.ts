@@ -3,6 +3,7 @@ import type { Job, Queue } from '@balsa/kv'
 import type { BalsaError } from '@balsa/raft'
 import { afterEach, beforeEach, describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { type TestStore, testStore } from '../test-store/test-store.js'
+import { Deployment } from './instances.test-support.js'
 import { all, DAY_MS, nextRun, QUIET, START_MS } from './queue.test-support.js'
 
 let store: TestStore
@@ -50,11 +51,13 @@ describe('keys', () => {
   })
 
   it('cancel leaves a once key that a later job has taken', async () => {
-    const queue = store.queue('q')
+    const queue = store.queue('q', { attempts: 1 })
+    const worker = queue.work(() => Promise.reject(new Error('no')), QUIET)
     const first = await queue.add(1, { once: 'k', onceMs: 1000 })
     await store.advance(1000)
+    await worker.close()
     const { id } = await queue.add(2, { once: 'k' })
-    await queue.cancel(first.id)
+    expect(await queue.cancel(first.id)).toBe(true)
     expect(await queue.add(3, { once: 'k' })).toEqual({ id, added: false })
   })
 
@@ -68,7 +71,7 @@ describe('keys', () => {
       const job = await nextRun(queue)
       expect(await queue.get(key)).toMatchObject({ state: 'running', id: job.id })
       await queue.add(2, { ...key, ...options })
-      expect(await queue.get(key)).toMatchObject({ data: 2 })
+      expect(await queue.get(key)).toMatchObject({ data: 'once' in key ? 1 : 2 })
       expect(await queue.cancel(key)).toBe(true)
       await store.advance()
       expect([job.signal.aborted, await queue.get(key), await keys()]).toEqual([true, null, []])
@@ -123,6 +126,125 @@ describe('keys', () => {
       await queue.cancel(key)
     })
   })
+})
+
+describe('a once key', () => {
+  describe.each([{}, { group: 'g' }, { coalesce: 'c' }])('with %j', (options) => {
+    const adders = {
+      add: (data: unknown, given: object) => store.queue('q').add(data, { ...options, ...given }),
+      'add with a deadline': (data: unknown, given: object) => store.queue('q').add(data, { ...options, ...given, deadlineMs: 5000 }),
+      adding: (data: unknown, given: object) => store.transaction({ success: [store.queue('q').adding(data, { ...options, ...given })] }),
+    }
+    it.each(Object.entries(adders))('%s sends a reminder once that is added every second day of its week', async (_, add) => {
+      const done = record()
+      for (let day = 0; day < 7; day += 2) {
+        await add(day, { once: 'reminder', at: START_MS + 7 * DAY_MS })
+        await store.advance(2 * DAY_MS)
+      }
+      expect([done, await keys()]).toEqual([[0], []])
+    })
+
+    it.each(Object.entries(adders))('%s with onceMs: 0 is dropped until the job completes or dies', async (_, add) => {
+      const key = { once: 'k', onceMs: 0 }
+      const runs: unknown[] = []
+      await add('completes', key)
+      await store.advance(2 * DAY_MS)
+      await add('while waiting', key)
+      store.queue('q', { attempts: 2 }).work(async ({ data }) => {
+        runs.push(data)
+        await add('while running', key)
+        if (data === 'dies') throw new Error('no')
+      }, QUIET)
+      await store.advance()
+      await add('dies', key)
+      await store.advance()
+      await add('between attempts', key)
+      await store.advance(1000)
+      await add('last', key)
+      await store.advance(14 * DAY_MS)
+      expect([runs, await keys()]).toEqual([['completes', 'dies', 'dies', 'last'], []])
+    })
+  })
+
+  it('is taken again by a dead letter that is retried, unless a later job has it', async () => {
+    const queue = store.queue('q', { attempts: 1 })
+    const key = { once: 'k', onceMs: 0 }
+    const worker = queue.work(() => Promise.reject(new Error('no')), QUIET)
+    const ids: string[] = []
+    for (const n of [1, 2]) await queue.add(n, key).then(({ id }) => store.advance().then(() => ids.push(id)))
+    await worker.close()
+    for (const id of ids) await queue.retry(id)
+    expect(await queue.add(3, key)).toEqual({ id: ids[0], added: false })
+  })
+
+  it.each([0, 1000])('passes to the job that a commit adds, with onceMs: %i', async (onceMs) => {
+    const queue = store.namespace('app/').queue<number>('q')
+    const next = { once: 'poll', onceMs, delayMs: 60_000 }
+    const runs: unknown[] = []
+    queue.work(async (job) => {
+      const failing = job.commit([queue.adding(-1, next)], { compare: [{ key: 'absent', version: 1 }] })
+      await expect(failing).rejects.toMatchObject({ code: 'COMPARE_FAILED' })
+      runs.push([job.data, (await queue.add(-1, next)).added])
+      await job.commit([queue.adding(job.data + 1, next)])
+    })
+    await queue.add(1, next)
+    await store.advance(180_000)
+    expect(runs).toEqual([1, 2, 3].map((n) => [n, false]))
+  })
+
+  it('is freed by add if an earlier release has ended a job that also had a coalesce key', async () => {
+    const queue = store.queue('q')
+    const keyed = { once: 'k', onceMs: 0, coalesce: 'c' }
+    const { id } = await queue.add(1, keyed)
+    for (const path of [`job/${id}`, 'pending/c']) await store.delete(`_jobs/1/q/${path}`)
+    expect([(await queue.add(2, keyed)).added, (await queue.add(3, keyed)).added]).toEqual([true, false])
+  })
+})
+
+describe('replace with a coalesce key', () => {
+  const FIX = { coalesce: 'doc', replace: true }
+  function failAllBut(good: string, options: object): [Queue<string>, string[]] {
+    const queue = store.queue<string>('q', options)
+    const runs: string[] = []
+    queue.work(({ data }) => (runs.push(data) && data === good ? null : Promise.reject(new Error('no'))), QUIET)
+    return [queue, runs]
+  }
+
+  it.each([{}, { group: 'g' }])('cancels a job that waits for its retry, and the one behind it, with %j', async (options) => {
+    const [queue, runs] = failAllBut('v3', { backoffMs: 3_600_000 })
+    await queue.add('v1', { coalesce: 'doc', ...options })
+    await store.advance()
+    await queue.add('v2', { coalesce: 'doc', ...options })
+    await queue.add('v3', { ...FIX, ...options })
+    await store.advance()
+    expect([runs, await keys()]).toEqual([['v1', 'v3'], []])
+  })
+
+  it('removes dead letters, also more than fit into its transaction', async () => {
+    const [queue] = failAllBut('fixed', { attempts: 1 })
+    for (let n = 0; n < 12; n++) await queue.add(`v${n}`, { coalesce: 'doc' }).then(() => store.advance())
+    await queue.add('fixed', FIX)
+    await store.advance()
+    expect(await keys()).toEqual([])
+  })
+})
+
+it('backoffMs gets the error, and the job keeps its id, key and place meanwhile', async () => {
+  const queue = store.queue<string>('q', { backoffMs: (_, error) => (error as { retryMs: number }).retryMs })
+  const runs: unknown[] = []
+  queue.work(
+    ({ id, data }) => (runs.push([data, id]) > 1 ? null : Promise.reject(Object.assign(new Error('429'), { retryMs: 7000 }))),
+    QUIET,
+  )
+  const [paid, refunded] = await Promise.all(['paid', 'refunded'].map((name) => queue.add(name, { group: 'order', once: name })))
+  await store.advance(6999)
+  expect([runs.length, (await queue.get({ once: 'paid' }))?.atMs]).toEqual([1, START_MS + 7000])
+  await store.advance(1)
+  expect(runs).toEqual([
+    ['paid', paid?.id],
+    ['paid', paid?.id],
+    ['refunded', refunded?.id],
+  ])
 })
 
 describe('a group', () => {
@@ -183,6 +305,61 @@ describe('priorities', () => {
     expect([...new Set(runs)]).toEqual(['failing', 'grouped', 'raised', 'delayed', 'plain', 'late', 'last'])
     expect(runs.lastIndexOf('failing')).toBeLessThan(4)
     expect(await keys()).toEqual([])
+  })
+
+  describe.each(['returns', 'commits', 'dies'])('after a job that %s', (ending) => {
+    /** Runs the job `first` of a group ahead of 20 plain jobs, and returns the place in which the job `next` starts. */
+    async function placeOfNext(setUp: (queue: Queue<string>) => unknown, during: Record<string, (queue: Queue<string>) => unknown> = {}) {
+      const queue = store.queue<string>('q', { attempts: 1 })
+      const runs: string[] = []
+      await setUp(queue)
+      await store.advance(1)
+      await Promise.all(Array.from({ length: 20 }, (_, n) => queue.add(`plain ${n}`)))
+      queue.work(async (job) => {
+        await during[runs.push(job.data)]?.(queue)
+        await queue.counts()
+        if (ending === 'dies' && job.data === 'first') throw new Error('no')
+        if (ending === 'commits') await job.commit([])
+      }, QUIET)
+      await store.advance(14 * DAY_MS)
+      expect([runs[0], await keys()]).toEqual(['first', []])
+      return runs.indexOf('next')
+    }
+    const add = (queue: Queue<string>, name: string, priority: number) => queue.add(name, { group: 'g', priority })
+    const first = (queue: Queue<string>) => add(queue, 'first', 0)
+
+    it('a job that finds its group empty has its own priority', async () => {
+      expect(await placeOfNext(first, { 10: (queue) => add(queue, 'next', -10) })).toBe(10)
+    })
+
+    it('the next job of the group has its own priority', async () => {
+      expect(await placeOfNext((queue) => first(queue).then(() => add(queue, 'next', -10)))).toBeLessThanOrEqual(2)
+    })
+
+    it('so has one that was added during the run', async () => {
+      expect(await placeOfNext(first, { 1: (queue) => add(queue, 'next', -10) })).toBeLessThanOrEqual(2)
+    })
+
+    it('so has one whose predecessor was cancelled during the run', async () => {
+      const setUp = (queue: Queue<string>) =>
+        Promise.all([first(queue), queue.add('cancelled', { group: 'g', priority: 5, once: 'k' }), add(queue, 'next', -10)])
+      expect(await placeOfNext(setUp, { 1: (queue) => queue.cancel({ once: 'k' }) })).toBeLessThanOrEqual(2)
+    })
+
+    it('a job does not inherit an urgent priority', async () => {
+      expect(await placeOfNext((queue) => add(queue, 'first', -10), { 1: (queue) => add(queue, 'next', 10) })).toBe(21)
+    })
+  })
+
+  it.each(['cancel', 'replace'])('the first job of a waiting group has its own priority after %s', async (call) => {
+    const queue = store.queue('q')
+    await queue.add('plain')
+    await queue.add('gone', { group: 'g', priority: 5, once: 'k' })
+    await queue.add('urgent', { group: 'g', priority: -5 })
+    await (call === 'cancel' ? queue.cancel({ once: 'k' }) : queue.add('late', { group: 'g', priority: 9, once: 'k', replace: true }))
+    const done = record()
+    await store.advance()
+    expect(done.slice(0, 2)).toEqual(['urgent', 'plain'])
   })
 
   it('oldestMs covers all priorities, and cancel finds their tokens', async () => {
@@ -293,6 +470,55 @@ describe('conditions on commit', () => {
     await expect(job.commit([], { if: [] } as object)).rejects.toMatchObject({ code: 'INVALID' })
     await store.delete(`_jobs/1/q/job/${id}`)
     await expect(job.commit([], { compare: [{ key: 'a', version: 1 }] })).rejects.toMatchObject({ code: 'FENCED' })
+  })
+})
+
+describe('close', () => {
+  /** Closes a worker and its store while a job of 300 ms runs. Returns what the listener has stored, and how long that took. */
+  async function closeBusy(name: 'onComplete' | 'onDead' | 'onError', listenerMs: number, graceMs: number | null) {
+    const site = new Deployment(undefined, 1)
+    const instance = site.start()
+    const queue = instance.store.queue('q', { attempts: 1 })
+    let isRunning = false
+    const handler = async (): Promise<void> => {
+      isRunning = true
+      await instance.sleep(300)
+      if (name !== 'onComplete') throw new Error('no')
+    }
+    const worker = queue.work(handler, { [name]: () => instance.sleep(listenerMs).then(() => instance.store.put('sent/1', name)) })
+    await site.done(queue.add(1))
+    await site.until(() => isRunning)
+    const startMs = site.wallMs
+    if (graceMs !== null) await site.done(worker.close({ graceMs }))
+    await site.done(instance.store.close())
+    return { tookMs: site.wallMs - startMs, sent: await site.read('sent/') }
+  }
+
+  it.each(['onComplete', 'onDead', 'onError'] as const)('waits for %s', async (name) => {
+    for (const [listenerMs, graceMs] of [
+      [1500, 10_000],
+      [1500, Infinity],
+      [400, null],
+    ] as const) {
+      const { tookMs, sent } = await closeBusy(name, listenerMs, graceMs)
+      expect(sent).toEqual({ 1: name })
+      expect(tookMs).toBeLessThan(listenerMs + 500)
+    }
+  })
+
+  it('waits for a listener no longer than its grace period', async () => {
+    const { tookMs, sent } = await closeBusy('onComplete', 60_000, 2000)
+    expect([Math.floor(tookMs / 1000), sent]).toEqual([2, {}])
+  })
+
+  it('does not wait for the listener that calls it', async () => {
+    const site = new Deployment(undefined, 1)
+    const queue = site.start().store.queue('q')
+    const worker = queue.work(() => undefined, { onComplete: (): Promise<void> => worker.close() })
+    await site.done(queue.add(1))
+    const startMs = site.wallMs
+    await site.done(worker.stopped)
+    expect(site.wallMs - startMs).toBeLessThan(1000)
   })
 })
 

@@ -403,7 +403,7 @@ it('refuses bad arguments and writes nothing', async () => {
       { priority: 2 ** 22 },
       { replace: true },
       { replace: true, once: 'a', coalesce: 'b' },
-      { once: 'a', onceMs: 0 },
+      { once: 'a', onceMs: -1 },
     ].flatMap((options) => [() => queue.add(1, bad(options)), () => queue.adding(1, bad(options))]),
     ...[{ concurrency: 0 }, { ttlMs: 10 }, { onError: 1 }, { onComplete: 1 }, { onDead: null }].map(
       (options) => () => queue.work(run, bad(options)),

@@ -229,6 +229,16 @@ it('with missed: skip, a tick that has waited behind a long run is dropped', asy
   expect(minutes).toEqual([3, 9])
 })
 
+it('with missed: skip, a tick that has begun is retried however late', async () => {
+  const site = new Deployment(undefined, 1)
+  const attempts: number[] = []
+  site.start().store.cron('tick', '1 0 * * *', { missed: 'skip', backoffMs: 120_000, onError: () => undefined }, ({ attempt }) => {
+    if (attempts.push(attempt) === 1) throw new Error('not yet')
+  })
+  await site.pass(200_000)
+  expect(attempts).toEqual([1, 2])
+})
+
 it.each([0, 3_600_000])('with missed: skip, an instance with a fast clock drops no tick (the first is %i ms ahead)', async (aheadMs) => {
   const { ticks, start, passTo } = schedule(new Deployment(undefined, 1), { missed: 'skip' })
   start(undefined, aheadMs)

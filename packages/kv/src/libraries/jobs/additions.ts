@@ -1,10 +1,10 @@
 import { onAbort } from '@balsa/raft'
 import { Waiting } from '../../api/calls/waiting.js'
-import type { CallOptions, OperationResult } from '../../api/store-types.js'
+import type { CallOptions } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
 import type { JobEnvironment } from './environment.js'
 import { entriesIn, groupOf, holderPath, type Layout, resultsIn, succeeded, when } from './layout.js'
-import { KeyedManager } from './keyed-manager.js'
+import { KeyedManager, mayBeAbandoned } from './keyed-manager.js'
 import type { Transact } from './manage.js'
 import { addJob, enqueue, type NewJob, storeJob } from './moves.js'
 import type { AddedJob, AddOptions } from './types.js'
@@ -35,17 +35,21 @@ export class Additions {
 
   async add(layout: Layout, job: NewJob, options: AddOptions): Promise<AddedJob> {
     const { signal, deadlineMs, once, coalesce = '' } = options
-    let result: OperationResult | undefined
+    const manager = (transact: Transact): KeyedManager => new KeyedManager(transact, layout, () => this.#environment.wallMs())
     if (options.replace === true) {
       const [kind, key] = once === undefined ? (['coalesce', coalesce] as const) : (['once', once] as const)
-      const replace = (transact: Transact): Promise<void> =>
-        new KeyedManager(transact, layout, () => this.#environment.wallMs()).replace(job, kind, key)
-      await this.#unbatched(layout, holderPath(kind, key), options, replace)
-    } else if (signal === undefined && deadlineMs === undefined) result = (await this.#batched(layout, job)).result
-    else
-      result = (await this.#unbatched(layout, null, options, (transact) => transact({ success: [addJob(layout, job, true)] }))).results[0]
-    const [earlier] = isPlain(job) || succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
-    return { id: earlier?.text() ?? job.id, added: earlier === undefined }
+      await this.#unbatched(layout, holderPath(kind, key), options, (transact) => manager(transact).replace(job, kind, key))
+      return { id: job.id, added: true }
+    }
+    const send = (transact: Transact): Promise<string | undefined> => manager(transact).add(job)
+    let earlier: string | undefined
+    if (signal !== undefined || deadlineMs !== undefined) earlier = await this.#unbatched(layout, null, options, send)
+    else {
+      const { result } = await this.#batched(layout, job)
+      const holders = isPlain(job) || succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
+      earlier = mayBeAbandoned(layout, job, holders) ? await this.#unbatched(layout, null, options, send) : holders[0]?.text()
+    }
+    return { id: earlier ?? job.id, added: earlier === undefined }
   }
 
   #batched(layout: Layout, job: NewJob): Promise<BatchResult> {

@@ -1,10 +1,38 @@
 import { invalid } from '../../api/calls/selection.js'
-import { groupOf, holderPath, indexPrefix, type KeyKind } from './layout.js'
-import { QueueManager } from './manage.js'
-import { addJob, ifHeld, type NewJob } from './moves.js'
+import type { Condition, KeyValue, Operation } from '../../api/store-types.js'
+import {
+  entriesIn,
+  groupOf,
+  guardPath,
+  holderPath,
+  holderPaths,
+  indexPrefix,
+  type KeyKind,
+  type Layout,
+  resultsIn,
+  succeeded,
+} from './layout.js'
+import { type Found, QueueManager } from './manage.js'
+import { addJob, freeKey, ifHeld, type NewJob, takeKeys } from './moves.js'
 import type { JobInfo, JobKey } from './types.js'
 
-/** Also finds, cancels and replaces jobs by their `once` or `coalesce` key. */
+interface Replaced extends Found {
+  /** Holds until a worker claims the job for its retry. */
+  readonly isWaiting?: Condition
+}
+
+/** How many jobs one transaction replaces. Only dead letters can exceed it, and they are removed afterwards. */
+const MAX_REPLACED = 8
+
+/** Whether only a guard has refused the job, which an earlier release may have left behind for a job in a line (see `withOnceGuard`). */
+export const mayBeAbandoned = (layout: Layout, { once }: NewJob, [holder, ...others]: readonly KeyValue[]): boolean =>
+  once !== undefined &&
+  holder !== undefined &&
+  others.length === 0 &&
+  layout.pathOf(holder.key) === guardPath(once.key) &&
+  groupOf(holder.text()) !== ''
+
+/** Also adds, finds, cancels and replaces jobs by their `once` or `coalesce` key. */
 export class KeyedManager extends QueueManager {
   override async get(selector: string | JobKey): Promise<JobInfo<unknown> | null> {
     for await (const id of this.#search(selector)) {
@@ -20,25 +48,74 @@ export class KeyedManager extends QueueManager {
     return isCancelled
   }
 
-  /** Adds a job with one de-duplication key, and in the same transaction cancels the job that has that key. */
+  /** Adds a job unless one of its keys is taken. Returns the id of the job that has that key. */
+  async add(job: NewJob): Promise<string | undefined> {
+    const layout = this.layout
+    for (;;) {
+      const [result] = (await this.transact({ success: [addJob(layout, job, true)] })).results
+      const holders = succeeded(result) ? [] : resultsIn(result).flatMap(entriesIn)
+      const [holder] = holders
+      if (holder === undefined || !mayBeAbandoned(layout, job, holders)) return holder?.text()
+      const id = holder.text()
+      const success = [freeKey(layout, layout.pathOf(holder.key), id)]
+      if (!(await this.transact({ compare: [layout.unchanged(`job/${id}`, 0)], success })).succeeded) return id
+    }
+  }
+
+  /** Adds a job with one de-duplication key, and in the same transaction cancels the jobs that it replaces. */
   async replace(job: NewJob, kind: KeyKind, key: string): Promise<void> {
     const layout = this.layout
-    const path = holderPath(kind, key)
+    const paths = holderPaths(job.record)
     for (;;) {
-      const holder = await this.readOne(layout.read(path))
-      const id = holder?.text() ?? (kind === 'once' ? (await this.idsUnder(indexPrefix(kind, key))).at(-1) : undefined)
-      const found = id === undefined ? null : await this.find(id)
-      const revision = holder?.modRevision ?? 0
-      const success = [addJob(layout, job, false, revision)]
-      if (found !== null) {
-        // The new job may inherit the line's token. Wake it now, so that it does not keep the old time if this process dies.
-        const inherited = groupOf(job.id) !== '' && groupOf(job.id) === groupOf(found.id) ? await this.tokens(found.id, found.record) : []
-        const wakes = inherited.map((held) => ifHeld(layout, held, this.wake(held, found.id, job.record.priority)))
-        success.push(...this.removal(found, path), ...wakes)
-      }
-      if (!(await this.transact({ compare: [layout.unchanged(path, revision)], success })).succeeded) continue
-      return found === null ? undefined : this.tidy(found)
+      const holders = await Promise.all(paths.map((path) => this.readOne(layout.read(path))))
+      const holderIds = [...new Set(holders.flatMap((holder) => holder?.text() ?? []))]
+      const earlier = kind === 'once' ? await this.#withOnceKey(key, holderIds) : await this.#withCoalesceKey(key, holderIds)
+      const later = earlier.splice(MAX_REPLACED)
+      const compare = [
+        ...paths.map((path, at) => layout.unchanged(path, holders[at]?.modRevision ?? 0)),
+        ...earlier.flatMap(({ isWaiting }) => isWaiting ?? []),
+      ]
+      const success = [
+        ...takeKeys(layout, job),
+        ...earlier.flatMap((found) => this.removal(found, paths)),
+        ...(await this.#wakesFor(job, earlier)),
+      ]
+      if (!(await this.transact({ compare, success })).succeeded) continue
+      for (const found of earlier) await this.tidy(found)
+      for (const { id } of later) await super.cancel(id)
+      return
     }
+  }
+
+  /** Finds the jobs that have the key, or else the newest one that had it. */
+  async #withOnceKey(key: string, holderIds: readonly string[]): Promise<Replaced[]> {
+    const ids = holderIds.length > 0 ? holderIds : (await this.idsUnder(indexPrefix('once', key))).slice(-1)
+    return (await Promise.all(ids.map((id) => this.find(id)))).filter((found) => found !== null)
+  }
+
+  /** Finds the jobs with the key that are not running, newest first. */
+  async #withCoalesceKey(key: string, holderIds: readonly string[]): Promise<Replaced[]> {
+    const replaced: Replaced[] = []
+    for (const id of new Set([...holderIds, ...(await this.idsUnder(indexPrefix('coalesce', key))).reverse()])) {
+      const found = await this.find(id)
+      if (found === null) continue
+      // A job cannot start while it holds the key, even if a worker has claimed it.
+      const [held] = holderIds.includes(id) ? [] : await this.tokens(id, found.record)
+      if (held?.token.worker !== undefined && (await this.firstJob(held)) === id) continue
+      replaced.push(held?.token.job === id ? { ...found, isWaiting: this.layout.unchanged(held.path, held.revision) } : found)
+    }
+    return replaced
+  }
+
+  /** The new job may inherit the token of its line. Waking it at once keeps it from waiting for the old time if this process dies. */
+  async #wakesFor(job: NewJob, replaced: readonly Found[]): Promise<Operation[]> {
+    const inLine = replaced.filter(({ id }) => groupOf(id) !== '' && groupOf(id) === groupOf(job.id))
+    const [newest] = inLine
+    if (newest === undefined) return []
+    return (await this.tokens(newest.id, newest.record)).map((held) => {
+      const { id } = inLine.find((found) => found.id === held.token.job) ?? newest
+      return ifHeld(this.layout, held, this.wake(held, id, held.token.priority))
+    })
   }
 
   /** Yields the ids that a selector may name. Until `isFound`, it looks for new ones, because a job may have been replaced meanwhile. */

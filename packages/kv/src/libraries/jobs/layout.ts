@@ -4,7 +4,8 @@
  * A *line* is a group, the ungrouped jobs with one `coalesce` key, or one job alone. A line with jobs has a *token*, which is either
  * waiting or claimed. Only the worker that holds the token runs the line's first job. A token is named after the job that created it.
  *
- *     job/ID               A {@link JobRecord}, written once. Unless the job is alone, its id starts with `HASH.`, the hash of its line.
+ *     job/ID               A {@link JobRecord}, written once. Unless the job is alone, its id starts with `HASH.`, the hash of its line,
+ *                          and ends with `_PRIORITY` if it has one.
  *     todo/now/TIME/TOKEN  A waiting {@link Token} that is due whatever the worker's clock says. With a priority, `RANK/` precedes TIME.
  *     todo/at/TIME/TOKEN   A waiting token that is due at TIME.
  *     working/TOKEN        A claimed token. It has no lease: other workers move it back when its worker's key is gone.
@@ -12,7 +13,8 @@
  *     worker/WORKER        A live worker, on its lease. `cancel` writes the id of a running job here.
  *     session/PATH         The number of the current session of the worker or instance at PATH, on the same lease.
  *     key/KIND/N/KEY/ID    Empty. Finds the jobs with a `once` or `coalesce` key of N characters. Workers of 0.4.0 leave it behind.
- *     once/KEY             The id of the job that used this key. It expires.
+ *     once/KEY             The id of the job that used this key. It expires after `onceMs`.
+ *     pending/\0once/KEY   The id of the unfinished job that has this `once` key. See {@link withOnceGuard}.
  *     pending/KEY          The id of the job that has this `coalesce` key and has not started.
  *     dead/ID              A {@link DeadRecord}. It expires.
  *     schedule             The {@link ScheduleState} of a queue named `cron:NAME`.
@@ -36,6 +38,7 @@ export interface JobRecord {
   readonly addedMs: number
   readonly dueMs?: number | undefined
   readonly group?: string | undefined
+  /** Read it with {@link coalesceOf}. */
   readonly coalesce?: string | undefined
   /** Null if the job has no such key. Absent if 0.4.0 added the job. */
   readonly once?: string | null | undefined
@@ -53,7 +56,7 @@ export interface Token {
   readonly retryMs?: number | undefined
   /** Set if the job has failed for the last time, but the store was too full for its dead letter. */
   readonly isDead?: true
-  /** The priority of the job that created the token or last ran under it. */
+  /** The priority of the line's first job, as far as the token's last writer knew it. */
   readonly priority?: number | undefined
   /** The create revision and id of the group's last finished job. */
   readonly after?: readonly [number, string] | undefined
@@ -213,9 +216,35 @@ export type KeyKind = 'once' | 'coalesce'
 /** Returns the path that names the job against which additions with this key are de-duplicated. */
 export const holderPath = (kind: KeyKind, key: string): string => `${kind === 'once' ? 'once' : 'pending'}/${key}`
 
+const guardKey = (once: string): string => `\0once/${once}`
+
+/** Returns the path of the guard, which keeps a `once` key taken until its job ends. */
+export const guardPath = (once: string): string => holderPath('coalesce', guardKey(once))
+
+/**
+ * Releases 0.4.0 and 0.5.0 do not know guards, and one that they left behind would keep its key taken. So the record names the guard as its
+ * `coalesce` key, which they free when they start or cancel the job. If the job has a real one, `add` removes the guard that they leave.
+ */
+export const withOnceGuard = (record: JobRecord): JobRecord =>
+  typeof record.once === 'string' && record.coalesce === undefined ? { ...record, coalesce: guardKey(record.once) } : record
+
+/** Returns the `coalesce` key with which the job was added. */
+export const coalesceOf = ({ once, coalesce }: JobRecord): string | undefined =>
+  typeof once === 'string' && coalesce === guardKey(once) ? undefined : coalesce
+
+/** Returns the paths that an addition with the keys of this record requires to be free. */
+export function holderPaths(record: JobRecord): string[] {
+  const { once } = record
+  const coalesce = coalesceOf(record)
+  const paths = typeof once === 'string' ? [guardPath(once), holderPath('once', once)] : []
+  return typeof coalesce === 'string' ? [...paths, holderPath('coalesce', coalesce)] : paths
+}
+
 export const indexPrefix = (kind: KeyKind, key: string): string => `key/${kind}/${key.length}/${key}/`
 
-export function indexPaths(id: string, { once, coalesce }: JobRecord): string[] {
+export function indexPaths(id: string, record: JobRecord): string[] {
+  const { once } = record
+  const coalesce = coalesceOf(record)
   const paths = typeof once === 'string' ? [indexPrefix('once', once) + id] : []
   if (typeof coalesce === 'string') paths.push(indexPrefix('coalesce', coalesce) + id)
   return paths
@@ -234,11 +263,24 @@ export function hashOf(text: string, seed = 0): number {
 }
 
 /** Returns the `HASH.` prefix for a job's line, or ''. Lines whose 64-bit hashes collide run as one, which keeps the order of both. */
-export function linePrefix({ group, coalesce }: JobRecord): string {
+export function linePrefix(record: JobRecord): string {
+  const coalesce = coalesceOf(record)
   // No group has this name, because a lone surrogate is refused.
-  const line = group ?? (coalesce === undefined ? null : `\ud800${coalesce}`)
+  const line = record.group ?? (coalesce === undefined ? null : `\ud800${coalesce}`)
   return line === null ? '' : `${[0, 0x9e3779b9].map((seed) => hashOf(line, seed).toString(36).padStart(7, '0')).join('')}.`
 }
+
+/** Returns the id of a new job. In a line it shows the priority, so that a worker knows that of the next job without reading it. */
+export function jobIdOf(record: JobRecord, unique: string): string {
+  const line = linePrefix(record)
+  return line === '' || record.priority === undefined ? line + unique : `${line}${unique}_${record.priority}`
+}
+
+const priorityOf = (id: string): number | undefined => Number(id.split('_')[1]) || undefined
+
+/** Returns the priority of the job that follows another in a line. The ids of 0.5.0 show none, so its jobs pass their own on. */
+export const priorityAfter = (id: string, { priority }: JobRecord, nextId: string): number | undefined =>
+  priorityOf(nextId) ?? (priorityOf(id) === undefined ? priority : undefined)
 
 /**
  * One step of listing all queues. Returns the name of the queue that `key` belongs to (null if none), and the key at which to continue the

@@ -9,18 +9,32 @@ import {
   entriesIn,
   firstPlaceOf,
   groupOf,
-  holderPath,
+  holderPaths,
   type JobRecord,
   lastPart,
   Layout,
+  priorityAfter,
   queueAt,
   recordOf,
   ROOT,
   type ScheduleState,
   type Token,
   type TokenEntry,
+  withOnceGuard,
 } from './layout.js'
-import { dropIfEmpty, dropToken, enqueue, freeKey, ifHeld, indexJob, park, unindexJob } from './moves.js'
+import {
+  dropIfEmpty,
+  dropToken,
+  enqueue,
+  firstIdIn,
+  freeKey,
+  ifHeld,
+  indexJob,
+  park,
+  readFirst,
+  restoreGuard,
+  unindexJob,
+} from './moves.js'
 import { FIRST_KEYS, lastStarted, overdueSince } from './oldest.js'
 import type { JobInfo, QueueCounts } from './types.js'
 
@@ -33,7 +47,7 @@ export interface QueueSummary extends QueueCounts {
 }
 
 /** A job or dead letter that is about to be removed. */
-interface Found {
+export interface Found {
   readonly id: string
   readonly record: JobRecord
 }
@@ -87,7 +101,7 @@ export class QueueManager {
     if (job === undefined) return null
     const record = recordOf<JobRecord>(job)
     const [held] = await this.tokens(id, record)
-    return infoOf(id, record, held !== undefined && (await this.#firstJob(held)) === id ? held.token : {})
+    return infoOf(id, record, held !== undefined && (await this.firstJob(held)) === id ? held.token : {})
   }
 
   /** Yields the jobs that are in `state`. Without `isWhole`, it yields only the first job of each line. */
@@ -112,7 +126,7 @@ export class QueueManager {
         const line = groupOf(held.name)
         if (lines.has(line)) continue
         if (line !== '') lines.add(line)
-        const [first = null, ...rest] = isWhole && line !== '' ? await this.idsUnder(`job/${line}`) : [await this.#firstJob(held)]
+        const [first = null, ...rest] = isWhole && line !== '' ? await this.idsUnder(`job/${line}`) : [await this.firstJob(held)]
         if (first !== null && (state === 'running' || prefix !== 'working/')) yield [first, held.token]
         for (const id of rest) if (id !== null) yield [id, {}]
       }
@@ -129,9 +143,9 @@ export class QueueManager {
     const entry = await this.readOne(layout.read(path))
     if (entry === undefined) return false
     const { group, coalesce, once, priority, data } = recordOf<DeadRecord>(entry) ?? {}
-    const record: JobRecord = { addedMs: this.#wallMs(), group, coalesce, once, priority }
+    const record = withOnceGuard({ addedMs: this.#wallMs(), group, coalesce, once, priority })
     const job = { id, record, value: JSON.stringify({ ...record, data }) }
-    const success = [layout.delete(path), ...enqueue(layout, job), ...indexJob(layout, job)]
+    const success = [layout.delete(path), ...enqueue(layout, job), ...indexJob(layout, job), ...restoreGuard(layout, id, record)]
     return (await this.transact({ compare: [layout.unchanged(path, entry.modRevision)], success })).succeeded
   }
 
@@ -171,34 +185,35 @@ export class QueueManager {
   /** Returns false if the job has completed meanwhile. Its `once` key must then stay. */
   async #remove(found: Found): Promise<boolean> {
     const isGone = ['job', 'dead'].map((kind) => this.layout.unchanged(`${kind}/${found.id}`, 0))
-    return !(await this.transact({ compare: isGone, failure: this.removal(found, null) })).succeeded
+    return !(await this.transact({ compare: isGone, failure: this.removal(found, []) })).succeeded
   }
 
-  /** Returns operations that delete a job and free its de-duplication keys, except the one at the path `kept`. */
-  protected removal({ id, record }: Found, kept: string | null): Operation[] {
+  /** Returns operations that delete a job and free its de-duplication keys, except those at the paths `kept`. */
+  protected removal({ id, record }: Found, kept: readonly string[]): Operation[] {
     const layout = this.layout
-    const keys = (['once', 'coalesce'] as const).flatMap((kind) =>
-      typeof record[kind] === 'string' ? [holderPath(kind, record[kind])] : [],
-    )
-    const freed = keys.filter((path) => path !== kept).map((path) => freeKey(layout, path, id))
+    const freed = holderPaths(record).flatMap((path) => (kept.includes(path) ? [] : [freeKey(layout, path, id)]))
     return [layout.delete(`job/${id}`), layout.delete(`dead/${id}`), ...unindexJob(layout, id, record), ...freed]
   }
 
   /** Cleans up after a removed job: notifies the worker that may be running it, and drops or wakes the tokens that wait for it. */
   protected async tidy({ id, record }: Found): Promise<void> {
     const layout = this.layout
-    const tidy = (held: TokenEntry): Operation => {
-      const { worker, priority } = held.token
+    const tidy = async (held: TokenEntry): Promise<Operation> => {
+      const { worker } = held.token
       if (worker !== undefined) return { type: 'put', key: layout.key(`worker/${worker}`), value: id, lease: 'keep' }
-      return ifHeld(
-        layout,
-        held,
-        groupOf(id) === '' ? dropToken(layout, held) : [dropIfEmpty(layout, held, null, this.wake(held, id, priority))],
-      )
+      if (groupOf(id) === '') return ifHeld(layout, held, dropToken(layout, held))
+      return ifHeld(layout, held, [dropIfEmpty(layout, held, null, this.wake(held, id, await this.#firstPriority(held, { id, record })))])
     }
     // Ignore errors: the job is already deleted, so its worker cannot commit it, and workers drop tokens that have no job.
     const tokens = await this.tokens(id, record).catch(() => [])
-    await Promise.allSettled(tokens.map((held) => this.transact({ success: [tidy(held)] })))
+    await Promise.allSettled(tokens.map(async (held) => this.transact({ success: [await tidy(held)] })))
+  }
+
+  /** Returns the priority with which a line waits after the removal of one of its jobs. */
+  async #firstPriority(held: TokenEntry, { id, record }: Found): Promise<number | undefined> {
+    const { priority } = held.token
+    const mayHaveBeenFirst = priority === record.priority
+    return mayHaveBeenFirst ? priorityAfter(id, record, (await this.firstJob(held)) ?? id) : priority
   }
 
   /** Returns operations that make a line's token due at once with `priority`, if it may be waiting for the removed job `id`. */
@@ -219,17 +234,10 @@ export class QueueManager {
     return (await this.#read(...reads)).flatMap(entriesIn).map((entry) => layout.tokenOf(entry))
   }
 
-  async #firstJob({ name }: TokenEntry): Promise<string | null> {
+  protected async firstJob({ name }: TokenEntry): Promise<string | null> {
     const layout = this.layout
     if (groupOf(name) === '') return name
-    const [first] = await this.#read({
-      type: 'range',
-      key: layout.under(`job/${groupOf(name)}`),
-      sortBy: 'createRevision',
-      limit: 1,
-      keysOnly: true,
-    })
-    return entriesIn(first).map(({ key }) => lastPart(layout.pathOf(key)))[0] ?? null
+    return firstIdIn(layout, (await this.#read(readFirst(layout, groupOf(name))))[0]) ?? null
   }
 
   async *#entries(prefix: string, keysOnly: boolean): AsyncGenerator<KeyValue> {

@@ -1,11 +1,18 @@
 /** The operations that add jobs and move tokens. See layout.ts for the keys. */
-import type { Condition, Operation } from '../../api/store-types.js'
+import { toBytes } from '../../api/calls/selection.js'
+import type { BytesLike, Condition, Operation, OperationResult } from '../../api/store-types.js'
 import {
+  coalesceOf,
   endOf,
+  entriesIn,
   firstPlaceOf,
   groupOf,
+  guardPath,
+  holderPath,
+  holderPaths,
   indexPaths,
   type JobRecord,
+  lastPart,
   type Layout,
   placeOf,
   type Token,
@@ -42,33 +49,48 @@ export const indexJob = (layout: Layout, { id, record }: NewJob): Operation[] =>
 export const unindexJob = (layout: Layout, id: string, record: JobRecord): Operation[] =>
   indexPaths(id, record).map((path) => layout.delete(path))
 
-/**
- * Enqueues the job unless its `once` or `coalesce` key is taken. With `readsEarlier`, the failure branch reads those keys. With
- * `holderRevision`, the job takes over the key that was written at that revision.
- */
-export function addJob(layout: Layout, job: NewJob, readsEarlier: boolean, holderRevision = 0): Operation {
+/** Returns operations that enqueue the job and take its keys, whoever has them. */
+export function takeKeys(layout: Layout, job: NewJob): Operation[] {
   const { id, once, record } = job
-  const paths: string[] = []
-  const writes = enqueue(layout, job)
-  if (once !== undefined) {
-    paths.push(`once/${once.key}`)
-    writes.push({ type: 'put', key: layout.key(`once/${once.key}`), value: id, ttlMs: once.ttlMs })
+  const take = (path: string): Operation => {
+    if (once === undefined || path !== holderPath('once', once.key)) return layout.put(path, id)
+    return once.ttlMs === 0 ? layout.delete(path) : { type: 'put', key: layout.key(path), value: id, ttlMs: once.ttlMs }
   }
-  if (record.coalesce !== undefined) {
-    paths.push(`pending/${record.coalesce}`)
-    writes.push(layout.put(`pending/${record.coalesce}`, id))
-  }
-  if (paths.length > 0) writes.push(...indexJob(layout, job))
-  const areFree = paths.map((path) => layout.unchanged(path, holderRevision))
-  return when(areFree, writes, readsEarlier ? paths.map((path) => layout.read(path)) : [])
+  return [...enqueue(layout, job), ...holderPaths(record).map(take), ...indexJob(layout, job)]
+}
+
+/** Enqueues the job unless its `once` or `coalesce` key is taken. With `readsEarlier`, the failure branch reads those keys. */
+export function addJob(layout: Layout, job: NewJob, readsEarlier: boolean): Operation {
+  const paths = holderPaths(job.record)
+  const areFree = paths.map((path) => layout.unchanged(path, 0))
+  return when(areFree, takeKeys(layout, job), readsEarlier ? paths.map((path) => layout.read(path)) : [])
 }
 
 /** Frees a de-duplication key of the job, unless a later job has taken that key. */
 export const freeKey = (layout: Layout, path: string, id: string): Operation =>
   when([{ key: layout.key(path), value: id }], [layout.delete(path)])
 
-export const stopCoalescing = (layout: Layout, id: string, { coalesce }: JobRecord): Operation[] =>
-  coalesce === undefined ? [] : [freeKey(layout, `pending/${coalesce}`, id)]
+export function stopCoalescing(layout: Layout, id: string, record: JobRecord): Operation[] {
+  const coalesce = coalesceOf(record)
+  return coalesce === undefined ? [] : [freeKey(layout, holderPath('coalesce', coalesce), id)]
+}
+
+export const dropGuard = (layout: Layout, id: string, { once }: JobRecord): Operation[] =>
+  typeof once === 'string' ? [freeKey(layout, guardPath(once), id)] : []
+
+/** Guards the `once` key of a job that has had it before, unless a later job has taken that key. */
+export const restoreGuard = (layout: Layout, id: string, { once }: JobRecord): Operation[] =>
+  typeof once === 'string' ? [when([layout.unchanged(guardPath(once), 0)], [layout.put(guardPath(once), id)])] : []
+
+/** Whether any branch of the operations puts the key. */
+export function putsKey(operations: readonly Operation[], key: BytesLike): boolean {
+  const bytes = toBytes(key, 'key').join()
+  const puts = (operation: Operation): boolean =>
+    operation.type === 'transaction'
+      ? [...(operation.success ?? []), ...(operation.failure ?? [])].some(puts)
+      : operation.type === 'put' && toBytes(operation.key, 'key').join() === bytes
+  return operations.some(puts)
+}
 
 export const ifHeld = (layout: Layout, held: TokenEntry, operations: readonly Operation[]): Operation =>
   when([layout.unchanged(held.path, held.revision)], operations)
@@ -81,14 +103,30 @@ function move(layout: Layout, held: TokenEntry, path: string, token: Token): Ope
 export const claim = (layout: Layout, waiting: TokenEntry, token: Token): Operation[] =>
   move(layout, waiting, `working/${waiting.name}`, token)
 
+/** Returns the token as `park` stores it, with its former revision. */
+export const parked = (held: TokenEntry, token: Token, nowMs: number, dueMs?: number): TokenEntry => ({
+  ...held,
+  path: `todo/${placeOf(nowMs, dueMs, token.priority)}/${held.name}`,
+  token: { ...token, moved: true, worker: undefined, startedMs: undefined },
+})
+
 /** Returns operations that move the token back to the waiting list. It is due at `dueMs`, or else at once. */
 export function park(layout: Layout, held: TokenEntry, token: Token, nowMs: number, dueMs?: number): Operation[] {
-  const place = placeOf(nowMs, dueMs, token.priority)
-  return [
-    ...move(layout, held, `todo/${place}/${held.name}`, { ...token, moved: true, worker: undefined, startedMs: undefined }),
-    layout.put(`line/${held.name}`, place),
-  ]
+  const next = parked(held, token, nowMs, dueMs)
+  return [...move(layout, held, next.path, next.token), layout.put(`line/${held.name}`, placeOf(nowMs, dueMs, token.priority))]
 }
+
+/** Returns an operation that finds the first job of a line. The store scans the line's keys for it. */
+export const readFirst = (layout: Layout, group: string): Operation => ({
+  type: 'range',
+  key: layout.under(`job/${group}`),
+  sortBy: 'createRevision',
+  limit: 1,
+  keysOnly: true,
+})
+
+export const firstIdIn = (layout: Layout, result: OperationResult | undefined): string | undefined =>
+  entriesIn(result).map(({ key }) => lastPart(layout.pathOf(key)))[0]
 
 export function dropToken(layout: Layout, { path, name, token }: TokenEntry): Operation[] {
   const hasLine = token.moved === true || groupOf(name) !== ''

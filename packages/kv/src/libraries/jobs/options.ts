@@ -5,7 +5,7 @@ import { invalid, toBytes } from '../../api/calls/selection.js'
 import { stringify } from '../../model/json.js'
 import type { CallOptions } from '../../api/store-types.js'
 import type { JobEnvironment } from './environment.js'
-import { type JobRecord, linePrefix, MAX_PRIORITY, MAX_TIME_MS } from './layout.js'
+import { jobIdOf, MAX_PRIORITY, MAX_TIME_MS, withOnceGuard } from './layout.js'
 import type { NewJob } from './moves.js'
 import type { AddOptions, CronOptions, JobOptions, QueueOptions, WorkOptions } from './types.js'
 
@@ -49,7 +49,7 @@ const OPTIONS = {
 export const checkJobCall = (call: keyof typeof OPTIONS, options: object): void => checkOptions(call, options, OPTIONS[call])
 
 export interface Policy extends Required<Omit<QueueOptions, 'backoffMs'>> {
-  backoffMs(failures: number): number
+  backoffMs(failures: number, error: unknown): number
 }
 
 export type Listeners = { readonly [Name in 'onError' | 'onComplete' | 'onDead']: WorkOptions[Name] }
@@ -137,7 +137,7 @@ export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data
   if (options.replace === true && (once === undefined) === (coalesce === undefined))
     throw invalid(`${call}: replace needs either a once key or a coalesce key`)
   const priority = integer(call, 'priority', options.priority ?? 0, -MAX_PRIORITY, MAX_PRIORITY) || undefined
-  const ttlMs = integer(call, 'onceMs', Math.ceil(onceMs ?? DAY_MS), 1, MAX_LEASE_TTL_MS)
+  const ttlMs = integer(call, 'onceMs', Math.ceil(onceMs ?? DAY_MS), 0, MAX_LEASE_TTL_MS)
   const payload = stringify(data)
   // Skip encoding short payloads: a UTF-16 code unit takes at most three bytes of UTF-8.
   if (payload.length * 3 > MAX_PAYLOAD_BYTES && toBytes(payload, 'payload').length > MAX_PAYLOAD_BYTES)
@@ -145,9 +145,9 @@ export function newJob(environment: JobEnvironment, call: 'add' | 'adding', data
       hint: 'Store the data elsewhere, and put its key into the job.',
     })
   const addedMs = environment.wallMs()
-  const record: JobRecord = { addedMs, dueMs: dueMsOf(call, options, addedMs), group, coalesce, once: once ?? null, priority }
+  const record = withOnceGuard({ addedMs, dueMs: dueMsOf(call, options, addedMs), group, coalesce, once: once ?? null, priority })
   return {
-    id: linePrefix(record) + environment.newId(),
+    id: jobIdOf(record, environment.newId()),
     record,
     value: `${JSON.stringify(record).slice(0, -1)},"data":${payload}}`,
     once: once === undefined ? undefined : { key: once, ttlMs },

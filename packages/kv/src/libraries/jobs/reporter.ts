@@ -8,6 +8,10 @@ export class Reporter {
   readonly #ports: JobPorts
   readonly #queue: string
   readonly #listeners: Listeners
+  /** The listeners' calls that `close` waits for. */
+  readonly #pending = new Set<Promise<unknown>>()
+  /** Set while a listener runs synchronously. */
+  #current: { isClosing: boolean } | null = null
   #lastWarning = ''
 
   constructor(ports: JobPorts, queue: string, listeners: Listeners) {
@@ -40,9 +44,28 @@ export class Reporter {
     if (onDead !== undefined) this.#call('onDead', () => onDead(job, error))
   }
 
+  get isBusy(): boolean {
+    return this.#pending.size > 0
+  }
+
+  /** Resolves when the listeners that have been called so far have ended. */
+  async idle(): Promise<void> {
+    await Promise.all(this.#pending)
+  }
+
+  /** If a listener is closing its own worker, `idle` does not wait for it. */
+  ignoreCaller(): void {
+    if (this.#current !== null) this.#current.isClosing = true
+  }
+
   #call(name: keyof Listeners, listener: () => unknown): void {
     const call = async (): Promise<unknown> => listener()
-    const called = call().catch((thrown: unknown) => this.#warn(`${name} threw: ${describe(thrown)}`))
+    const current = (this.#current = { isClosing: false })
+    const called: Promise<unknown> = call()
+      .catch((thrown: unknown) => this.#warn(`${name} threw: ${describe(thrown)}`))
+      .then(() => this.#pending.delete(called))
+    this.#current = null
+    if (!current.isClosing) this.#pending.add(called)
     this.#ports.trackForTest?.(called)
   }
 

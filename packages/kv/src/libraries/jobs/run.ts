@@ -4,13 +4,16 @@ import { invalid } from '../../api/calls/selection.js'
 import { toTxn } from '../../api/calls/transactions.js'
 import { settledWithin } from '../../api/calls/waiting.js'
 import { hasCode } from '../../api/convenience/budget.js'
-import type { Condition, Operation, OperationResult, TransactionResult } from '../../api/store-types.js'
+import type { Condition, Operation, OperationResult, Transaction, TransactionResult } from '../../api/store-types.js'
 import { isFinal, isTransient, type JobEnvironment } from './environment.js'
+import { afterJob, Handover, type HandoverMode } from './handover.js'
 import type { Heads } from './heads.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {
+  coalesceOf,
   type DeadRecord,
   groupOf,
+  guardPath,
   indexPaths,
   type JobRecord,
   lastPart,
@@ -22,7 +25,7 @@ import {
   type TokenEntry,
   when,
 } from './layout.js'
-import { dropIfEmpty, dropToken, ifHeld, park, stopCoalescing, unindexJob } from './moves.js'
+import { dropGuard, dropIfEmpty, dropToken, ifHeld, park, putsKey, restoreGuard, stopCoalescing, unindexJob } from './moves.js'
 import { checkJobCall, defaultBackoffMs, type Policy } from './options.js'
 import { describe, type Reporter } from './reporter.js'
 import type { Job } from './types.js'
@@ -63,6 +66,9 @@ type Outcome = { readonly job: Job<unknown> } & (
   | { readonly threw: false; readonly result: unknown }
   | { readonly threw: true; readonly error: unknown }
 )
+/** The token that the worker holds in memory if the store is too full for a run's outcome, and when to try again. */
+type Kept = { readonly token: Token; readonly dueMs?: number | undefined }
+type Written = Pick<TransactionResult, 'results' | 'revision'>
 type CommitOptions = Parameters<Job<unknown>['commit']>[1]
 
 /** The time that an aborted handler gets to end before its job is released. */
@@ -81,9 +87,6 @@ export function afterCrash(token: Token, nowMs: number): Token & { readonly retr
   }
 }
 
-/** Returns the token of a line whose first job has ended. */
-export const afterJob = ({ createRevision, id, record }: HeadJob): Token => ({ after: [createRevision, id], priority: record.priority })
-
 /** Runs the first job of a claimed token once, and records the outcome. Every write requires that the claim still holds. */
 export class Run {
   readonly held: TokenEntry
@@ -98,6 +101,8 @@ export class Run {
   /** The ids of jobs that were cancelled before this run had read which job it is running. */
   #cancelled: string[] | null = null
   #commit: Promise<unknown> | null = null
+  /** What follows a commit. The handler does not wait for it. */
+  #correction: Promise<void> | null = null
   #isCommitted = false
   #isOver = false
 
@@ -143,13 +148,18 @@ export class Run {
     // A group's token becomes ready as soon as the previous job ends, so requeue it if this job is not due yet.
     const dueMs = Math.max(job.record.dueMs ?? 0, token.retryMs ?? 0)
     if (groupOf(job.id) !== '' && dueMs > environment.wallMs()) return this.#park(job, token, dueMs)
-    if (job.record.coalesce !== undefined) {
+    // The token has overtaken others with the priority of an earlier job of its line.
+    if (groupOf(job.id) !== '' && (job.record.priority ?? 0) > (stored.priority ?? 0)) return this.#park(job, token)
+    if (coalesceOf(job.record) !== undefined) {
       const start = when([isStored(layout, job)], stopCoalescing(layout, job.id, job.record))
       if (!succeeded((await environment.writes.send({ lane: layout.id, line: layout.lineOf(job.id), build: () => start })).result))
         return void (await this.#finish(job))
     }
     if (this.#interruption !== null || !this.#context.mayStart(this.held)) return this.#park(job, token)
-    return this.#record(job, token, await this.#handle(job, token))
+    await this.#record(job, token, await this.#handle(job, token))
+    if (this.#correction === null) return
+    this.#onIdle()
+    await this.#correction
   }
 
   /** Reads the token's first job. If there is nothing to run, releases the token and returns null. */
@@ -169,8 +179,11 @@ export class Run {
     const again = park(layout, held, held.token, environment.wallMs())
     const drop = dropToken(layout, held)
     if (groupOf(held.name) === '') await this.#settle(drop, null)
-    else if (head.type === 'empty') await this.#settle([dropIfEmpty(layout, held, null, again)], held.token)
-    else await this.#settle([when([{ key: layout.key(`line/${head.valid}`), is: '>', createRevision: 0 }], drop, again)], held.token)
+    else if (head.type === 'empty') await this.#settle([dropIfEmpty(layout, held, null, again)], { token: held.token })
+    else
+      await this.#settle([when([{ key: layout.key(`line/${head.valid}`), is: '>', createRevision: 0 }], drop, again)], {
+        token: held.token,
+      })
     return null
   }
 
@@ -252,7 +265,7 @@ export class Run {
     const { policy, reporter } = this.#context
     try {
       if (failures >= policy.attempts || !policy.retryIf(error)) return null
-      const delayMs = policy.backoffMs(failures)
+      const delayMs = policy.backoffMs(failures, error)
       if (typeof delayMs === 'number' && delayMs >= 0 && delayMs < Infinity) return Math.ceil(delayMs)
       throw invalid(`backoffMs must return a finite number of at least 0, not ${String(delayMs)}`)
     } catch (thrown) {
@@ -267,7 +280,7 @@ export class Run {
     const at = (timeMs?: number): Operation[] => park(layout, this.held, token, environment.wallMs(), timeMs)
     // If the job has just been cancelled, its delay must not hold back the rest of its line.
     const holdsBack = dueMs !== undefined && groupOf(job.id) !== ''
-    await this.#settle(holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs), token, dueMs)
+    await this.#settle(holdsBack ? [when([isStored(layout, job)], at(dueMs), at())] : at(dueMs), { token, dueMs })
   }
 
   async #markDead(job: HeadJob, token: Token, error: unknown): Promise<void> {
@@ -294,31 +307,17 @@ export class Run {
       when([isStored(layout, job)], kept),
       layout.delete(path),
       ...stopCoalescing(layout, job.id, record),
-      ...this.#release(job, 'close'),
+      ...dropGuard(layout, job.id, record),
     ]
     if (token.isDead !== true) reporter.failed(error, job.id, deadInfo(job.id, dead))
-    const results = await this.#settle(operations, { ...token, isDead: true }, dead.diedMs + defaultBackoffMs(token.failures ?? 1), letter)
+    const dueMs = dead.diedMs + defaultBackoffMs(token.failures ?? 1)
+    const results = await this.#end(job, operations, 'close', { token: { ...token, isDead: true }, dueMs }, letter)
     if (results !== 'full' && succeeded(results[0])) reporter.died(deadInfo(job.id, dead), error)
   }
 
-  #removal({ id, record }: HeadJob): Operation[] {
+  #removal({ id, record }: HeadJob, isGuarded = true): Operation[] {
     const { layout } = this.#context
-    return [layout.delete(`job/${id}`), ...unindexJob(layout, id, record)]
-  }
-
-  /**
-   * Returns operations that release the token of an ended job. For a group, `requeue` moves the token to the back of the queue, `close`
-   * does the same but drops the token if the group is empty, and `stay` leaves the token in place, which needs no free space.
-   */
-  #release(job: HeadJob, mode: 'requeue' | 'close' | 'stay'): Operation[] {
-    const { layout, environment, heads } = this.#context
-    const { held } = this
-    const group = groupOf(job.id)
-    if (group === '') return dropToken(layout, held)
-    if (job.isLast) heads.forget(group)
-    if (mode === 'stay') return []
-    const again = park(layout, held, afterJob(job), environment.wallMs())
-    return mode === 'close' && job.isLast ? [dropIfEmpty(layout, held, job.id, again)] : again
+    return [layout.delete(`job/${id}`), ...unindexJob(layout, id, record), ...(isGuarded ? dropGuard(layout, id, record) : [])]
   }
 
   /** Deletes the job. Returns whether this run is known to have done so. */
@@ -326,28 +325,35 @@ export class Run {
     const removal = this.#removal(job)
     const proceeding = job.isLast ? null : this.#context.proceed(this.held, job, removal)
     if (proceeding !== null) this.#onIdle()
-    let results = (proceeding && (await proceeding)) ?? (await this.#settle([...removal, ...this.#release(job, 'close')], null))
+    let results = (proceeding && (await proceeding)) ?? (await this.#end(job, removal, 'close', null))
     if (results === 'full') {
-      results = await this.#settle([...removal, ...this.#release(job, 'stay')], null)
+      results = await this.#end(job, removal, 'stay', null)
       this.#keepAfter(job)
     }
     return results !== 'full' && results[0]?.type === 'delete' && results[0].count > 0
+  }
+
+  /** Writes the operations that end the job, and releases its token. */
+  async #end(
+    job: HeadJob,
+    operations: readonly Operation[],
+    mode: HandoverMode,
+    kept: Kept | null,
+    payload = '',
+  ): Promise<readonly OperationResult[] | 'full'> {
+    const handover = new Handover(this.#context, this.held, job, mode)
+    const written = await this.#settle([...operations, ...handover.operations], kept, payload)
+    if (written === 'full') return written
+    await handover.correct(written.results, written.revision)
+    return written.results
   }
 
   #keepAfter(job: HeadJob): void {
     this.#context.keep({ ...this.held, token: { ...afterJob(job), worker: this.held.token.worker } }, 0)
   }
 
-  /**
-   * Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. If the store is too
-   * full, the worker holds the token `kept` in memory.
-   */
-  async #settle(
-    operations: readonly Operation[],
-    kept: Token | null,
-    dueMs = 0,
-    payload = '',
-  ): Promise<readonly OperationResult[] | 'full'> {
+  /** Writes the run's outcome, retrying through outages. Returns the results, or none if the claim no longer holds. */
+  async #settle(operations: readonly Operation[], kept: Kept | null, payload = ''): Promise<Written | 'full'> {
     const { environment, layout, reporter, halted } = this.#context
     const { held } = this
     const item = {
@@ -362,18 +368,19 @@ export class Run {
       // Free the slot now, so that the next claim can share this transaction. The batcher keeps them in order.
       this.#onIdle()
       try {
-        return resultsIn((await sent).result)
+        const { result, revision } = await sent
+        return { results: resultsIn(result), revision }
       } catch (error) {
         if (isFinal(error)) break
         reporter.storeError(error)
         if (hasCode(error, 'NO_SPACE')) {
-          if (kept !== null) this.#context.keep({ ...held, token: kept }, dueMs)
+          if (kept !== null) this.#context.keep({ ...held, token: kept.token }, kept.dueMs ?? 0)
           return 'full'
         }
         await environment.backOff(failures, halted)
       }
     }
-    return []
+    return { results: [], revision: 0 }
   }
 
   async #commitOnce(job: HeadJob, operations: readonly Operation[], options: CommitOptions = {}): ReturnType<Job<unknown>['commit']> {
@@ -400,17 +407,23 @@ export class Run {
     const { environment, layout, halted } = this.#context
     const { held } = this
     const isHeld = [layout.unchanged(held.path, held.revision), isStored(layout, job)]
-    const [compare, failure] = [[...isHeld, ...conditions], conditions.length === 0 ? [] : [when(isHeld, [])]]
+    const { once } = job.record
+    // An addition's conditions see the state before the commit. If it has this job's `once` key, the guard must be gone by then.
+    const isGuarded = typeof once !== 'string' || !putsKey(writes, layout.key(guardPath(once)))
+    const compare = [...isHeld, ...conditions]
+    const failure = conditions.length === 0 ? [] : [when(isHeld, isGuarded ? [] : restoreGuard(layout, job.id, job.record))]
     // Never drop the token here: the caller's writes may add a job to this group, and the emptiness check would not see that job.
     let mode: 'requeue' | 'stay' = 'requeue'
     let unknown: BalsaError | null = null
+    const transact = (transaction: Transaction): Promise<TransactionResult> =>
+      environment.store.transaction(transaction, { deadlineMs: Infinity, signal: halted })
     for (let failures = 0; ; failures++) {
+      const handover: Handover = new Handover(this.#context, held, job, mode)
       let result: TransactionResult
       try {
-        result = await environment.store.transaction(
-          { compare, failure, success: [when([], writes), when([], [...this.#removal(job), ...this.#release(job, mode)])] },
-          { deadlineMs: Infinity, signal: halted },
-        )
+        if (!isGuarded) await transact({ compare: isHeld, success: dropGuard(layout, job.id, job.record) })
+        const ending = [...this.#removal(job, isGuarded), ...handover.operations]
+        result = await transact({ compare, failure, success: [when([], writes), when([], ending)] })
       } catch (error) {
         if (hasCode(error, 'NO_SPACE') && mode === 'requeue' && groupOf(job.id) !== '') mode = 'stay'
         else if (halted.aborted || !isTransient(error) || hasCode(error, 'COMPACTED', 'LEASE_NOT_FOUND')) throw unknown ?? error
@@ -418,14 +431,12 @@ export class Run {
         if (error instanceof BalsaError && error.family === 'unknown') unknown = error
         continue
       }
-      if (!result.succeeded && succeeded(result.results[0]))
-        throw new BalsaError('COMPARE_FAILED', `commit: a condition does not hold for job ${job.id}`, {
-          hint: 'Nothing was written. Read again and commit, or throw to retry the job.',
-        })
+      if (!result.succeeded && succeeded(result.results[0])) throw compareFailed(job)
       // After a lost response, report the unknown outcome instead of FENCED: the earlier attempt may have succeeded.
       if (!result.succeeded) throw unknown ?? fenced(job)
       this.#isCommitted = true
       if (mode === 'stay') this.#keepAfter(job)
+      this.#correction = handover.correct(resultsIn(result.results[1]), result.revision)
       return result
     }
   }
@@ -435,6 +446,11 @@ const isStored = (layout: Layout<KeyPrefix>, { id, createRevision }: HeadJob): C
   key: layout.key(`job/${id}`),
   createRevision,
 })
+
+const compareFailed = ({ id }: HeadJob): BalsaError =>
+  new BalsaError('COMPARE_FAILED', `commit: a condition does not hold for job ${id}`, {
+    hint: 'Nothing was written. Read again and commit, or throw to retry the job.',
+  })
 
 const fenced = ({ id }: HeadJob): BalsaError =>
   new BalsaError('FENCED', `commit: job ${id} was cancelled, handed back or taken over by another worker`, {

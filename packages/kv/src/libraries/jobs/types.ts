@@ -33,8 +33,8 @@ export interface QueueOptions {
   readonly crashes?: number
   /** A run that takes longer is aborted and counts as a failure. Default: no limit. */
   readonly timeoutMs?: number
-  /** The delay before a retry, or a function of the number of failures. Default: one second, doubling up to an hour. */
-  readonly backoffMs?: number | ((failures: number) => number)
+  /** The delay before a retry, or a function of the number of failures and the last error. Default: one second, doubling up to an hour. */
+  readonly backoffMs?: number | ((failures: number, error: unknown) => number)
   /** If this returns false for the error of a run, the job becomes a dead letter at once. Default: every error is retried. */
   readonly retryIf?: (error: unknown) => boolean
   /** The maximum number of jobs that run at once across all instances. Default: no limit. */
@@ -51,9 +51,9 @@ export interface JobOptions {
   readonly at?: Date | number
   /** The jobs of a group run one at a time, in the order of their commits. A delayed or retried job holds back the rest. */
   readonly group?: string
-  /** A deduplication key. The job is not added if a job with the same key was added within `onceMs`, and not cancelled. */
+  /** A deduplication key. The job is not added while a job with the same key waits or runs, or was added within `onceMs`. */
   readonly once?: string
-  /** How long the `once` key is remembered. Default one day. */
+  /** How long after the addition the `once` key stays taken, even if the job has ended. 0 frees it when the job ends. Default one day. */
   readonly onceMs?: number
   /**
    * A deduplication key. The job is not added if a job with the same key is waiting for its first run. Without a `group`, the jobs with one
@@ -66,7 +66,7 @@ export interface JobOptions {
 
 /** Options of {@link Queue.add}. */
 export interface AddOptions extends JobOptions, CallOptions {
-  /** Always add the job, and cancel the earlier job with its `once` key, or the one with its `coalesce` key that has not started. */
+  /** Always add the job, and cancel the earlier job with its `once` key, or those with its `coalesce` key that are not running. */
   readonly replace?: boolean
 }
 
@@ -104,7 +104,7 @@ export interface CronOptions extends Omit<QueueOptions, 'limit'>, Pick<WorkOptio
   readonly timeZone?: string
   /**
    * Which ticks still run after they were missed during an outage or a long run. `latest` (default) runs the last one, `all` runs each in
-   * order, and `skip` drops ticks that are more than a minute late.
+   * order, and `skip` drops ticks that would start more than a minute late. A tick that has started is always retried until it ends.
    */
   readonly missed?: 'latest' | 'all' | 'skip'
 }
@@ -143,8 +143,8 @@ export interface Worker extends AsyncDisposable {
   /** Resolves when the worker has stopped: to null after `close`, or to the error that ended its store. Never rejects. */
   readonly stopped: Promise<BalsaError | null>
   /**
-   * Stops claiming jobs, and waits `graceMs` (default 10,000) for running jobs. Then it aborts and requeues them, without counting a failed
-   * attempt. Closing the store does the same with a grace period of one second.
+   * Stops claiming jobs, and waits `graceMs` (default 10,000) for running jobs and listeners. Then it aborts and requeues the jobs, without
+   * counting a failed attempt. Closing the store does the same with a grace period of one second.
    */
   close(options?: { readonly graceMs?: number }): Promise<void>
 }

@@ -5,6 +5,7 @@ import { hasCode } from '../../api/convenience/budget.js'
 import type { Condition, Operation, OperationResult } from '../../api/store-types.js'
 import type { BatchResult } from './batcher.js'
 import { type JobEnvironment, MAX_BACKOFF_MS } from './environment.js'
+import { afterJob } from './handover.js'
 import { Heads } from './heads.js'
 import {
   entriesIn,
@@ -25,7 +26,7 @@ import { isSuspect, pick, STEAL_AFTER_MS } from './picker.js'
 import { Presence } from './presence.js'
 import { evictPredecessors, moveBack } from './recovery.js'
 import { Reporter } from './reporter.js'
-import { afterJob, type HeadJob, Run, type RunContext, UNWIND_MS } from './run.js'
+import { type HeadJob, Run, type RunContext, UNWIND_MS } from './run.js'
 import type { Worker } from './types.js'
 import { QueueView } from './view.js'
 import { type Candidate, candidateOf } from './window.js'
@@ -66,6 +67,8 @@ interface Serving {
 const MAX_CLAIMS = 32
 /** How long `close` waits for the outcomes of the last jobs to be written. */
 const SETTLE_MS = 2000
+/** How long `close` waits for listeners without a grace period. One of them may be waiting for `close` itself. */
+const MAX_LISTENER_MS = 60_000
 /** How long a worker pauses when the store is full and another worker is running the jobs (see `#runUnclaimed`). */
 const FULL_PAUSE_MS = 1000
 /** After an outage, a worker gives the others this long to come back before it counts their jobs as crashed. */
@@ -145,9 +148,11 @@ export class QueueWorker implements Worker {
     return this.close()
   }
 
-  /** The first part of `close`: resolves when the worker holds no job. */
+  /** The first part of `close`: resolves when the worker holds no job, and its listeners have ended or used up `graceMs`. */
   async handBack(graceMs: number): Promise<void> {
     const { clock } = this.#environment
+    const { reporter } = this.#context
+    reporter.ignoreCaller()
     if (!this.#isClosing) {
       let onDrained = (): void => undefined
       const drained = new Promise<void>((resolve) => (onDrained = resolve))
@@ -156,7 +161,10 @@ export class QueueWorker implements Worker {
     if (this.#state.type !== 'draining') return
     const { drained } = this.#state
     this.#checkDrained()
+    const startMs = clock.now()
     await (graceMs === Infinity ? drained : settledWithin(clock, graceMs, drained))
+    const leftMs = graceMs === Infinity ? MAX_LISTENER_MS : startMs + graceMs - clock.now()
+    if (leftMs > 0 && reporter.isBusy) await settledWithin(clock, leftMs, reporter.idle())
     this.#interruptAll(new BalsaError('STOPPED', 'the worker is closing'))
     await settledWithin(clock, UNWIND_MS + SETTLE_MS, drained)
   }
@@ -192,7 +200,7 @@ export class QueueWorker implements Worker {
     const next = heads.second(job.id)
     if (isRegistered === null || next === null || this.#hasSuspect || !this.#isMine(held) || !this.#isNothingDue(wallMs)) return null
     const [createRevision, id] = next.position
-    const token: Token = Object.assign(afterJob(job), { worker: this.#id, startedMs: wallMs })
+    const token: Token = Object.assign(afterJob(job, id), { worker: this.#id, startedMs: wallMs })
     const moves = [...removal, ...claim(layout, held, token), layout.read(`job/${id}`)]
     const build = (): Operation => when([isRegistered, layout.unchanged(held.path, held.revision)], moves)
     this.#busy += 1
