@@ -52,6 +52,18 @@ const CONFIRMED_MS = 2000
 const ttlOf = (fromMs: number, nextMs: number | null | undefined): number =>
   Math.min(MAX_LEASE_TTL_MS, (nextMs ?? fromMs) - fromMs + MEMORY_MS)
 
+const nextMsOf = ({ state }: Pick<TickInput, 'state'>): number => state?.nextMs ?? Infinity
+
+/** Returns what the schedules of one round have in common: their tick and their instances. Null if no tick is due. */
+function roundKeyOf({ keys }: Session, input: Omit<TickInput, 'sharedMs'>): string | null {
+  const nextMs = nextMsOf(input)
+  return nextMs <= input.wallMs ? `${nextMs} ${input.instances.length} ${[...keys.keys()].map(storeOf).sort().join()}` : null
+}
+
+/** Whether to leave the vote to the round's first member, because no instance has started one for this schedule. */
+const leavesVote = ({ round, wake }: Session, input: TickInput): boolean =>
+  round?.agreedMs === null && round.first !== wake && input.instances.every(({ clockMs }) => clockMs < nextMsOf(input))
+
 /** Throws INVALID unless the pattern and time zone are usable. */
 export function checkRule(calendar: Calendar, { pattern, timeZone, missed }: Rule): void {
   if (!['latest', 'all', 'skip'].includes(missed)) throw invalid(`cron: missed must be latest, all or skip, not ${missed}`)
@@ -185,39 +197,36 @@ export class Schedule {
     const aloneMs = session.startMs + Math.min(ALONE_MS, this.#ttlMs) - nowMs
     const found = this.#inputOf(session, aloneMs > 0)
     if (found === null) return this.#presence.lose()
-    const { instances, self, wallMs } = found
-    const nextMs = found.state?.nextMs ?? Infinity
-    const round = this.#enterRound(
-      session,
-      nextMs <= wallMs ? `${nextMs} ${instances.length} ${[...session.keys.keys()].map(storeOf).sort().join()}` : null,
-    )
+    const round = this.#enterRound(session, roundKeyOf(session, found))
     const input = { ...found, sharedMs: round?.agreedMs ?? null }
     const step = nextStep(input)
     const wakeIn = (delayMs: number): void => void (session.timer = environment.wakeIn(delayMs, session.wake))
-    if (step.type === 'sleep') return wakeIn(step.untilMs - wallMs)
-    if (round !== null && step.type === 'advance' && step.state.clockMs !== undefined && step.state.clockMs >= nextMs) {
-      round.agree(step.state.clockMs, nowMs, input.confirmedMs !== null || environment.isTest)
-      const rank = instances.filter(({ createRevision }) => createRevision < self.createRevision).length
-      const delayMs = hashOf(this.#layout.id) % instances.length === rank ? 0 : round.backupDelayMs(nowMs)
-      if (delayMs > 0) return wakeIn(delayMs)
-    }
-    // Leave the vote to the round's first member, unless an instance has started one here.
-    if (
-      step.type === 'publish' &&
-      round?.agreedMs === null &&
-      round.first !== session.wake &&
-      instances.every(({ clockMs }) => clockMs < nextMs)
-    )
-      return wakeIn(LATE_MS)
-    if (step.type === 'poll') {
-      const revision = Math.max(input.stateRevision, self.modRevision)
-      if (session.poll.revision !== revision) session.poll = { revision, sinceMs: nowMs }
-      if (wallMs - nextMs > 2 * this.#ttlMs + LATE_MS && session.poll.confirmedMs !== undefined)
-        this.#reporter.storeError(invalid("a tick is overdue on this instance's clock, but not on those of the others"))
-      if (session.poll.confirmedMs !== undefined) return wakeIn(aloneMs > 0 ? aloneMs : LATE_MS)
-      if (nowMs < session.poll.sinceMs + SILENT_MS) return wakeIn(session.poll.sinceMs + SILENT_MS - nowMs)
-    }
+    if (step.type === 'sleep') return wakeIn(step.untilMs - input.wallMs)
+    let delayMs: number
+    if (step.type === 'advance') delayMs = this.#enqueueDelayMs(round, step.state, input, nowMs)
+    else if (step.type === 'publish') delayMs = leavesVote(session, input) ? LATE_MS : 0
+    else delayMs = this.#pollDelayMs(session, input, nowMs, aloneMs)
+    if (delayMs > 0) return wakeIn(delayMs)
     this.#act(session, step, input).catch((error: unknown) => session.signal.aborted || this.#presence.restart(error))
+  }
+
+  /** Shares the agreed time with the round, and returns how long to leave the tick to the instance that it is assigned to. */
+  #enqueueDelayMs(round: TickRound | null, { clockMs }: ScheduleState, input: TickInput, nowMs: number): number {
+    const { instances, self } = input
+    if (round === null || clockMs === undefined || clockMs < nextMsOf(input)) return 0
+    round.agree(clockMs, nowMs, input.confirmedMs !== null || this.#environment.isTest)
+    const rank = instances.filter(({ createRevision }) => createRevision < self.createRevision).length
+    return hashOf(this.#layout.id) % instances.length === rank ? 0 : round.backupDelayMs(nowMs)
+  }
+
+  /** Returns how long to wait for the other instances' clocks. At 0 they are silent, and this instance asks the store for its time. */
+  #pollDelayMs(session: Session, input: TickInput, nowMs: number, aloneMs: number): number {
+    const revision = Math.max(input.stateRevision, input.self.modRevision)
+    if (session.poll.revision !== revision) session.poll = { revision, sinceMs: nowMs }
+    if (session.poll.confirmedMs === undefined) return Math.max(0, session.poll.sinceMs + SILENT_MS - nowMs)
+    if (input.wallMs - nextMsOf(input) > 2 * this.#ttlMs + LATE_MS)
+      this.#reporter.storeError(invalid("a tick is overdue on this instance's clock, but not on those of the others"))
+    return aloneMs > 0 ? aloneMs : LATE_MS
   }
 
   async #act(session: Session, step: Exclude<TickStep, { readonly type: 'sleep' }>, input: TickInput): Promise<void> {

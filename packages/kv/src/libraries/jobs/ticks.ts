@@ -54,55 +54,103 @@ const AGREEMENT_MS = 5000
 const agreedMs = (instances: readonly Instance[], count: number): number =>
   instances.map(({ clockMs }) => clockMs).sort((a, b) => b - a)[count >> 1] ?? -Infinity
 
+/** What the instances' clocks say. */
+interface Clocks {
+  /** The instances, with this one's current time, and the store's for those that are silent. */
+  readonly instances: readonly Instance[]
+  /** The latest time on which the instances agree. */
+  readonly reachedMs: number
+}
+
+/** Why the stored schedule may be wrong. */
+interface Doubt {
+  /** In a rolling deploy, the pattern of the instance that started last applies to all. */
+  readonly newest: Instance
+  readonly isChanged: boolean
+  /** The schedule is in the future of a clock that reads less than this. */
+  readonly aheadMs: number
+  /** Only the clocks that were published at this revision or later can resolve the doubt. */
+  readonly freshRevision: number
+}
+
 export function nextStep(input: TickInput): TickStep {
-  const { state, stateRevision, self, wallMs, confirmedMs } = input
+  const { state, wallMs } = input
+  const nextMs = state?.nextMs ?? Infinity
+  const clocks = clocksOf(input)
+  const doubt = doubtOf(input, clocks)
+  if (mustPublish(input, clocks, doubt)) return { type: 'publish' }
+  if (state !== null && nextMs <= clocks.reachedMs) return enqueueDue(input, state, clocks.reachedMs)
+  const correction = doubt && correctionOf(input, clocks, doubt)
+  if (correction !== null) return correction
+  return doubt?.isChanged === true || nextMs <= wallMs ? { type: 'poll' } : { type: 'sleep', untilMs: nextMs }
+}
+
+function clocksOf(input: TickInput): Clocks {
+  const { self, wallMs, confirmedMs } = input
   const instances = input.instances.map((instance) => {
     if (instance === self) return { ...self, clockMs: wallMs }
     const isSilent = confirmedMs !== null && instance.modRevision < self.modRevision
     return isSilent ? { ...instance, clockMs: confirmedMs, modRevision: self.modRevision } : instance
   })
-  // In a rolling deploy, the pattern of the instance that started last applies to all.
+  return { instances, reachedMs: Math.max(agreedMs(instances, instances.length), input.sharedMs ?? -Infinity) }
+}
+
+function doubtOf({ state, stateRevision }: TickInput, { instances }: Clocks): Doubt | null {
   const newest = instances.reduce((a, b) => (a.createRevision > b.createRevision ? a : b))
-  const freshRevision = Math.max(newest.createRevision, stateRevision)
   const isChanged = state === null || state.pattern !== newest.pattern || state.timeZone !== newest.timeZone
   // A fast clock may have moved the schedule into the future, and then it must be rewound. A rewind repeats ticks, so once a tick has been
   // enqueued, rewind only if the schedule is more than a day ahead.
   const aheadMs = state === null ? -Infinity : state.fromMs - (state.lastMs === null ? TOLERANCE_MS : DAY_MS)
-  const isInDoubt = isChanged || instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
+  const isAhead = instances.some(({ modRevision, clockMs }) => modRevision > stateRevision && clockMs < aheadMs)
+  return isChanged || isAhead ? { newest, isChanged, aheadMs, freshRevision: Math.max(newest.createRevision, stateRevision) } : null
+}
+
+/** Whether the other instances need this one's current time. */
+function mustPublish({ state, self, wallMs }: TickInput, { instances, reachedMs }: Clocks, doubt: Doubt | null): boolean {
   const nextMs = state?.nextMs ?? Infinity
-  const reachedMs = Math.max(agreedMs(instances, instances.length), input.sharedMs ?? -Infinity)
   const votes = nextMs <= wallMs && self.clockMs < nextMs && reachedMs < nextMs
   // Contradict an instance that finds the tick due too early. Otherwise it would take this one for dead.
   const objects =
     wallMs < nextMs - TOLERANCE_MS && instances.some(({ modRevision, clockMs }) => modRevision > self.modRevision && clockMs >= nextMs)
-  if (votes || objects || self.clockMs > wallMs + TOLERANCE_MS || (isInDoubt && self.modRevision < freshRevision))
-    return { type: 'publish' }
+  const wasSetBack = self.clockMs > wallMs + TOLERANCE_MS
+  return votes || objects || wasSetBack || (doubt !== null && self.modRevision < doubt.freshRevision)
+}
 
-  const advance = (rule: Pick<Reading, 'pattern' | 'timeZone'>, clockMs: number, fromMs: number, ticks: readonly number[]): TickStep => {
-    const { pattern, timeZone } = rule
-    const after = input.next(rule, fromMs)
-    const last = { lastMs: ticks.at(-1) ?? state?.lastMs ?? null, lastJob: state?.lastJob ?? null, started: state?.started }
-    return {
-      type: 'advance',
-      ticks,
-      state: { pattern, timeZone, fromMs, nextMs: after === Infinity ? null : after, ...last, instances: instances.length, clockMs },
-    }
-  }
-  if (state !== null && nextMs <= reachedMs) {
-    const ticks = dueTicks(input, state, reachedMs)
-    const isLate = input.missed === 'skip' && reachedMs - (ticks[0] ?? 0) > LATE_MS
-    return advance(state, reachedMs, ticks.at(-1) ?? reachedMs, isLate ? [] : ticks)
-  }
+function enqueueDue(input: TickInput, state: ScheduleState, reachedMs: number): TickStep {
+  const ticks = dueTicks(input, state, reachedMs)
+  const isLate = input.missed === 'skip' && reachedMs - (ticks[0] ?? 0) > LATE_MS
+  return advance(input, state, reachedMs, ticks.at(-1) ?? reachedMs, isLate ? [] : ticks)
+}
+
+/** Returns the step that rewinds the schedule or changes its pattern, or null if the clocks do not call for one yet. */
+function correctionOf(input: TickInput, { instances }: Clocks, { newest, isChanged, aheadMs, freshRevision }: Doubt): TickStep | null {
+  const { state } = input
   const fresh = instances.filter(({ modRevision }) => modRevision >= freshRevision)
   const freshMs = agreedMs(fresh, instances.length)
   // Change the schedule only once all instances have published their clocks, or a majority agrees: a missing clock could be decisive.
   const agreeing = fresh.filter(({ clockMs }) => Math.abs(clockMs - freshMs) <= AGREEMENT_MS).length
-  if (isInDoubt && (fresh.length === instances.length || 2 * agreeing > instances.length)) {
-    const referenceMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
-    if (referenceMs < aheadMs) return advance(newest, freshMs, freshMs, [])
-    if (isChanged) return advance(newest, freshMs, Math.max(freshMs, state?.fromMs ?? 0), [])
+  if (fresh.length < instances.length && 2 * agreeing <= instances.length) return null
+  const referenceMs = state?.lastMs === null ? freshMs : Math.max(...instances.map(({ clockMs }) => clockMs))
+  if (referenceMs < aheadMs) return advance(input, newest, freshMs, freshMs, [])
+  return isChanged ? advance(input, newest, freshMs, Math.max(freshMs, state?.fromMs ?? 0), []) : null
+}
+
+function advance(
+  input: TickInput,
+  rule: Pick<Reading, 'pattern' | 'timeZone'>,
+  clockMs: number,
+  fromMs: number,
+  ticks: readonly number[],
+): TickStep {
+  const { state, instances } = input
+  const { pattern, timeZone } = rule
+  const after = input.next(rule, fromMs)
+  const last = { lastMs: ticks.at(-1) ?? state?.lastMs ?? null, lastJob: state?.lastJob ?? null, started: state?.started }
+  return {
+    type: 'advance',
+    ticks,
+    state: { pattern, timeZone, fromMs, nextMs: after === Infinity ? null : after, ...last, instances: instances.length, clockMs },
   }
-  return isChanged || nextMs <= wallMs ? { type: 'poll' } : { type: 'sleep', untilMs: nextMs }
 }
 
 function dueTicks(input: TickInput, state: ScheduleState, untilMs: number): number[] {
