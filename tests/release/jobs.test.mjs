@@ -1,4 +1,4 @@
-/** Jobs and schedules of 0.4.0 survive an upgrade, and workers of both releases share a queue. */
+/** Jobs and schedules of 0.4.0 and 0.5.0 survive an upgrade, and their workers share a queue with this release's. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -8,15 +8,16 @@ import { until } from '../support/local-cluster.mjs'
 import { appDirectory } from '../process/apps.mjs'
 import { releasedBuild } from './released-build.mjs'
 
-const MODULES = { old: pathToFileURL(releasedBuild('0.4.0').index).href, new: 'balsa' }
-const LINES = ['alone', 'keyed', 'g0', 'g1']
+const RELEASES = ['0.4.0', '0.5.0']
+const moduleOf = (release) => pathToFileURL(releasedBuild(release).index).href
+const LINES = ['alone', 'once', 'keyed', 'g0', 'g1']
 const PATIENT = { timeoutMs: 120_000, intervalMs: 200 }
 
 const APP = `
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const [module, release, options] = JSON.parse(process.argv[2])
+const [module, release, options, hasPriorities] = JSON.parse(process.argv[2])
 const store = await (await import(module)).openStore({ ...options, deadlineMs: 60_000 })
 const append = (key, value) => ({ type: 'append', key: 'log/' + key, value: value + ' ' })
 const patient = { attempts: Infinity, crashes: Infinity, backoffMs: 50 }
@@ -36,8 +37,8 @@ const producing = (async () => {
     if ((await queue.counts()).waiting > 40) continue
     const name = process.pid + '.' + n++
     const operations = ${JSON.stringify(LINES)}.flatMap((line) => {
-      const options = { alone: {}, keyed: { coalesce: name, once: name } }[line] ?? { group: line }
-      if (release === 'new') options.priority = (n % 3) - 1
+      const options = { alone: {}, once: { once: 'only ' + name }, keyed: { coalesce: name, once: name } }[line] ?? { group: line }
+      if (hasPriorities) options.priority = (n % 3) - 1
       return [append('added/' + line, name), queue.adding({ line, name, from: release, fails: n % 7 === 0 }, options)]
     })
     await store.transaction({ success: operations })
@@ -62,11 +63,13 @@ async function ask(app, command = 'read') {
   return JSON.parse(line)
 }
 
-test('three instances go from 0.4.0 to this release under load, and no job or tick is lost, doubled or reordered', async (t) => {
+async function upgradeUnderLoad(t, previous) {
   const site = await appDirectory(t)
   site.write('app.js', APP)
-  const start = (id, release) =>
-    site.start(['app.js', JSON.stringify([MODULES[release], release, { id, dataDir: id, members: site.members }])])
+  function start(id, release) {
+    const [module, hasPriorities] = release === 'new' ? ['balsa', true] : [moduleOf(previous), previous !== '0.4.0']
+    return site.start(['app.js', JSON.stringify([module, release, { id, dataDir: id, members: site.members }, hasPriorities])])
+  }
   const apps = { a: start('a', 'old'), b: start('b', 'old'), c: start('c', 'old') }
   const untilLogs = (id, what, holds) => until(async () => holds(await ask(apps[id])), { what, ...PATIENT })
   const nextTick = (id, second = Date.now() / 1000) => untilLogs(id, 'a tick', ({ ticks = [] }) => Number(ticks.at(-1)) > second)
@@ -78,7 +81,7 @@ test('three instances go from 0.4.0 to this release under load, and no job or ti
     await apps[id].exited
     apps[id] = start(id, 'new')
     await nextTick(id)
-    const crossings = ['old to new', 'new to old'].flatMap((way) => ['alone', 'keyed'].map((line) => `${way}/${line}`))
+    const crossings = ['old to new', 'new to old'].flatMap((way) => ['alone', 'once', 'keyed'].map((line) => `${way}/${line}`))
     await untilLogs(id, "each release to run the other's jobs", (logs) => crossings.every((key) => key in logs))
   }
   await Promise.all(Object.values(apps).map((app) => ask(app, 'stop')))
@@ -96,7 +99,7 @@ test('three instances go from 0.4.0 to this release under load, and no job or ti
   }
   for (const app of site.apps) assert.doesNotMatch(app.output(), /Warning: queue/)
   t.diagnostic(`${LINES.length * logs['done/alone'].length} jobs, ${logs.ticks.length} ticks`)
-})
+}
 
 const LEAVE = `
 const store = await (await import(process.argv[2])).openStore({ dataDir: 'data' })
@@ -111,10 +114,10 @@ while ((await store.get('_jobs/1/cron:tick/schedule')) === null || (await queue.
 process.kill(process.pid, 'SIGKILL')
 `
 
-test('the waiting, running and dead jobs, keys and schedules of a killed 0.4.0 work with this release', async (t) => {
+async function openAfterKill(t, previous) {
   const site = await appDirectory(t)
   site.write('leave.js', LEAVE)
-  const old = site.start(['leave.js', MODULES.old])
+  const old = site.start(['leave.js', moduleOf(previous)])
   assert.equal(await old.exited, null, old.output())
   const store = await openStore({ dataDir: join(site.directory, 'data') })
   try {
@@ -133,4 +136,37 @@ test('the waiting, running and dead jobs, keys and schedules of a killed 0.4.0 w
   } finally {
     await store.close()
   }
-})
+}
+
+/** The earlier release, which does not know how this one holds a `once` key, ends jobs in each way. */
+async function endOnceJobs(t, previous) {
+  const { directory } = await appDirectory(t)
+  const options = { dataDir: join(directory, 'data'), maxClusterVersion: Number(previous[2]) }
+  async function using(open, use) {
+    const store = await open(options)
+    return use(store.queue('q', { attempts: 1 }), store).finally(() => store.close())
+  }
+  const jobs = ['completes', 'commits', 'dies', 'is cancelled'].flatMap((ending) =>
+    [{}, { group: 'g' }, { coalesce: ending }].map((given, at) => [ending, { ...given, once: `${ending} ${at}`, onceMs: 0 }]),
+  )
+  const added = await using(openStore, (queue) => Promise.all(jobs.map((job) => queue.add(...job))))
+  await using((await import(moduleOf(previous))).openStore, async (queue) => {
+    for (const [at, { id }] of added.entries()) if (jobs[at][0] === 'is cancelled') assert.equal(await queue.cancel(id), true)
+    const handler = (job) => (job.data === 'dies' ? Promise.reject(new Error('no')) : job.data === 'commits' && job.commit([]))
+    queue.work(handler, { onError: () => undefined })
+    const isDone = ({ waiting, running }) => waiting + running === 0
+    await until(() => queue.counts().then(isDone), { what: 'the jobs', ...PATIENT })
+  })
+  await using(openStore, async (queue, store) => {
+    for (const job of jobs) await ('coalesce' in job[1] ? queue.add(...job) : store.transaction({ success: [queue.adding(...job)] }))
+    assert.equal((await queue.counts()).waiting, jobs.length)
+  })
+}
+
+for (const previous of RELEASES) {
+  test(`three instances go from ${previous} to this release under load, and no job or tick is lost, doubled or reordered`, (t) =>
+    upgradeUnderLoad(t, previous))
+  test(`the waiting, running and dead jobs, keys and schedules of a killed ${previous} work with this release`, (t) =>
+    openAfterKill(t, previous))
+  test(`a once key is free after ${previous} has ended its job`, (t) => endOnceJobs(t, previous))
+}

@@ -1,8 +1,15 @@
 /** Passes the token of a line from a job that has ended to the next one, with that job's priority. */
 import type { Operation, OperationResult } from '../../api/store-types.js'
+import type { JobEnvironment } from './environment.js'
+import type { HeadJob, Heads } from './heads.js'
 import { entriesIn, groupOf, type Layout, priorityAfter, resultsIn, type Token, type TokenEntry, when } from './layout.js'
 import { dropIfEmpty, dropToken, firstIdIn, ifHeld, park, parked, readFirst } from './moves.js'
-import type { HeadJob, RunContext } from './run.js'
+
+interface HandoverContext {
+  readonly environment: JobEnvironment
+  readonly layout: Layout
+  readonly heads: Heads
+}
 
 /**
  * `requeue` moves a line's token to the back of the queue. `close` does the same, but drops the token after the line's last job. `stay`
@@ -23,13 +30,13 @@ export const afterJob = ({ createRevision, id, record }: HeadJob, nextId?: strin
 export class Handover {
   /** They must be the last of their branch, after the job's deletion. */
   readonly operations: readonly Operation[]
-  readonly #context: RunContext
+  readonly #context: HandoverContext
   readonly #job: HeadJob
   readonly #dropsToken: boolean
   /** The requeued token, without its revision. Null unless the line has one. */
   readonly #requeued: TokenEntry | null = null
 
-  constructor(context: RunContext, held: TokenEntry, job: HeadJob, mode: HandoverMode) {
+  constructor(context: HandoverContext, held: TokenEntry, job: HeadJob, mode: HandoverMode) {
     const { layout, environment, heads } = context
     const group = groupOf(job.id)
     this.#context = context

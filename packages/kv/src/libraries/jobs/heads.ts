@@ -1,7 +1,15 @@
 import { hasCode } from '../../api/convenience/budget.js'
 import type { KeyValue, Operation } from '../../api/store-types.js'
 import type { JobEnvironment } from './environment.js'
-import { endOf, entriesIn, groupOf, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
+import { endOf, entriesIn, groupOf, type JobRecord, lastPart, type Layout, resultsIn, type TokenEntry, when } from './layout.js'
+
+/** The job that a claimed token lets the worker run: the first of its group, or a job without a group. */
+export interface HeadJob {
+  readonly id: string
+  readonly createRevision: number
+  readonly record: JobRecord
+  readonly isLast: boolean
+}
 
 /** The result of looking up which job a claimed token lets the worker run. layout.ts explains tokens. */
 export type Head =

@@ -7,7 +7,7 @@ import { hasCode } from '../../api/convenience/budget.js'
 import type { Condition, Operation, OperationResult, Transaction, TransactionResult } from '../../api/store-types.js'
 import { isFinal, isTransient, type JobEnvironment } from './environment.js'
 import { afterJob, Handover, type HandoverMode } from './handover.js'
-import type { Heads } from './heads.js'
+import type { HeadJob, Heads } from './heads.js'
 import { deadInfo, infoOf } from './job-info.js'
 import {
   coalesceOf,
@@ -50,14 +50,6 @@ export interface RunContext {
    * not have happened. Returns null if the token should go to the back of the queue instead.
    */
   proceed(held: TokenEntry, job: HeadJob, removal: readonly Operation[]): Promise<readonly OperationResult[] | null> | null
-}
-
-/** The job that a claimed token lets the worker run: the first of its group, or a job without a group. */
-export interface HeadJob {
-  readonly id: string
-  readonly createRevision: number
-  readonly record: JobRecord
-  readonly isLast: boolean
 }
 
 /** The last two lose the lease: `stalled` because this process was blocked, which the job may have caused, and `outage` otherwise. */

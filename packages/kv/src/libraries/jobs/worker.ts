@@ -6,7 +6,7 @@ import type { Condition, Operation, OperationResult } from '../../api/store-type
 import type { BatchResult } from './batcher.js'
 import { type JobEnvironment, MAX_BACKOFF_MS } from './environment.js'
 import { afterJob } from './handover.js'
-import { Heads } from './heads.js'
+import { type HeadJob, Heads } from './heads.js'
 import {
   entriesIn,
   firstPlaceOf,
@@ -26,7 +26,7 @@ import { isSuspect, pick, STEAL_AFTER_MS } from './picker.js'
 import { Presence } from './presence.js'
 import { evictPredecessors, moveBack } from './recovery.js'
 import { Reporter } from './reporter.js'
-import { type HeadJob, Run, type RunContext, UNWIND_MS } from './run.js'
+import { Run, type RunContext, UNWIND_MS } from './run.js'
 import type { Worker } from './types.js'
 import { QueueView } from './view.js'
 import { type Candidate, candidateOf } from './window.js'
