@@ -83,7 +83,6 @@ export const RULE_VERSIONS = {
   windowCounters: 6,
   /** Peer link: during a replacement, a dial for the other member at the same address is refused with MEMBER_UNKNOWN. */
   replacementRefusals: 6,
-| `replicate` snapshot | 1 | 1 | 2 | 3 | 4 | 5 |
   /** A schema of `replicate` records the type of every field, and which compatible migration removed one. Snapshots have format 5. */
   fieldHistory: 6,
 } as const
