@@ -103,7 +103,7 @@ export class ClusterBackend implements StoreBackend {
     this.#options = options
     this.#learnedMs = options.clock.now()
     this.#connections = new ConnectionPool((endpoint, onClosed) => this.#open(endpoint, onClosed))
-    this.#finder = new LeaderFinder(options.endpoints, options.random)
+    this.#finder = new LeaderFinder(options.endpoints, options.random, undefined, options.atPeerPorts === true ? 'random' : 'listed')
     this.#abandoned = new AbandonedCalls(options.attemptTimeoutMs)
     this.#detector = new ReplacementDetector({
       clock: options.clock,

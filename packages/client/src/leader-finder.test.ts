@@ -41,6 +41,15 @@ describe('LeaderFinder', () => {
     })
   })
 
+  it('spreads the clients that leave a member over the others', () => {
+    const targets = Array.from({ length: 200 }, (_, seed) => {
+      const search = new LeaderFinder(['a', 'b', 'c'], new SeededRandom(seed), undefined, 'random')
+      search.failed('a', undefined, 0)
+      return search.target
+    })
+    for (const name of ['b', 'c']) expect(targets.filter((target) => target === name).length).toBeGreaterThan(80)
+  })
+
   it('gives concurrent failures the same delay, and ignores failures of a previous target', () => {
     const search = finder('a', 'b')
     search.failed('a', undefined, 0)

@@ -25,6 +25,7 @@ export class LeaderFinder {
   readonly #backOff: BackOff
   /** Members that failed in this round. */
   readonly #tried = new Set<string>()
+  readonly #order: 'listed' | 'random'
   #target: string
   #hops = 0
   #rounds = 0
@@ -33,12 +34,14 @@ export class LeaderFinder {
   #transferSinceMs = -Infinity
   #transferHeardMs = -Infinity
 
-  constructor(endpoints: readonly string[], random: Random, backOff: BackOff = DEFAULT_BACK_OFF) {
+  /** Clients that stay wherever they arrive need the `random` order, or all that leave a member would go to the same next one. */
+  constructor(endpoints: readonly string[], random: Random, backOff: BackOff = DEFAULT_BACK_OFF, order: 'listed' | 'random' = 'listed') {
     const [first] = endpoints
     if (first === undefined) throw new BalsaError('INVALID', 'a client needs at least one endpoint')
     this.#configured = [...new Set(endpoints)]
     this.#random = random
     this.#backOff = backOff
+    this.#order = order
     this.#target = first
   }
 
@@ -100,17 +103,21 @@ export class LeaderFinder {
       this.#target = hint
       return
     }
-    const next = this.#after(endpoint).find((candidate) => !this.#tried.has(candidate))
+    const next = this.#pick(this.#after(endpoint).filter((candidate) => !this.#tried.has(candidate)))
     if (next !== undefined) {
       this.#target = next
       return
     }
-    this.#target = hint ?? this.#after(endpoint)[0] ?? endpoint
+    this.#target = hint ?? this.#pick(this.#after(endpoint)) ?? endpoint
     this.#tried.clear()
     this.#hops = 0
     const longestMs = Math.min(this.#backOff.maxMs, this.#backOff.initialMs * 2 ** Math.min(this.#rounds, 20))
     this.#rounds += 1
     this.#notBeforeMs = nowMs + this.#jittered(longestMs)
+  }
+
+  #pick(candidates: readonly string[]): string | undefined {
+    return candidates[this.#order === 'listed' ? 0 : Math.floor(this.#random.next() * candidates.length)]
   }
 
   /** Returns the other known members in rotation, starting after `endpoint`. */
