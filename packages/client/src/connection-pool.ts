@@ -1,6 +1,8 @@
 export interface PooledConnection {
   /** Whether the connection accepts new requests. */
   readonly usable: boolean
+  /** Called before the connection gets a new request. It may make the connection unusable. */
+  closeIfStale?(): void
   close(reason: string): void
 }
 
@@ -18,6 +20,7 @@ export class ConnectionPool<Connection extends PooledConnection> {
   /** Returns the usable connection to `endpoint`, and opens one if necessary. */
   to(endpoint: string): Connection {
     const existing = this.#current.get(endpoint)
+    existing?.closeIfStale?.()
     if (existing?.usable === true) return existing
     const connection = this.#open(endpoint, () => {
       this.#all.delete(connection)

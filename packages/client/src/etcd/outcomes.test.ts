@@ -42,6 +42,21 @@ describe('a write', () => {
     expect([done.version, done.revision, etcd.log]).toEqual([1, 2, ['b:1 Put']])
   })
 
+  it('does not send a write on an idle connection, which a proxy may have forgotten', async () => {
+    const etcd = new ScriptedEtcd()
+    const store = etcd.store()
+    const sessions: ScriptedStream['session'][] = []
+    etcd.react = (stream) => {
+      sessions.push(stream.session)
+      stream.answer(PUT_DONE)
+    }
+    for (const idleMs of [0, 5000, 60_000]) {
+      await etcd.clock.advanceAsync(idleMs)
+      await etcd.settle(store.put('a', '1'))
+    }
+    expect(sessions.map((session) => sessions.indexOf(session))).toEqual([0, 0, 2])
+  })
+
   it('retries a write that certainly had no effect', async () => {
     for (const treat of [
       (stream: ScriptedStream) => stream.reset('refused stream', true),

@@ -31,6 +31,8 @@ const CONNECT_TIMEOUT_MS = 2000
 const KEEP_ALIVE_MS = 10_000
 /** The connection closes if a ping gets no response within this time. */
 const PING_TIMEOUT_MS = 3000
+/** A connection that has been idle this long gets no more calls. Proxies commonly forget one after a minute. */
+const MAX_IDLE_MS = 30_000
 
 /** A connection to one gRPC server. Calls wait until it opens, and fail when it closes. */
 export class GrpcConnection {
@@ -142,6 +144,11 @@ export class GrpcConnection {
     this.#pingedMs = clock.now()
     this.#pingTimer = clock.setTimer(PING_TIMEOUT_MS, () => this.close(`${this.endpoint} did not respond to a ping`))
     this.#session.ping(() => this.#heard())
+  }
+
+  /** Closes a long idle connection. If a proxy had silently forgotten it, the next write would have an unknown outcome. */
+  closeIfStale(): void {
+    if (this.#calls.size === 0 && this.#options.clock.now() - this.#lastProgressMs >= MAX_IDLE_MS) this.close('the connection was idle')
   }
 
   close(reason: string): void {
