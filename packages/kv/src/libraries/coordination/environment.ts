@@ -7,7 +7,7 @@ export type LeaseCalls = Pick<KeyValueStore, 'grantLease' | 'keepLeaseAlive' | '
 
 /** The dependencies of leases, locks and elections. `random` jitters retries and picks lease ids. */
 export interface CoordinationEnvironment {
-  readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'>
+  readonly store: LeaseCalls & Pick<KeyValueStore, 'put' | 'range' | 'watch'> & Partial<Pick<KeyValueStore, 'transaction'>>
   /** Sends the single lock command. If absent, locks use only the calls of `store`. */
   readonly commands?: Commands | undefined
   readonly clock: Clock

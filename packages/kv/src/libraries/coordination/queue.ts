@@ -5,7 +5,7 @@
 import { BalsaError } from '@balsa/raft'
 import { bytesEqual, keyToString } from '../../backend/byte-string.js'
 import { toBytes, toNumber } from '../../api/calls/selection.js'
-import type { BytesLike, CallOptions, KeyValue, ReadOptions } from '../../api/store-types.js'
+import type { BytesLike, CallOptions, KeyValue, ReadOptions, Transaction } from '../../api/store-types.js'
 import type { CoordinationEnvironment } from './environment.js'
 import { KeptLease, momentOf } from './kept-lease.js'
 import { settledWithin, Waiting, type WaitingLimits } from '../../api/calls/waiting.js'
@@ -83,13 +83,14 @@ async function tryOnce(
   waiting: Waiting,
 ): Promise<Place | null> {
   let lease: KeptLease | null = null
+  let place: Place | null = null
   try {
     const call = waiting.callOptions
     const entered = await enterWithOneCommand(environment, prefix, toBytes(value, 'value'), toNumber(ttlMs, 'ttlMs', 1), call)
     lease = entered?.lease ?? (await KeptLease.grant(environment, ttlMs, { ...call, id: drawLockLease(environment.random) }, true))
     const key = queueKey(prefix, lease.id)
     const { createRevision } = entered ?? (await environment.store.put(key, value, { lease: lease.id, ifAbsent: true, ...call }))
-    const place = { lease, key, createRevision }
+    place = { lease, key, createRevision }
     if (entered?.isFirst !== true) await untilFirst(environment, prefix, place, waiting, waitMs)
     if (lease.remainingMs === 0 && !waiting.isOver)
       await Promise.race([lease.confirm(), new Promise<void>((resolve) => waiting.signal.addEventListener('abort', resolve))])
@@ -104,10 +105,29 @@ async function tryOnce(
       throw refusal
     }
   }
+  const hasWaitedInVain = waitMs > 0 && waiting.isOver && waiting.error.code === 'DEADLINE'
+  if (place !== null && hasWaitedInVain && (await staysAsFirst(environment, prefix, place)) && place.lease.remainingMs > 0) return place
   // Wait briefly for the release, so that a program that exits now leaves no key in the queue. If the cluster does not respond, the key
   // expires with its lease.
   if (lease !== null) await settledWithin(environment.clock, LEAVING_MS, lease.release())
   return null
+}
+
+/**
+ * Leaves the queue, unless this contender has become first. Returns true if it has. In a long queue the oldest waiter's time ends before it
+ * hears of its turn, and then the next one's. If each simply left, nobody would ever get the lock.
+ */
+async function staysAsFirst({ store }: CoordinationEnvironment, prefix: Uint8Array, { key, createRevision }: Place): Promise<boolean> {
+  const transaction: Transaction = {
+    compare: [
+      { key, createRevision },
+      { key: { prefix }, is: '>', createRevision: createRevision - 1 },
+    ],
+    failure: [{ type: 'delete', key }],
+  }
+  // After an error the caller releases its lease, which also leaves the queue.
+  const outcome = await store.transaction?.(transaction, { deadlineMs: LEAVING_MS }).catch(() => undefined)
+  return outcome?.succeeded === true
 }
 
 /**
